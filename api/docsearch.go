@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -20,10 +21,45 @@ type textMembers struct {
 	Text     wire.OptionalText `json:"text"`
 	Language wire.OptionalText `json:"language"`
 	In       weightsMember     `json:"in"`
+	Prefix   wire.OptionalBool `json:"prefix"`
+	Match    matchMember       `json:"match"`
 }
 
 func (m *textMembers) parse() (*textsearch.Query, error) {
-	return textsearch.Parse(string(m.Text), string(m.Language), m.In)
+	return textsearch.Parse(string(m.Text), textsearch.Options{
+		Language: string(m.Language), Weights: m.In, Prefix: bool(m.Prefix), All: m.Match.all,
+	})
+}
+
+// matchMember says whether any word of a text must match, or all.
+type matchMember struct{ all bool }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *matchMember) UnmarshalJSON(v []byte) error {
+	var name wire.OptionalText
+	if err := name.UnmarshalJSON(v); err != nil || name == nil {
+		return err
+	}
+	m.all = string(name) == "all"
+	if !m.all && string(name) != "any" {
+		return fault.New(fault.InvalidArgument, `match is %.60q, but must be "any" or "all"`, name)
+	}
+	return nil
+}
+
+// searchSortMember is the order of hits; nil = by score.
+type searchSortMember struct{ sort *filter.Sort }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *searchSortMember) UnmarshalJSON(v []byte) error {
+	if wire.IsNull(v) {
+		return nil
+	}
+	names, err := wire.DecodeStrings(v)
+	if err == nil && !slices.Equal(names, []string{filter.ByScore}) {
+		m.sort, err = filter.ParseSearchSort(names)
+	}
+	return err
 }
 
 // weightsMember is paths with their weights; nil = missing or null.
@@ -62,6 +98,7 @@ func (m *facetsMember) UnmarshalJSON(v []byte) error {
 type docSearchBody struct {
 	textMembers
 	filterMembers
+	Sort      searchSortMember  `json:"sort"`
 	Fields    fieldsMember      `json:"fields"`
 	Limit     wire.OptionalUint `json:"limit"`
 	Offset    wire.OptionalUint `json:"offset"`
@@ -100,7 +137,9 @@ func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Sear
 		return nil, nil, fault.New(fault.InvalidArgument,
 			"offset is %d, but must be at most %d; narrow the search with a filter", body.Offset.Value, maxSearchOffset)
 	}
-	q = &doc.Search{Offset: int(body.Offset.Value), Facets: body.Facets, Highlight: bool(body.Highlight)}
+	q = &doc.Search{
+		Sort: body.Sort.sort, Offset: int(body.Offset.Value), Facets: body.Facets, Highlight: bool(body.Highlight),
+	}
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
 		return nil, nil, err
 	}

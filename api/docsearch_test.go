@@ -35,7 +35,13 @@ func TestDocSearch(t *testing.T) {
 		`"text":"shoes","offset":10000`:                                         hits("") + `,"count":1}`,
 		`"text":null,"language":null,"in":null,"facets":null,"highlight":false`: hits("a b c") + `,"count":3}`,
 		`"text":"¿?","offset":1,"limit":1`:                                      hits("b") + `,"count":3}`,
-		`"text":"-boots"`:                                                       hits("a c") + `,"count":2}`,
+		`"text":"ant so","prefix":true`:                                         hits("c a") + `,"count":2}`,
+		`"text":"ant so","prefix":true,"match":"all"`:                           hits("c") + `,"count":1}`,
+		`"text":"socks ant boots","sort":"-title"`:                              hits("c a b") + `,"count":3}`,
+		`"text":"socks ant boots","sort":["-brand","-$score"]`:                  hits("b c a") + `,"count":3}`,
+		`"text":"socks ant","sort":["-$score"],"match":"any"`:                   hits("c a") + `,"count":2}`,
+		`"sort":["-$score","title"],"offset":1,"match":"all"`:                   hits("a c") + `,"count":3}`,
+		`"text":"-boots"`: hits("a c") + `,"count":2}`,
 		`"limit":1,"facets":["sizes","brand","no"]`: hits("a") + `,"count":3,"facets":{"brand":[{"value":"Ant","count":2},{"value":"Bee","count":1}],` +
 			`"no":[],"sizes":[{"value":41,"count":2},{"value":40,"count":1}]}}`,
 		`"text":"sokcs ant","limit":1,"highlight":true`: `{"hits":[{"id":"c","doc":{},"revision":1,"highlights":{"brand":[[0,3]],"title":[[0,5]]}}],"count":2}`,
@@ -49,6 +55,7 @@ func TestDocSearch(t *testing.T) {
 	for body, cause := range map[string]string{
 		`{"text":7}`: "text", `{"q":"shoes"}`: "text", `{"language":"en"}`: "english", `{"in":["title"]}`: "weights", `{"in":{"title":"3"}}`: "weights",
 		`{"in":{"title":-1}}`: "above 0", `{"in":{"title":1e999}}`: "weight", `{"in":{}}`: "1 to 64", `{"offset":10001}`: "10000",
+		`{"match":"most"}`: "all", `{"match":true}`: "match", `{"prefix":"yes"}`: "prefix", `{"sort":["$score"]}`: "-$score", `{"sort":[]}`: "sort",
 		`{"limit":0}`: "limit", `{"facets":[1]}`: "string", `{"facets":["$score"]}`: "path", `{"filter":{"$id":7}}`: "string",
 	} {
 		if a := f.do("POST", "/v1/doc/shop/search", body, nil); a.status != 400 && a.status != 422 || !strings.Contains(a.body, cause) {

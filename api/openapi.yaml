@@ -3762,7 +3762,12 @@ components:
       minProperties: 1
       maxProperties: 64
       additionalProperties: {type: number, format: double, minimum: 0, exclusiveMinimum: true}
-      description: 'The fields to search, with their weights, such as `{"title": 3, "body": 1}`. By default all strings.'
+      description: 'The fields to search, with their weights, such as `{"title": 3, "body": 1}`. Paths pass through arrays. By default all strings.'
+    WordsToMatch:
+      type: string
+      nullable: true
+      description: Whether any word of the text must match, which is the default, or all of them, each in some form.
+      enum: [any, all, null]
     DocSearch:
       type: object
       properties:
@@ -3774,12 +3779,20 @@ components:
             occurs nowhere finds those one typo away, from five letters on; two from nine. Without a word, all documents match, by id.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        filter: {type: object, description: Only documents that match. It does not change their scores., nullable: true}
+        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
+        match: {$ref: '#/components/schemas/WordsToMatch'}
+        filter: {type: object, description: Only documents that match., nullable: true}
         filters: {type: object, description: The same as filter., nullable: true}
+        sort:
+          description: As in a find, but `-$score` may be among the fields. By default the best come first.
+          nullable: true
+          oneOf:
+            - type: string
+            - {type: array, minItems: 1, maxItems: 8, items: {type: string}}
         fields: {type: array, nullable: true, minItems: 1, maxItems: 64, items: {type: string}, description: Return only these fields of the documents.}
         limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
         offset: {type: integer, minimum: 0, maximum: 10000, default: 0, nullable: true, description: How many hits to skip.}
-        facets: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: Count the values of these fields among all matches.}
+        facets: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: Count the values of these fields among all matches. Paths pass through arrays.}
         highlight: {type: boolean, nullable: true, description: Also return where the words occur in each hit.}
     DocHits:
       type: object
@@ -4026,6 +4039,8 @@ components:
             first. The score is then the sum of 1 / (60 + rank) over the rankings. A text without a word has no effect.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
+        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
+        match: {$ref: '#/components/schemas/WordsToMatch'}
         min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this is about the ranking by vector.'}
         include_meta: {type: boolean, nullable: true, default: false}
         include_vector: {type: boolean, nullable: true, default: false}

@@ -124,7 +124,7 @@ type search struct {
 func searchShape() *wire.Shape {
 	options := wire.NewShape("filter", "filters", "include_meta", "include_vector")
 	return wire.NewShape(
-		"vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "min_score",
+		"vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "prefix", "match", "min_score",
 		"include_meta", "include_vector", "exact", "ef", "group_by", "group_limit", "options",
 	).With("options", options)
 }
@@ -166,6 +166,10 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 		err = s.text.Language.UnmarshalJSON(v)
 	case "in":
 		err = s.text.In.UnmarshalJSON(v)
+	case "prefix":
+		err = s.text.Prefix.UnmarshalJSON(v)
+	case "match":
+		err = s.text.Match.UnmarshalJSON(v)
 	case "min_score":
 		s.minScore, err = decodeMinScore(v)
 	case "include_meta":

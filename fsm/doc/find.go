@@ -128,7 +128,7 @@ func (f *finder) run(ctx context.Context) error {
 	}
 	f.page.entries, f.page.cutoff = f.page.entries[:0], nil
 	for i := 0; i < len(matches) && ctx.Err() == nil; i++ {
-		f.collect(&f.page, i, matches[i])
+		f.collect(i, matches[i])
 	}
 	return ctx.Err()
 }
@@ -146,18 +146,18 @@ func (f *finder) walk(ctx context.Context, steps int) (complete bool) {
 		}
 		f.key, f.id = key, idOf(item)
 		if !item.Expired(f.now) && f.where.Match(f.id, item.Value()) && f.filter.Match(f.id, item.Value()) {
-			f.page.add(item)
+			f.page.add(item, 0)
 		}
 	}
 	return true
 }
 
-// collect adds some rows of a segment to a page.
-func (r *Reader) collect(p *page, segment int, matches filter.Bitmap) {
-	rows := r.rows(segment)
+// collect adds some rows of a segment to the page.
+func (f *finder) collect(segment int, matches filter.Bitmap) {
+	rows := f.rows(segment)
 	for i := range matches.All {
-		if rows[i].alive(r.offset, r.now) {
-			p.add(rows[i].item)
+		if rows[i].alive(f.offset, f.now) {
+			f.page.add(rows[i].item, 0)
 		}
 	}
 }

@@ -59,7 +59,8 @@ type page struct {
 }
 
 type entry struct {
-	item *state.Item
+	item  *state.Item
+	score float64
 	position
 }
 
@@ -70,14 +71,15 @@ func (p *page) position(item *state.Item) position {
 	return position{values: p.values, id: id}
 }
 
-// add adds an item, if it may be on the page.
-func (p *page) add(item *state.Item) {
+// add adds an item, if it may be on the page. score is that of a ranked search.
+func (p *page) add(item *state.Item, score float64) {
 	at := p.position(item)
+	p.by.SetScore(at.values, score)
 	if p.after != nil && !p.after.less(p.by, &at) || p.cutoff != nil && !at.less(p.by, p.cutoff) {
 		return
 	}
 	at.values = slices.Clone(at.values)
-	p.entries = append(p.entries, entry{item, at})
+	p.entries = append(p.entries, entry{item, score, at})
 	if len(p.entries) >= 2*p.limit {
 		p.trim()
 	}

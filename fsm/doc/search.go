@@ -12,6 +12,7 @@ import (
 type Search struct {
 	Text      *search.Query
 	Filter    *filter.Filter // nil = all
+	Sort      *filter.Sort   // of filter.ParseSearchSort; nil = by score
 	Offset    int            // hits to skip
 	Limit     int            // at least 1
 	Facets    []string       // paths whose values are counted
@@ -32,7 +33,7 @@ type Hit struct {
 	Highlights map[string][]search.Range // nil unless they were requested
 }
 
-// Search returns the matches with the highest scores, and by id for equal scores. The error is
+// Search returns the first matches in the order of q, and by id where that ties. The error is
 // that of search.Run.
 func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	segments := make([]search.Segment, len(r.segments))
@@ -75,19 +76,26 @@ func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 func (r *Reader) first(
 	ctx context.Context, q *Search, run *search.Search, segments []search.Segment,
 ) (hits []Hit, err error) {
-	if q.Text.Ranks() {
+	if q.Sort == nil && q.Text.Ranks() {
 		best, err := run.Best(ctx, q.Offset+q.Limit)
 		for _, h := range best {
 			hits = append(hits, Hit{Item: r.rows(h.Segment)[h.Row].item, Score: h.Score})
 		}
 		return hits, err
 	}
-	p := page{limit: q.Offset + q.Limit}
-	for i := 0; i < len(segments) && ctx.Err() == nil; i++ {
-		r.collect(&p, i, segments[i].Matches)
+	score, err := run.Scores(ctx)
+	if err != nil {
+		return nil, err
 	}
-	for _, item := range p.items() {
-		hits = append(hits, Hit{Item: item})
+	p := page{by: q.Sort, limit: q.Offset + q.Limit}
+	for i := 0; i < len(segments) && ctx.Err() == nil; i++ {
+		for row := range segments[i].Matches.All {
+			p.add(r.rows(i)[row].item, score(i, row))
+		}
+	}
+	p.trim()
+	for _, e := range p.entries {
+		hits = append(hits, Hit{Item: e.item, Score: e.score})
 	}
 	return hits, ctx.Err()
 }

@@ -30,7 +30,7 @@ func BenchmarkSearch(b *testing.B) {
 	var index *doc.Index
 	ask := func(b *testing.B, text, language string, q doc.Search) {
 		var err error
-		if q.Text, err = search.Parse(text, language, nil); err == nil {
+		if q.Text, err = search.Parse(text, search.Options{Language: language}); err == nil {
 			q.Limit = 10
 			_, err = index.Reader("texts", change.Offset, change.Time).Search(b.Context(), &q)
 		}

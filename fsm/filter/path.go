@@ -1,5 +1,7 @@
 package filter
 
+import "strings"
+
 // The paths that name no field.
 const (
 	// WholeDocument is the path of the document itself.
@@ -15,6 +17,9 @@ func valueAt(id, doc, path string) string {
 		return doc
 	case IDPath:
 		return string(appendQuoted(make([]byte, 0, len(id)+2), id))
+	}
+	if path, ok := strings.CutPrefix(path, spreadMark); ok {
+		return spreadValues(doc, path)
 	}
 	return find(doc, path)
 }

@@ -28,7 +28,13 @@ const maxSort = 8
 
 // ParseSort returns the order by these paths, the first one first. A minus before a
 // path reverses it.
-func ParseSort(paths []string) (*Sort, error) {
+func ParseSort(paths []string) (*Sort, error) { return parseSort(paths, false) }
+
+// ParseSearchSort is ParseSort for a ranked search, where ByScore may be among the paths. Its places
+// are complete after SetScore.
+func ParseSearchSort(paths []string) (*Sort, error) { return parseSort(paths, true) }
+
+func parseSort(paths []string, scored bool) (*Sort, error) {
 	if len(paths) == 0 || len(paths) > maxSort {
 		return nil, invalid("sort must name 1 to %d fields, not %d", maxSort, len(paths))
 	}
@@ -39,7 +45,11 @@ func ParseSort(paths []string) (*Sort, error) {
 		if plain[i], descending = strings.CutPrefix(path, "-"); plain[i] == "" {
 			return nil, invalid("sort names an empty field")
 		}
-		if isOperator(plain[i]) && plain[i] != IDPath {
+		switch {
+		case !isOperator(plain[i]) || plain[i] == IDPath || scored && path == ByScore:
+		case scored:
+			return nil, invalid("sort cannot contain %s; only %s and %s are possible", quote(path), IDPath, ByScore)
+		default:
 			return nil, invalid("sort cannot contain %s; only %s is possible, or %s alone",
 				quote(path), IDPath, ByScore)
 		}
@@ -148,6 +158,15 @@ func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 		dst = append(dst, newPlaceValue(valueAt(id, doc, s.fields[i].path)))
 	}
 	return dst
+}
+
+// SetScore puts the score of a ranked search into a place, if s is of ParseSearchSort and sorts by it.
+func (s *Sort) SetScore(place Place, score float64) {
+	for i := range place {
+		if s.fields[i].path == scoreField && s.text == nil {
+			place[i] = placeOfScore(score)
+		}
+	}
 }
 
 // Place returns the place of a document in memory of its own.

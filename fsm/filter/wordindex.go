@@ -3,6 +3,7 @@ package filter
 import (
 	"iter"
 	"strconv"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
@@ -31,11 +32,15 @@ func (source Source) Texts(row uint32, path string) iter.Seq[string] {
 // NamedTexts calls visit for the strings of Source.Texts, each with its own path. In that, an
 // element of an array is named by its index, and the document itself by the empty path.
 func NamedTexts(id, doc, path string, visit func(path []byte, text string)) {
-	var name []byte
-	if path != WholeDocument {
-		name = append(append(name, '.'), path...)
+	visitValue := func(name []byte, value string) { namedTexts(&scanner{text: value}, name, visit) }
+	switch inner, isSpread := strings.CutPrefix(path, spreadMark); {
+	case isSpread:
+		spread(doc, inner, nil, visitValue)
+	case path == WholeDocument:
+		visitValue(nil, doc)
+	default:
+		visitValue(appendName(nil, path), valueAt(id, doc, path))
 	}
-	namedTexts(&scanner{text: valueAt(id, doc, path)}, name, visit)
 }
 
 // namedTexts consumes the value at a path that has a dot before each name.
@@ -43,7 +48,7 @@ func namedTexts(s *scanner, path []byte, visit func(path []byte, text string)) {
 	switch s.peek() {
 	case '{':
 		for s.next() {
-			namedTexts(s, append(append(path, '.'), s.name()...), visit)
+			namedTexts(s, appendName(path, s.name()), visit)
 		}
 	case '[':
 		for i := int64(0); s.next(); i++ {

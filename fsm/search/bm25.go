@@ -2,7 +2,7 @@ package search
 
 import "math"
 
-// The score of a row is BM25F: for each clause, its inverse document frequency times a saturating
+// The base score of a row is BM25F: for each clause, its inverse document frequency times a saturating
 // function of its frequency, which is the weighted sum over the fields, each normalized by its
 // length. Sums are integers, so that their order does not matter, and products are converted
 // before they are added, so that no compiler fuses the two.
@@ -43,11 +43,13 @@ func (n normalizer) occurrence(length uint32) int64 {
 	return 1 + int64(min(n.weight/(1-b+float64(n.perWord*float64(length))), maxOccurrence))
 }
 
-// maxScore returns the score that a clause approaches with its frequency.
-func maxScore(c *clause, rows int) float64 {
-	idf := log(float64(rows+1) / (float64(c.rows) + 0.5)) // equal to 1 + (N - n + 0.5) / (n + 0.5)
-	return idf * float64(min(c.count, maxRepeats)) * (k1 + 1) * scoreScale
+// idf returns the inverse document frequency of a clause that n of some rows have, times scoreScale.
+func idf(n, rows int) float64 {
+	return log(float64(rows+1)/(float64(n)+0.5)) * scoreScale // equal to 1 + (N - n + 0.5) / (n + 0.5)
 }
+
+// maxScore returns the score that a clause approaches with its frequency.
+func maxScore(c *clause) float64 { return c.idf * float64(min(c.count, maxRepeats)) * (k1 + 1) }
 
 // score returns the score of a clause for a frequency, given its maxScore.
 func score(limit float64, share float32, frequency int64) int64 {

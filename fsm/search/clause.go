@@ -8,10 +8,11 @@ import (
 
 // A match that is not the word as typed gets a share of its score.
 const (
-	exactShare  = 1.0
-	stemShare   = 0.8
-	prefixShare = 0.5
-	typoShare   = 0.5 // divided by the number of typos
+	exactShare    = 1.0
+	stemShare     = 0.8
+	compoundShare = 0.8
+	prefixShare   = 0.5
+	typoShare     = 0.5 // divided by the number of typos
 )
 
 // clause is a word of the query with everything that stands for it in the collection. BM25 takes
@@ -23,9 +24,10 @@ type clause struct {
 	maxTypos int                // if it occurs nowhere
 	variants map[string]float64 // the terms of other words that it matches, with their shares
 
-	runs []run // its postings, by window
-	ends []int // of the runs of each window
-	rows int   // the number of live rows that have it
+	runs []run   // its postings, by window
+	ends []int   // of the runs of each window
+	rows int     // the number of live rows that have it
+	idf  float64 // its inverse document frequency, times scoreScale
 }
 
 func newClauses(q *Query) []clause {
@@ -33,7 +35,7 @@ func newClauses(q *Query) []clause {
 	for i, w := range q.words {
 		c := &clauses[i]
 		c.word = w
-		if w.prefix || w.literal || !hasVariants(w.term) {
+		if w.literal || !hasVariants(w.term) {
 			continue
 		}
 		c.stems, c.letters = q.language.stems(w.term), lettersOf(w.term)
@@ -50,7 +52,10 @@ const maxVariantBytes = 256
 // hasVariants reports whether a term can have other forms or typos, or be one. Numbers and codes
 // cannot, which also keeps most identifiers out of a vocabulary.
 func hasVariants(term string) bool {
-	return len(term) <= maxVariantBytes && !strings.ContainsAny(term, "0123456789") && !text.IsUnspaced(term)
+	if _, _, joined := text.SplitJoined(term); joined || len(term) > maxVariantBytes {
+		return false
+	}
+	return !strings.ContainsAny(term, "0123456789") && !text.IsUnspaced(term)
 }
 
 // relation is a way in which a term can be a variant of a word.
@@ -66,23 +71,19 @@ func (c *clause) has(by relation) bool {
 	return by == byStem && c.stems != stems{} || by == byTypo && c.maxTypos > 0
 }
 
-// folded returns the word without its spelling.
-func (p *pattern) folded() string {
-	word, _ := text.SplitTerm(p.term)
-	return word
-}
-
-// share returns the share of a term that is the word or begins with the prefix; 0 for others.
-func (p *pattern) share(term string) float64 {
-	word, _ := text.SplitTerm(term)
-	switch own := p.folded(); {
-	case word == own:
+// share returns the share of a folded word that is the pattern or completes it; 0 for others.
+func (p *pattern) share(word string) float64 {
+	switch {
+	case word == p.folded:
 		return exactShare
-	case p.prefix && strings.HasPrefix(word, own):
+	case p.prefix && strings.HasPrefix(word, p.folded):
 		return prefixShare
 	}
 	return 0
 }
+
+// tokenShare returns the share of a token that stands for the clause; 0 for others.
+func (c *clause) tokenShare(t *text.Token) float64 { return max(c.share(t.Word), c.variants[t.Term]) }
 
 // candidate is a term that may be a variant, with what the relation compares.
 type candidate struct {
@@ -94,24 +95,38 @@ type candidate struct {
 // variantShare returns the share of a candidate that is a variant by a relation; 0 for others.
 func (c *clause) variantShare(v *candidate, by relation) float64 {
 	switch {
-	case by == byStem && c.stems.overlap(v.stems) && c.share(v.term) == 0:
+	case by == byStem && c.stems.overlap(v.stems):
 		return stemShare
 	case by == byTypo && c.maxTypos > 0 && c.letters.near(v.letters, c.maxTypos):
 		word, _ := text.SplitTerm(v.term)
-		if typos := Distance(c.folded(), word); typos > 0 && typos <= c.maxTypos {
-			return typoShare / float64(typos)
+		if typos := Distance(c.folded, word); typos > 0 && typos <= c.maxTypos {
+			return c.typoShare() / float64(typos)
 		}
 	}
 	return 0
 }
 
+// typoShare returns the share of one typo. An unfinished word is less likely to have one.
+func (c *clause) typoShare() float64 {
+	if c.prefix {
+		return typoShare * prefixShare
+	}
+	return typoShare
+}
+
 // consider adds a candidate to the variants, if it is one.
-func (c *clause) consider(v *candidate, by relation) {
-	if share := c.variantShare(v, by); share > 0 {
+func (c *clause) consider(v *candidate, by relation) { c.addVariant(v.term, c.variantShare(v, by)) }
+
+// addVariant adds a term to the variants, unless it has that share already.
+func (c *clause) addVariant(term string, share float64) {
+	if share == 0 {
+		return
+	}
+	if word, _ := text.SplitTerm(term); share > max(c.share(word), c.variants[term]) {
 		if c.variants == nil {
 			c.variants = map[string]float64{}
 		}
-		c.variants[v.term] = share
+		c.variants[term] = share
 	}
 }
 
@@ -125,13 +140,17 @@ func (s *Search) relevant() func(term string) bool {
 		if irrelevant[term] {
 			return false
 		}
+		if s.query.isCompound(term) {
+			return true
+		}
+		word, _ := text.SplitTerm(term)
 		var v candidate
 		if hasVariants(term) {
 			v = candidate{term, s.query.language.stems(term), lettersOf(term)}
 		}
 		for i := range s.clauses {
 			c := &s.clauses[i]
-			if c.share(term) > 0 || c.variantShare(&v, byStem) > 0 || c.variantShare(&v, byTypo) > 0 {
+			if c.share(word) > 0 || c.variantShare(&v, byStem) > 0 || c.variantShare(&v, byTypo) > 0 {
 				return true
 			}
 		}

@@ -38,7 +38,7 @@ func (s *Search) Facet(ctx context.Context, path string) ([]FacetValue, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		segment.Index.CountValues(counts, path, segment.Matches, segment.Rows, segment.Source)
+		segment.Index.CountValues(counts, filter.Spread(path), segment.Matches, segment.Rows, segment.Source)
 	}
 	var values []FacetValue
 	trim := func() {

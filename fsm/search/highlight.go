@@ -17,7 +17,7 @@ type Range [2]int
 func (s *Search) Highlights(id, doc string) map[string][]Range {
 	var (
 		all      = map[string][]Range{}
-		splitter = text.Splitter{Offsets: true}
+		splitter = text.Splitter{Offsets: true, Joins: true}
 		matchers []phraseMatcher
 		ranges   []Range // in bytes
 	)
@@ -28,7 +28,7 @@ func (s *Search) Highlights(id, doc string) map[string][]Range {
 	}
 	visit := func(t *text.Token) {
 		for i := range s.clauses {
-			if c := &s.clauses[i]; c.loose && (c.share(t.Word) > 0 || c.variants[t.Term] > 0) {
+			if c := &s.clauses[i]; c.loose && c.tokenShare(t) > 0 {
 				ranges = append(ranges, Range{t.From, t.To})
 				break
 			}

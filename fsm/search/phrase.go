@@ -33,7 +33,7 @@ func (m *phraseMatcher) reset() { m.open, m.forks = m.open[:0], false }
 
 // step consumes a token. If an occurrence ends with it, step returns where that began.
 func (m *phraseMatcher) step(t *text.Token) (from int, found bool) {
-	if t.Kind == text.Pair {
+	if t.Kind == text.Pair || t.Kind == text.Joined {
 		return 0, false
 	}
 	if len(m.open) > 0 && t.Kind != text.Part { // a compound follows its parts

@@ -5,19 +5,20 @@
 // on dead rows, on what is cached, or on the processor. So it is equal on all nodes.
 //
 //	search.go                    the steps of a search
-//	query.go                     the syntax of a text
+//	query.go, parser.go          the syntax of a text
 //	clause.go, phrase.go         which words and sequences of words match
 //	language.go, stopwords.go    stems and stop words
-//	typo.go                      edit distance
+//	typo.go, compound.go         edit distance; words that are written as one or as two
 //	vocabulary.go                a cache of the words of a collection, by stem
-//	window.go                    the postings of a query, and the rows that match
-//	rank.go, bm25.go             the best matches, and their scores
+//	window.go, postings.go       the postings of a query, and the rows that match
+//	bm25.go, scorer.go           the scores that the index determines
+//	bonus.go, bound.go           the bonus for the order of words, and what the index knows of it
+//	rank.go                      the best matches
 //	highlight.go, facet.go       what is reported about matches
 package search
 
 import (
 	"context"
-	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
@@ -60,16 +61,14 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 	if err := s.load(ctx); err != nil {
 		return nil, err
 	}
-	all := make([]*clause, len(s.clauses))
-	for i := range all {
-		all[i] = &s.clauses[i]
-	}
-	if err := s.resolve(ctx, all, byStem); err != nil {
+	if err := s.findVariants(ctx); err != nil {
 		return nil, err
 	}
-	unknown := slices.DeleteFunc(all, func(c *clause) bool { return c.rows > 0 || c.maxTypos == 0 })
-	if err := s.resolve(ctx, unknown, byTypo); err != nil {
-		return nil, err
+	for i := range s.clauses {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		s.lookUp(&s.clauses[i])
 	}
 	for i := range s.windows {
 		if err := s.match(ctx, i); err != nil {
@@ -79,19 +78,26 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 	return s, nil
 }
 
-// resolve finds the variants of some clauses, and then their postings.
-func (s *Search) resolve(ctx context.Context, clauses []*clause, by relation) error {
-	related := slices.DeleteFunc(slices.Clone(clauses), func(c *clause) bool { return !c.has(by) })
-	for field := 0; field < len(s.query.fields) && len(related) > 0; field++ {
-		if err := s.expand(ctx, related, field, by); err != nil {
-			return err
+// findVariants finds the other terms that stand for the clauses. A word has typos only if it
+// occurs in no form.
+func (s *Search) findVariants(ctx context.Context) error {
+	for _, by := range []relation{byStem, byTypo} {
+		var related []*clause
+		for i := 0; i < len(s.clauses) && ctx.Err() == nil; i++ {
+			if c := &s.clauses[i]; c.has(by) && (by == byStem || !s.occurs(c)) {
+				related = append(related, c)
+			}
+		}
+		for field := 0; field < len(s.query.fields) && len(related) > 0; field++ {
+			if err := s.expand(ctx, related, field, by); err != nil {
+				return err
+			}
 		}
 	}
-	for _, c := range clauses {
-		if err := ctx.Err(); err != nil {
-			return err
+	for i := 0; i < len(s.windows) && ctx.Err() == nil; i++ {
+		for _, b := range s.windows[i].allBlocks {
+			s.addCompounds(b)
 		}
-		s.lookUp(c)
 	}
-	return nil
+	return ctx.Err()
 }

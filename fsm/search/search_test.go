@@ -51,6 +51,7 @@ func quoted(texts ...string) (docs []string) {
 type answer struct {
 	ids    []string
 	scores []float64
+	hits   []Hit
 	count  int
 	search *Search
 }
@@ -77,11 +78,10 @@ func (c *collection) search(t testing.TB, q *Query, f *filter.Filter, k int) (a 
 	if a.search, err = Run(t.Context(), q, segments, &c.vocabulary); err != nil {
 		t.Fatal(err)
 	}
-	hits, err := a.search.Best(t.Context(), k)
-	if err != nil {
+	if a.hits, err = a.search.Best(t.Context(), k); err != nil {
 		t.Fatal(err)
 	}
-	for _, h := range hits {
+	for _, h := range a.hits {
 		id, _ := segments[h.Segment].Source(h.Row)
 		a.ids, a.scores = append(a.ids, id), append(a.scores, h.Score)
 	}
@@ -93,7 +93,12 @@ func (c *collection) search(t testing.TB, q *Query, f *filter.Filter, k int) (a 
 
 func mustParse(t testing.TB, input, language string, weights map[string]float64) *Query {
 	t.Helper()
-	q, err := Parse(input, language, weights)
+	return parseWith(t, input, Options{Language: language, Weights: weights})
+}
+
+func parseWith(t testing.TB, input string, options Options) *Query {
+	t.Helper()
+	q, err := Parse(input, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +116,7 @@ func TestQueries(t *testing.T) {
 		{"", []string{"error E4711 in the pump", "an error in the valve", "what does the manual mean", "well-known e-mail error"}, map[string]string{
 			"error E4711": "0 1 3", "error -pump": "1 3", "error -e-mail": "0 1", "error -mail-e": "0 1 3", "error - pump": "0 1 3",
 			"error --pump": "0 1 3", "well-known": "3", `"error in"`: "1", `“error in” pump`: "1", `error -"in the"`: "3", `"in error"`: "",
-			`"error in`: "0 1 3", `27" valve 24" pump`: "0 1", `"the v*"`: "1", `error -p*`: "1 3", "m*": "2 3", "m *": "", "E4712": "",
+			`"error in`: "1 0 3", `27" valve 24" pump`: "0 1", `"the v*"`: "1", `error -p*`: "1 3", "m*": "2 3", "m *": "", "E4712": "",
 			"erorr": "0 1 3", "pumps": "0", "pimp": "", `"erorr"`: "", "error -valvo": "0 1 3", `"pump" valve`: "0",
 		}},
 		{"", []string{"replication", "replicatoin", "duplication", "implications"}, map[string]string{
@@ -143,6 +148,67 @@ func TestQueries(t *testing.T) {
 	}
 }
 
+// TestTyping has the hits for what people type into a search box, with Options.Prefix.
+func TestTyping(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat(" and so on", 30)
+	docs := newCollection(
+		`{"title":"Alien","plot":"a crew meets something`+long+`"}`,
+		`{"title":"Invasion","plot":"alien after alien"}`,
+		`{"title":"Spider-Man","plot":"a student is bitten"}`,
+		`{"title":"Ghostbusters"}`,
+		`{"title":"Harry Potter and the Goblet","cast":["Tom Felton","Colin Hanks"]}`,
+		`{"title":"Melting Pot","cast":["Tom Hanks","A Friend of His","And Another"]}`,
+		`{"title":"The Godfather","plot":"the COVID-19 years, and a sea horse`+long+`"}`,
+		`{"plot":"wine of red grapes`+long+`"}`,
+		`{"plot":"grapes of wine, red wine`+long+long+`"}`,
+		`{"title":"Running"}`,
+	)
+	for _, c := range []struct {
+		input string
+		all   bool
+		want  string
+	}{
+		{"alien", false, "0 1"}, {"ali", false, "0 1"}, {"alein", false, "0 1"}, {"godfa", false, "6"},
+		{"harry pot", false, "4 5"}, {"harry pot", true, "4"}, {"harry pot ", true, ""}, {"pot harry", true, ""},
+		{`"godfa"`, false, ""}, {"godfa.", false, ""}, {"godfather -cov", false, "6"},
+		{"tom hanks", false, "5 4"}, {"tom absent", true, ""}, {"the melting of pot", true, "5"},
+		{"spiderman", false, "2"}, {"spiderma", false, "2"}, {"covid19", false, "6"}, {"seahorse", false, ""},
+		{"ghost busters", true, "3"}, {"ghost bus", true, "3"}, {"ghost b", true, ""}, {`"ghost busters"`, false, ""},
+		{"red grapes", false, "7 8"}, {"grapes in wine", false, "8 7"},
+		{"runs", false, "9"}, {"runs* ", false, "9"}, {"runnign* ", false, "9"},
+	} {
+		a := docs.search(t, parseWith(t, c.input, Options{Language: "english", Prefix: true, All: c.all}), nil, 10)
+		if got := strings.Join(a.ids, " "); got != c.want || a.count != len(a.ids) {
+			t.Errorf("%q, all %v, finds %q of %d, want %q", c.input, c.all, got, a.count, c.want)
+		}
+	}
+}
+
+// TestExactAmongMany has more matches with a higher base score than are read.
+func TestExactAmongMany(t *testing.T) {
+	t.Parallel()
+	docs := slices.Repeat([]string{`{"plot":"big fish, big fish and big fish"}`}, 3*maxRead)
+	docs = append(docs, `{"title":"Big Fish","plot":"`+strings.Repeat("word ", 100)+`"}`)
+	if a := newCollection(docs...).search(t, mustParse(t, "big fish", "", nil), nil, 1); a.ids[0] != "3000" {
+		t.Errorf("the first hit is %s", a.ids[0])
+	}
+}
+
+func TestPathsThroughArrays(t *testing.T) {
+	t.Parallel()
+	const doc = `{"book":{"authors":[{"name":"Ann Lee","tags":["x","y"]},7,{"name":"Bo","tags":["x"],"city":"Lee"}]}}`
+	docs := slices.Repeat([]string{`{"book":{"authors":{"name":"Lee"}}}`}, 100)
+	q := mustParse(t, "lee", "", map[string]float64{"book.authors.name": 1})
+	a := newCollection(append(docs, doc, `{"book":{"authors":[{"city":"Lee"}]}}`)...).search(t, q, nil, 1)
+	names, _ := a.search.Facet(t.Context(), "book.authors.name")
+	tags, _ := a.search.Facet(t.Context(), "book.authors.tags")
+	const want = `101 [{"Lee" 100} {"Ann Lee" 1} {"Bo" 1}] [{"x" 1} {"y" 1}] map[book.authors.0.name:[[4 7]]]`
+	if got := fmt.Sprint(a.count, names, tags, a.search.Highlights("", doc)); got != want {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestFields(t *testing.T) {
 	t.Parallel()
 	c := newCollection(`{"title":"go","body":"raft log"}`, `{"title":"raft","body":"go log"}`, `{"tags":["raft","log"]}`)
@@ -170,7 +236,7 @@ func TestGoldenScores(t *testing.T) {
 	t.Parallel()
 	c := newCollection(`{"t":"dogs run","b":"a dog and a cat"}`, `{"t":"cats","b":"running dogs, barking dogs"}`, `{"b":"catalog"}`)
 	a := c.search(t, mustParse(t, "dog cat* barkign", "english", map[string]float64{"t": 2.7, "b": 0.3}), nil, 10)
-	if got := fmt.Sprint(a.ids, a.scores); got != "[0 1 2] [0.7324322653585114 0.553494966836297 0.050649840384721756]" {
+	if got := fmt.Sprint(a.ids, a.scores); got != "[0 1 2] [0.7324322653585114 0.6195930089161266 0.050649840384721756]" {
 		t.Errorf("the hits are %s", got)
 	}
 	for x := 1.0; x < 1e12; x *= 1.37 {
@@ -187,6 +253,7 @@ func TestHighlights(t *testing.T) {
 		"manana running": "map[a.list.1:[[3 6]] title:[[2 8] [10 14]]]",
 		`"in the" rai*`:  "map[a.list.1:[[7 13] [14 18]]]",
 		"東京都 manama":     "map[a.list.2.x:[[0 3]] title:[[2 8]]]",
+		"therain":        "map[a.list.1:[[10 18]]]",
 		"-moon":          "map[]",
 	} {
 		a := newCollection(doc).search(t, mustParse(t, input, "english", nil), nil, 1)
@@ -209,7 +276,7 @@ func TestRefusals(t *testing.T) {
 		{many.String(), "", nil}, {"a", "en", nil}, {"a", "", map[string]float64{}}, {"a", "", map[string]float64{"": 1}},
 		{"a", "", map[string]float64{"$": 1}}, {"a", "", map[string]float64{"a": 0}}, {"a", "", map[string]float64{"a": math.Inf(1)}},
 	} {
-		if _, err := Parse(c.input, c.language, c.weights); !fault.Is(err, fault.InvalidArgument) {
+		if _, err := Parse(c.input, Options{Language: c.language, Weights: c.weights}); !fault.Is(err, fault.InvalidArgument) {
 			t.Errorf("%.20s in %q and %v: %v", c.input, c.language, c.weights, err)
 		}
 	}
@@ -238,11 +305,13 @@ func TestUncachedLimit(t *testing.T) {
 func FuzzSearch(f *testing.F) {
 	f.Add(`"ا* ا* ا* ا*" -x* runnnig`, "ا\u200cا ا\u200cا ا\u200cا running", uint8(3))
 	f.Add(`-"a b" “東京” 3" CO₂*`, "東京 co2", uint8(0))
+	f.Add("spiderman ghost bus", "Spider-Man ghostbusters", uint8(32))
 	f.Fuzz(func(t *testing.T, input, content string, language uint8) {
 		if len(input) > maxTextBytes || !utf8.ValidString(input) || !utf8.ValidString(content) {
 			return
 		}
-		q, docs := mustParse(t, input, languages[int(language)%len(languages)].name, nil), quoted(content, input)
+		options := Options{Language: languages[int(language)%len(languages)].name, Prefix: language&32 != 0, All: language&64 != 0}
+		q, docs := parseWith(t, input, options), quoted(content, input)
 		a, uncached := newCollection(docs...).search(t, q, nil, 2), newCollection(docs...)
 		uncached.cache = cache.New()
 		uncached.cache.SetLimit(0)

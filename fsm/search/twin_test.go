@@ -18,7 +18,9 @@ import (
 // twinDoc is a document of the twin, which scans and uses floating point.
 type twinDoc struct {
 	id     string
-	fields map[string][]string // "" = all of them
+	texts  map[string]string   // of the title and the body
+	fields map[string][]string // their words; "" = all of them
+	terms  map[string][]string // the words, and those of short texts in pairs, as in "walk+talk"
 	tags   []int
 }
 
@@ -26,13 +28,13 @@ type twinDoc struct {
 type twinQuery struct {
 	words, excluded []string // a word may end with a star
 	phrase          []string
-	english         bool
+	english, all    bool
 	weights         map[string]float64
 	tag             int // -1 = no filter
 }
 
 var twinWords = func() (words []string) {
-	for _, stem := range strings.Fields("walk talk stalk jump pump lift shift drift connect correct collect transform transport x1") {
+	for _, stem := range strings.Fields("walk talk stalk jump pump lift shift drift connect correct collect transform transport x1 walkwalk") {
 		words = append(words, stem, stem+"s", stem+"ed", stem+"ing")
 	}
 	return words
@@ -55,17 +57,33 @@ func newTwinDoc(rng *rand.Rand, id string) (twinDoc, row) {
 	if rng.IntN(500) == 0 {
 		title = []string{"unique" + strings.Repeat("x", rng.IntN(4))}
 	}
-	d := twinDoc{id, map[string][]string{"title": title, "body": body, "": slices.Concat(title, body)}, []int{rng.IntN(3), rng.IntN(200)}}
-	doc, _ := json.Marshal(map[string]any{"title": strings.Join(title, " "), "body": strings.Join(body, ", "), "tags": d.tags})
+	d := twinDoc{
+		id:     id,
+		texts:  map[string]string{"title": strings.Join(title, " "), "body": strings.Join(body, ", ")},
+		fields: map[string][]string{"title": title, "body": body, "": slices.Concat(title, body)},
+		terms:  map[string][]string{},
+		tags:   []int{rng.IntN(3), rng.IntN(200)},
+	}
+	for field, content := range d.texts {
+		words := d.fields[field]
+		for i, w := range words {
+			d.terms[field] = append(d.terms[field], w)
+			if i > 0 && len(content) <= 64 && !strings.Contains(words[i-1]+w, "1") {
+				d.terms[field] = append(d.terms[field], words[i-1]+"+"+w)
+			}
+		}
+		d.terms[""] = append(d.terms[""], d.terms[field]...)
+	}
+	doc, _ := json.Marshal(map[string]any{"title": d.texts["title"], "body": d.texts["body"], "tags": d.tags})
 	return d, row{id: id, doc: string(doc)}
 }
 
 func newTwinQuery(rng *rand.Rand) (q twinQuery) {
 	word := func() string {
 		w := twinWords[rng.IntN(len(twinWords))]
-		return []string{w, w, twinWord(rng), w[:1+rng.IntN(len(w))] + "*", w + "z", "z" + w[1:] + "z", "uniquexx"}[rng.IntN(7)]
+		return []string{w, twinWord(rng), twinWord(rng), w[:1+rng.IntN(len(w))] + "*", w + "z", "z" + w[1:] + "z", "uniquexx"}[rng.IntN(7)]
 	}
-	for range 1 + rng.IntN(5) {
+	for range 1 + rng.IntN(1+rng.IntN(5)) {
 		q.words = append(q.words, word())
 	}
 	if rng.IntN(4) == 0 {
@@ -74,7 +92,7 @@ func newTwinQuery(rng *rand.Rand) (q twinQuery) {
 	if rng.IntN(5) == 0 {
 		q.phrase = twinText(rng, 1+rng.IntN(3))
 	}
-	q.english, q.tag = rng.IntN(2) == 0, max(-1, rng.IntN(8)-4)
+	q.english, q.all, q.tag = rng.IntN(2) == 0, rng.IntN(5) == 0, max(-1, rng.IntN(8)-4)
 	q.weights = []map[string]float64{nil, {"title": 3, "body": 1}, {"title": 0.5}}[rng.IntN(3)]
 	return q
 }
@@ -87,7 +105,7 @@ func (q *twinQuery) parse(t *testing.T) (parsed *Query, f *filter.Filter) {
 	if q.tag >= 0 {
 		f, _ = filter.Parse(fmt.Appendf(nil, `{"tags":{"$contains":%d}}`, q.tag))
 	}
-	return mustParse(t, input, language, q.weights), f
+	return parseWith(t, input, Options{Language: language, Weights: q.weights, All: q.all}), f
 }
 
 func (q *twinQuery) fields() map[string]float64 {
@@ -97,38 +115,134 @@ func (q *twinQuery) fields() map[string]float64 {
 	return q.weights
 }
 
-// shares returns the words of the documents that stand for a word of the query.
-func (q *twinQuery) shares(docs []twinDoc, word string, typos bool) map[string]float64 {
-	present, shares := map[string]bool{}, map[string]float64{}
+// present returns the terms of the documents.
+func (q *twinQuery) present(docs []twinDoc) map[string]bool {
+	present := map[string]bool{}
 	for field := range q.fields() {
 		for _, d := range docs {
-			for _, w := range d.fields[field] {
-				present[w] = true
+			for _, term := range d.terms[field] {
+				present[term] = true
 			}
 		}
 	}
+	return present
+}
+
+// shares returns the terms that stand for a word of the query, which is loose or excluded.
+func (q *twinQuery) shares(present map[string]bool, typed string) map[string]float64 {
 	english, _ := languageNamed("english")
-	word, isPrefix := strings.CutSuffix(word, "*")
-	plain := func(w string) bool { return !isPrefix && !strings.Contains(w+word, "1") }
+	word, isPrefix := strings.CutSuffix(typed, "*")
+	plain := func(w string) bool { return !strings.ContainsAny(w+word, "1+") }
+	shares, loose, typo := map[string]float64{}, slices.Contains(q.words, typed), typoShare
 	for w := range present {
-		switch {
-		case w == word:
+		if w == word {
 			shares[w] = 1
-		case isPrefix && strings.HasPrefix(w, word):
-			shares[w] = prefixShare
-		case q.english && plain(w) && english.stemOf(w) == english.stemOf(word):
+		} else if q.english && plain(w) && english.stemOf(w) == english.stemOf(word) {
 			shares[w] = stemShare
 		}
 	}
-	if len(shares) > 0 || !typos {
-		return shares
+	if isPrefix {
+		typo *= prefixShare
 	}
+	typos := loose && len(shares) == 0
 	for w := range present {
-		if n := twinDistance(word, w, 2); plain(w) && (n == 1 && len(word) >= 5 || n == 2 && len(word) >= 9) {
-			shares[w] = typoShare / float64(n)
+		first, second, isJoined := strings.Cut(w, "+")
+		n := twinDistance(word, w, 2)
+		switch {
+		case shares[w] > 0:
+		case isJoined && loose && first+second == word:
+			shares[w] = compoundShare
+		case isJoined && loose && isPrefix && len(word) >= 5 && len(word) > len(first) && strings.HasPrefix(first+second, word):
+			shares[w] = compoundShare * prefixShare
+		case !isJoined && isPrefix && strings.HasPrefix(w, word):
+			shares[w] = prefixShare
+		case typos && plain(w) && (n == 1 && len(word) >= 5 || n == 2 && len(word) >= 9):
+			shares[w] = typo / float64(n)
+		}
+		for i := range q.words {
+			if share := q.joinShare(i, w); share > shares[w] && (q.words[i] == typed || q.words[i+1] == typed) {
+				shares[w] = share
+			}
 		}
 	}
 	return shares
+}
+
+// joinShare returns the share of a term for the loose words i and i+1 written as one.
+func (q *twinQuery) joinShare(i int, term string) float64 {
+	if i+1 >= len(q.words) || strings.Contains(term, "+") {
+		return 0
+	}
+	second, isPrefix := strings.CutSuffix(q.words[i+1], "*")
+	switch word := strings.TrimSuffix(q.words[i], "*") + second; {
+	case term == word:
+		return compoundShare
+	case isPrefix && len(second) >= 3 && strings.HasPrefix(term, word):
+		return compoundShare * prefixShare
+	}
+	return 0
+}
+
+// twinClause is a typed word.
+type twinClause struct {
+	shares map[string]float64
+	idf    float64
+}
+
+// matched returns, for each word of a text, the typed words that it matches, with their shares.
+func (q *twinQuery) matched(clauses []twinClause, terms []string) (words [][]bool, best []float64) {
+	best = make([]float64, len(clauses))
+	for _, term := range terms {
+		matches, second := make([]bool, len(clauses)), make([]bool, len(clauses))
+		for i, c := range clauses {
+			best[i] = max(best[i], c.shares[term])
+			second[i] = i > 0 && q.joinShare(i-1, term) > 0
+			matches[i] = c.shares[term] > 0 && !second[i] || q.joinShare(i, term) > 0
+		}
+		switch isJoined := strings.Contains(term, "+"); {
+		case isJoined && slices.Contains(matches, true):
+			words = append(words[:len(words)-2], matches)
+		case slices.Contains(second, true):
+			words = append(words, matches, second)
+		case !isJoined:
+			words = append(words, matches)
+		}
+	}
+	return words, best
+}
+
+// bonus returns what a document gets for the order of its words.
+func (q *twinQuery) bonus(d *twinDoc, clauses []twinClause) (bonus float64) {
+	pairs := make([]float64, len(clauses))
+	for field, content := range d.texts {
+		scale := 1.0
+		if q.weights != nil {
+			scale = q.weights[field] / max(q.weights["title"], q.weights["body"])
+		}
+		words, shares := q.matched(clauses, d.terms[field])
+		exact, complete, sum := len(words) == len(clauses), true, 0.0
+		for i, c := range clauses {
+			for j := 1; i > 0 && j < len(words); j++ {
+				if words[j-1][i-1] && words[j][i] {
+					pairs[i] = max(pairs[i], 0.5*scale*min(clauses[i-1].idf, c.idf))
+				}
+			}
+			exact = exact && words[i][i]
+			complete = complete && slices.ContainsFunc(words, func(matches []bool) bool { return matches[i] })
+			sum += 4 * scale * c.idf * shares[i]
+		}
+		if !exact {
+			matching := slices.DeleteFunc(slices.Clone(words), func(matches []bool) bool { return !slices.Contains(matches, true) })
+			sum *= 0.6 * float64(min(len(matching), len(clauses))) / float64(len(words))
+		}
+		if complete && len(content) <= 256 {
+			bonus = max(bonus, sum)
+		}
+	}
+	for _, p := range pairs {
+		bonus += p
+	}
+	return bonus
 }
 
 // twinDistance returns the number of typos between two words, or more than limit.
@@ -148,8 +262,8 @@ func twinDistance(a, b string, limit int) int {
 	return 1 + rest
 }
 
-// bm25 returns the score of each document that has one of some words.
-func (q *twinQuery) bm25(docs []twinDoc, shares map[string]float64) map[string]float64 {
+// bm25 returns the score of each document that has one of some terms, and their idf.
+func (q *twinQuery) bm25(docs []twinDoc, shares map[string]float64) (_ map[string]float64, idf float64) {
 	frequencies, best := map[string]float64{}, map[string]float64{}
 	for field, weight := range q.fields() {
 		var length, nonEmpty float64
@@ -157,7 +271,7 @@ func (q *twinQuery) bm25(docs []twinDoc, shares map[string]float64) map[string]f
 			length, nonEmpty = length+float64(len(d.fields[field])), nonEmpty+float64(min(1, len(d.fields[field])))
 		}
 		for _, d := range docs {
-			for _, w := range d.fields[field] {
+			for _, w := range d.terms[field] {
 				if shares[w] > 0 {
 					frequencies[d.id] += weight / (0.25 + 0.75*float64(len(d.fields[field]))/(length/nonEmpty))
 					best[d.id] = max(best[d.id], shares[w])
@@ -166,33 +280,42 @@ func (q *twinQuery) bm25(docs []twinDoc, shares map[string]float64) map[string]f
 		}
 	}
 	n := float64(len(frequencies))
+	idf = math.Log(1 + (float64(len(docs))-n+0.5)/(n+0.5))
 	for id, f := range frequencies {
-		best[id] *= math.Log(1+(float64(len(docs))-n+0.5)/(n+0.5)) * f * 2.2 / (f + 1.2)
+		best[id] *= idf * f * 2.2 / (f + 1.2)
 	}
-	return best
+	return best, idf
 }
 
 // run returns the scores of all matches, and the counts of their tags.
 func (q *twinQuery) run(docs []twinDoc) (scores map[string]float64, tags map[string]int) {
 	scores, tags = map[string]float64{}, map[string]int{}
-	var all []map[string]float64
+	var clauses []twinClause
+	present, matching := q.present(docs), map[string]int{}
 	for _, w := range q.words {
-		all = append(all, q.shares(docs, w, true))
+		clauses = append(clauses, twinClause{shares: q.shares(present, w)})
 	}
 	for _, w := range q.phrase {
-		all = append(all, map[string]float64{w: 1})
+		clauses = append(clauses, twinClause{shares: map[string]float64{w: 1}})
 	}
-	for _, shares := range all {
-		for id, score := range q.bm25(docs, shares) {
+	for i := range clauses {
+		var own map[string]float64
+		own, clauses[i].idf = q.bm25(docs, clauses[i].shares)
+		for id, score := range own {
 			scores[id] += score
+			matching[id]++
 		}
 	}
 	for _, w := range q.excluded {
-		for id := range q.bm25(docs, q.shares(docs, w, slices.Contains(q.words, w))) {
+		excluded, _ := q.bm25(docs, q.shares(present, w))
+		for id := range excluded {
 			delete(scores, id)
 		}
 	}
 	for _, d := range docs {
+		if q.all && matching[d.id] < len(clauses) {
+			delete(scores, d.id)
+		}
 		hasPhrase := func(field string) bool {
 			return (q.weights == nil || q.weights[field] > 0) &&
 				strings.Contains(" "+strings.Join(d.fields[field], " ")+" ", " "+strings.Join(q.phrase, " ")+" ")
@@ -201,6 +324,7 @@ func (q *twinQuery) run(docs []twinDoc) (scores map[string]float64, tags map[str
 			delete(scores, d.id)
 		}
 		if _, matches := scores[d.id]; matches {
+			scores[d.id] += q.bonus(&d, clauses)
 			for _, tag := range slices.Compact(slices.Clone(d.tags)) {
 				tags[fmt.Sprint(tag)]++
 			}
@@ -234,9 +358,12 @@ func TestTwin(t *testing.T) {
 		for range 20 - round {
 			q, k := newTwinQuery(rng), 1+rng.IntN(30)
 			parsed, f := q.parse(t)
-			got := grown.search(t, parsed, f, k)
 			scores, tags := q.run(docs)
-			checkHits(t, &q, got, scores, k)
+			parsed.maxRead = len(grown.rows)
+			checkHits(t, &q, grown.search(t, parsed, f, k), scores, k)
+			parsed.maxRead = 1 + rng.IntN(50)
+			got := grown.search(t, parsed, f, k)
+			checkPrefix(t, &q, got, grown.search(t, parsed, f, 3*k))
 			for _, other := range []*collection{small, restarted} {
 				a := other.search(t, parsed, f, k)
 				if a.count != got.count || !slices.Equal(a.ids, got.ids) || !slices.Equal(a.scores, got.scores) {
@@ -262,6 +389,20 @@ func checkHits(t *testing.T, q *twinQuery, got answer, scores map[string]float64
 		if math.Abs(got.scores[i]-want[i]) > 1e-5 || math.Abs(got.scores[i]-scores[id]) > 1e-5 ||
 			i > 0 && got.scores[i] == got.scores[i-1] && id < got.ids[i-1] {
 			t.Fatalf("%+v: hit %d is %s with %v; it has %v, and that place %v", q, i, id, got.scores[i], scores[id], want[i])
+		}
+	}
+}
+
+// checkPrefix checks that the hits of a search begin a longer list of them, and have its Scores.
+func checkPrefix(t *testing.T, q *twinQuery, short, long answer) {
+	t.Helper()
+	if n := len(short.ids); !slices.Equal(short.ids, long.ids[:n]) || !slices.Equal(short.scores, long.scores[:n]) {
+		t.Fatalf("%+v has %+v, and with a higher limit %+v", q, short, long)
+	}
+	score, err := short.search.Scores(t.Context())
+	for _, h := range long.hits {
+		if err != nil || score(h.Segment, h.Row) != h.Score {
+			t.Fatalf("%+v has the hit %+v, but Scores differs: %v", q, h, err)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block
 			}
 		}
 		if x.by == byTypo {
-			l.typos.near(c.folded(), func(j int, of letters) {
+			l.typos.near(c.folded, func(j int, of letters) {
 				c.consider(&candidate{term: l.terms[j], letters: of}, x.by)
 			})
 		}

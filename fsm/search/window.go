@@ -14,14 +14,18 @@ type window struct {
 	first         uint32        // its first row in the segment
 	blocks        []text.Blocks // of each field
 	live, matches filter.Bitmap // its parts of Segment.Live and Segment.Matches
+	some, every   text.Set      // the live rows that have some of the clauses that count, and all of them
 }
 
-// run is adjacent terms of a block that stand for a clause.
-type run struct {
-	block    *text.Block
-	from, to int32
-	field    int32
-	share    float32
+// allBlocks yields the blocks of the window, each with the index of its field.
+func (w *window) allBlocks(yield func(field int, b *text.Block) bool) {
+	for field, blocks := range w.blocks {
+		for _, b := range blocks {
+			if !yield(field, b) {
+				return
+			}
+		}
+	}
 }
 
 // maxUncachedBytes limits the blocks that a search builds for itself. A question needs about 10
@@ -75,80 +79,22 @@ func (s *Search) addWindows(i int) []window {
 		w := window{segment: i, first: first, blocks: make([]text.Blocks, len(s.query.fields))}
 		from, to := first/64, (min(first+text.WindowRows, segment.Rows)+63)/64
 		w.live, w.matches = segment.Live[from:to], segment.Matches[from:to]
+		copy(w.every[:], w.live)
 		s.windows = append(s.windows, w)
 	}
 	return s.windows[before:]
 }
 
-// lookUp finds the postings of a clause, and counts its rows.
-func (s *Search) lookUp(c *clause) {
-	c.runs, c.ends, c.rows = make([]run, 0, len(s.windows)), make([]int, len(s.windows)), 0
-	for i := range s.windows {
-		w := &s.windows[i]
-		for field, blocks := range w.blocks {
-			for _, b := range blocks {
-				c.addRuns(b, field)
-			}
-		}
-		c.ends[i] = len(c.runs)
-		if len(c.runsOf(i)) == 0 {
-			continue
-		}
-		var rows text.Set
-		c.addRows(&rows, i)
-		bitmap(&rows).And(w.live)
-		c.rows += bitmap(&rows).Count()
-	}
-}
-
 func bitmap(s *text.Set) filter.Bitmap { return s[:] }
-
-// addRuns adds the terms of a block that stand for the clause.
-func (c *clause) addRuns(b *text.Block, field int) {
-	add := func(from, to int, share float64) {
-		if from < to {
-			c.runs = append(c.runs, run{b, int32(from), int32(to), int32(field), float32(share)})
-		}
-	}
-	from, to := b.Word(c.folded(), false)
-	add(from, to, exactShare)
-	if c.prefix {
-		_, end := b.Word(c.folded(), true)
-		add(to, end, prefixShare)
-	}
-	for term, share := range c.variants {
-		if i := b.Search(term); i < b.Terms() && b.Term(i) == term {
-			add(i, i+1, share)
-		}
-	}
-}
-
-// runsOf returns the runs in a window.
-func (c *clause) runsOf(window int) []run {
-	if window == 0 {
-		return c.runs[:c.ends[0]]
-	}
-	return c.runs[c.ends[window-1]:c.ends[window]]
-}
-
-// addRows adds the rows of a window that have the clause to dst, live or not.
-func (c *clause) addRows(dst *text.Set, window int) {
-	for _, r := range c.runsOf(window) {
-		r.block.AddTo(dst, int(r.from), int(r.to))
-	}
-}
 
 // match removes the rows that do not match from a window.
 func (s *Search) match(ctx context.Context, window int) error {
 	w := &s.windows[window]
-	if s.query.ranks {
-		var scored text.Set
-		for i := range s.clauses {
-			if c := &s.clauses[i]; c.count > 0 {
-				c.addRows(&scored, window)
-			}
-		}
-		w.matches.And(scored[:])
+	switch {
+	case s.query.all:
+		w.matches.And(w.every[:])
+	case s.query.ranks:
+		w.matches.And(w.some[:])
 	}
 	for i := range s.query.phrases {
 		p := &s.query.phrases[i]

@@ -18,17 +18,35 @@ const WindowRows = 4096
 // Set is a set of the rows in a window: row r is bit r%64 of word r/64.
 type Set [WindowRows / 64]uint64
 
-// Posting is a row of a window, and up to maxFrequency occurrences of a term in it. A row with
-// more has several postings.
+// Posting is a row of a window, and either up to maxFrequency occurrences of a term in its long
+// strings, or one occurrence in a short string. So a row may have several postings for a term.
 type Posting uint16
 
-const maxFrequency = 16
+const (
+	// MaxShortBytes is the length up to which a string is short, as titles and names are.
+	MaxShortBytes = 256
+	// MaxShortWords is the highest result of Posting.ShortWords.
+	MaxShortWords = 8
+
+	maxFrequency = 8
+	// postingKinds is the number of different postings for a row.
+	postingKinds = maxFrequency + MaxShortWords
+)
 
 // Row returns the row within its window.
-func (p Posting) Row() uint32 { return uint32(p) / maxFrequency }
+func (p Posting) Row() uint32 { return uint32(p) / postingKinds }
 
 // Frequency returns the number of occurrences.
-func (p Posting) Frequency() uint32 { return uint32(p)%maxFrequency + 1 }
+func (p Posting) Frequency() uint32 {
+	if p.ShortWords() > 0 {
+		return 1
+	}
+	return uint32(p)%postingKinds + 1
+}
+
+// ShortWords returns how many tokens of the short string are InQuery, up to MaxShortWords. It is 0
+// for long strings.
+func (p Posting) ShortWords() int { return max(0, int(p%postingKinds)+1-maxFrequency) }
 
 const (
 	// denseRows is the number of postings from which a term also has a Set, which is no larger.
@@ -51,6 +69,7 @@ type Block struct {
 	postings []Posting    // of all terms, by row
 	sets     map[int]*Set // of dense terms
 	lengths  []uint32     // of each row, in positions
+	joined   bool         // it has the term of a Joined token
 
 	length, nonEmpty uint64 // the sum of lengths, and how many are not 0
 	cost             int    // Builder.size when it was complete
@@ -131,6 +150,14 @@ func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 		}
 	}
 	return from, to
+}
+
+// Joined is Word for the terms of Joined tokens.
+func (b *Block) Joined(word string, isPrefix bool) (from, to int) {
+	if !b.joined {
+		return 0, 0
+	}
+	return b.Word(joinMark+word, isPrefix)
 }
 
 // AddTo adds the rows that have one of a range of terms to dst.

@@ -55,7 +55,9 @@ type occurrence struct {
 	posting Posting
 }
 
-var builders = sync.Pool{New: func() any { return &Builder{seed: maphash.MakeSeed()} }}
+var builders = sync.Pool{New: func() any {
+	return &Builder{splitter: Splitter{Joins: true}, seed: maphash.MakeSeed()}
+}}
 
 // BuildPartial returns a block with only those terms that keep accepts. It has the rows from first
 // to end, or fewer. add adds the content of a row.
@@ -91,11 +93,24 @@ func (b *Builder) size() int {
 
 // AddText adds the tokens of a text to the current row.
 func (b *Builder) AddText(text string) {
-	b.lengths[len(b.lengths)-1] += uint32(b.splitter.Split(text, func(t *Token) { b.AddTerm(t.Term) }))
+	short, before, words := len(text) <= MaxShortBytes, len(b.occurrences), 0
+	length := b.splitter.Split(text, func(t *Token) {
+		b.add(t.Term, !short)
+		if t.InQuery() {
+			words++
+		}
+	})
+	b.lengths[len(b.lengths)-1] += uint32(length)
+	for i := before; short && i < len(b.occurrences); i++ {
+		b.occurrences[i].posting += Posting(maxFrequency - 1 + min(words, MaxShortWords))
+	}
 }
 
 // AddTerm adds a term to the current row.
-func (b *Builder) AddTerm(term string) {
+func (b *Builder) AddTerm(term string) { b.add(term, true) }
+
+// add adds an occurrence of a term. With merge, it is counted in the last posting if that has room.
+func (b *Builder) add(term string, merge bool) {
 	hash := uint32(maphash.String(b.seed, term))
 	s := b.find(hash, term)
 	if s.term == 0 {
@@ -107,12 +122,12 @@ func (b *Builder) AddTerm(term string) {
 		*s = slot{hash, uint32(len(b.terms))}
 	}
 	t := &b.terms[s.term-1]
-	if t.postings > 0 && t.row == b.row && b.occurrences[t.last].posting.Frequency() < maxFrequency {
+	if merge && t.postings > 0 && t.row == b.row && b.occurrences[t.last].posting%postingKinds < maxFrequency-1 {
 		b.occurrences[t.last].posting++
 		return
 	}
 	t.postings, t.last, t.row = t.postings+1, uint32(len(b.occurrences)), b.row
-	b.occurrences = append(b.occurrences, occurrence{s.term - 1, Posting(b.row * maxFrequency)})
+	b.occurrences = append(b.occurrences, occurrence{s.term - 1, Posting(b.row * postingKinds)})
 	if 2*len(b.terms) > len(b.slots) {
 		b.resize(2 * len(b.slots))
 	}
@@ -161,6 +176,7 @@ func (b *Builder) pack(first uint32) *Block {
 		block.starts = append(block.starts, start{uint32(text.Len()), t.last + t.postings})
 	}
 	block.text = text.String()
+	block.joined = strings.HasPrefix(block.text, joinMark)
 	for _, o := range b.occurrences {
 		t := &b.terms[o.term]
 		block.postings[t.last] = o.posting

@@ -14,11 +14,15 @@ import (
 // sentence has.
 type Splitter struct {
 	Offsets bool // set Token.From and Token.To
+	// Joins adds a Joined token after two words that no space separates, as in Spider-Man, and after
+	// any two adjacent words of a text that is as short as a name.
+	Joins bool
 
 	visit    func(*Token)
 	token    Token
 	position int
 	term     []byte
+	joiner   joiner
 
 	// The state within a chunk.
 	chunk    normalized
@@ -35,6 +39,7 @@ type Splitter struct {
 // the length of the text in positions.
 func (s *Splitter) Split(text string, visit func(*Token)) (length int) {
 	s.visit, s.position = visit, 0
+	s.joiner.reset()
 	for i := 0; i < len(text); i++ {
 		from, classes := i, byte(0)
 		for ; i < len(text) && byteClasses[text[i]] != 0; i++ {
@@ -45,6 +50,9 @@ func (s *Splitter) Split(text string, visit func(*Token)) (length int) {
 			s.splitChunk(text[from:i], from)
 		case classes != 0:
 			s.emitASCII(text[from:i], from, classes&upperCase != 0)
+		}
+		if len(text) > maxNameBytes && i < len(text) && text[i] <= ' ' {
+			s.joiner.reset()
 		}
 	}
 	s.visit, s.token = nil, Token{}
@@ -85,7 +93,15 @@ func (s *Splitter) emitASCII(word string, offset int, hasUpper bool) {
 	t.Word, t.Term, t.Kind = word, word, Whole
 	t.Position, t.Next, t.From, t.To = s.position, s.position+1, offset, offset+len(word)
 	s.position++
-	s.visit(t)
+	s.deliver()
+}
+
+// deliver passes the token to the caller, and then the Joined one that ends with it.
+func (s *Splitter) deliver() {
+	s.visit(&s.token)
+	if s.Joins && s.joiner.join(&s.token) {
+		s.visit(&s.token)
+	}
 }
 
 // splitChunk emits the tokens of the chunk at an offset of the text.
@@ -188,7 +204,7 @@ func (s *Splitter) emit(word []byte, kind Kind, position, from int) {
 	if s.Offsets {
 		t.From, t.To = s.chunk.origins[from].from, s.chunk.origins[s.to-1].to
 	}
-	s.visit(t)
+	s.deliver()
 }
 
 // view returns a string that shares the memory of b.

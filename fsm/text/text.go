@@ -2,6 +2,7 @@
 // ranked search share both. Records contain filters, so the words of a text must not change.
 //
 //	split.go, characters.go, normalize.go  word splitting
+//	join.go                                adjacent words that may be typed as one
 //	legacy.go                              word splitting up to record format 5
 //	index.go, builder.go, block.go         the inverted index
 package text
@@ -33,10 +34,11 @@ const (
 	Part                // of a compound, such as CO in CO₂
 	Cluster             // a letter with its marks, in a script without spaces
 	Pair                // of adjacent clusters
+	Joined              // two adjacent words; see Splitter.Joins
 )
 
-// InQuery reports whether a search for a text looks for this token of it. The other tokens are
-// parts of these.
+// InQuery reports whether a search for a text looks for this token of it. The other tokens
+// overlap with these.
 func (t *Token) InQuery() bool { return t.Kind == Whole || t.Kind == Pair }
 
 // spellingMark separates the word and the spelling in a term. It sorts before all letters, so the

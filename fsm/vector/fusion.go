@@ -3,7 +3,9 @@ package vector
 import (
 	"context"
 	"slices"
+	"sort"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 )
 
@@ -25,15 +27,15 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	if err != nil {
 		return nil, err
 	}
-	relevant, err := s.relevant(ctx, depth)
+	relevant, err := s.relevant(ctx, depth, nearest)
 	if err != nil {
 		return nil, err
 	}
 	for i, f := range nearest {
 		scores[f.row] += 1 / float64(rankOffset+i+1)
 	}
-	for i, hit := range relevant {
-		scores[hit.Row] += 1 / float64(rankOffset+i+1)
+	for row, rank := range relevant {
+		scores[row] += 1 / float64(rankOffset+rank)
 	}
 	s.ranking.reset(s.reader, k)
 	for row, score := range scores {
@@ -42,8 +44,40 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	return s.ranking.sorted(), nil
 }
 
-// relevant returns up to k rows whose metadata is most relevant to the text of the query.
-func (s *search) relevant(ctx context.Context, k int) ([]textsearch.Hit, error) {
+// relevant returns the ranks of the k rows whose metadata is most relevant to the text of the query.
+// Equal scores have equal rank. If more rows tie with the last, it adds those that are among the nearest.
+func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]int, error) {
+	run, matches, err := s.searchText(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hits, err := run.Best(ctx, k+1)
+	if err != nil {
+		return nil, err
+	}
+	best := hits[:min(k, len(hits))]
+	if len(hits) > k && hits[k].Score == hits[k-1].Score {
+		near := make(filter.Bitmap, len(matches))
+		for _, n := range nearest {
+			near.Set(n.row)
+		}
+		matches.And(near)
+		if hits, err = run.Best(ctx, k); err != nil {
+			return nil, err
+		}
+	}
+	ranks := make(map[uint32]int)
+	for _, hit := range slices.Concat(hits, best) {
+		if better := sort.Search(len(best), func(i int) bool { return best[i].Score <= hit.Score }); better < len(best) {
+			ranks[hit.Row] = better + 1
+		}
+	}
+	return ranks, nil
+}
+
+// searchText searches the metadata for the text of the query. It also returns the matches, from which
+// rows may be removed before they are ranked.
+func (s *search) searchText(ctx context.Context) (*textsearch.Search, filter.Bitmap, error) {
 	r := s.reader
 	live := r.matching(nil, nil)
 	if s.anyDead() {
@@ -59,8 +93,5 @@ func (s *search) relevant(ctx context.Context, k int) ([]textsearch.Hit, error) 
 	}
 	rows := []textsearch.Segment{{Index: &r.metadata.Index, Source: r.meta, Rows: r.rows, Live: live, Matches: matches}}
 	run, err := textsearch.Run(ctx, s.query.Text, rows, &r.metadata.vocabulary)
-	if err != nil {
-		return nil, err
-	}
-	return run.Best(ctx, k)
+	return run, matches, err
 }

@@ -22,11 +22,12 @@ func plainFused(r *Reader, q *Query, relevant []string) []Hit {
 		near = slices.DeleteFunc(near, func(h Hit) bool { return h.Score < *q.MinScore })
 	}
 	scores, hits := map[string]float64{}, map[string]Hit{}
-	for _, ranking := range [][]Hit{near, about} {
-		for i, h := range ranking {
-			scores[h.ID] += 1 / float64(61+i)
-			hits[h.ID] = h
-		}
+	for i, h := range near {
+		scores[h.ID], hits[h.ID] = 1/float64(61+i), h
+	}
+	for _, h := range about {
+		scores[h.ID] += 1 / float64(61+slices.IndexFunc(about, func(o Hit) bool { return o.Meta == h.Meta }))
+		hits[h.ID] = h
 	}
 	var order []Hit
 	for id, h := range hits {
@@ -62,10 +63,24 @@ func TestFused(t *testing.T) {
 		} {
 			q.Vector, q.K, q.Exact = f.vector(rng, i), 1+rng.IntN(fusedRows), true
 			c := questions[i%len(questions)]
-			q.Text, _ = textsearch.Parse(c.text, "spanish", nil)
+			q.Text, _ = textsearch.Parse(c.text, textsearch.Options{Language: "spanish"})
 			if got, want := nearest(t, r, &q), plainFused(r, &q, c.relevant); !sameHits(got, want) {
 				t.Fatalf("%+v:\n%v, want\n%v", q, head(got), head(want))
 			}
 		}
+	}
+}
+
+// TestFusedTies has far more equal texts than a ranking contributes. The vectors must then decide.
+func TestFusedTies(t *testing.T) {
+	t.Parallel()
+	f := fixture{metric: record.Cosine, dim: 8, rows: 10 * fusedRows, vector: gaussian(8),
+		meta: func(*rand.Rand, int) string { return `{"t":"same"}` }}
+	r := f.reader(t, 3)
+	q := Query{Vector: f.vector(rand.New(rand.NewPCG(4, 5)), 0), K: 20, Exact: true}
+	want := nearest(t, r, &q)
+	q.Text, _ = textsearch.Parse("same", textsearch.Options{})
+	if got := nearest(t, r, &q); !slices.EqualFunc(got, want, func(a, b Hit) bool { return a.ID == b.ID }) {
+		t.Errorf("%v, want the order of\n%v", head(got), head(want))
 	}
 }

@@ -1,0 +1,179 @@
+package search
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/fsm/text"
+)
+
+// parser builds a Query from a text.
+type parser struct {
+	query       *Query
+	splitter    text.Splitter
+	index       map[pattern]int // in query.words
+	stopWords   []pattern
+	phraseWords int
+	prefix      bool // Options.Prefix
+}
+
+// quotes are the double quotes that keyboards produce.
+const quotes = `"“”„«»`
+
+func isQuote(r rune) bool { return strings.ContainsRune(quotes, r) }
+
+// parse consumes the text up to the next space, or to the end of a phrase that begins before it.
+func (p *parser) parse(input string) (rest string) {
+	input = strings.TrimLeftFunc(input, unicode.IsSpace)
+	rest, excluded := strings.CutPrefix(input, "-")
+	if first, _ := utf8.DecodeRuneInString(rest); !isQuote(first) && !unicode.In(first, unicode.L, unicode.N) {
+		rest, excluded = input, false // a dash, or --flag
+	}
+	for {
+		var bare, quoted string
+		bare, quoted, rest = cutPart(rest)
+		switch {
+		case excluded && bare != "":
+			p.addPhrase(bare, false, true)
+			excluded = false
+		case p.prefix && strings.HasSuffix(input, bare) && quoted == "" && rest == "":
+			p.addWords(bare + "*")
+		default:
+			p.addWords(bare)
+		}
+		p.addPhrase(quoted, true, excluded)
+		if next, _ := utf8.DecodeRuneInString(rest); rest == "" || unicode.IsSpace(next) {
+			return rest
+		}
+		excluded = false
+	}
+}
+
+// cutPart returns the text before the next space or phrase, that phrase, and what follows. A quote
+// after a digit means inches, and begins no phrase.
+func cutPart(input string) (bare, quoted, rest string) {
+	previous := rune(0)
+	for i, r := range input {
+		if unicode.IsSpace(r) {
+			return input[:i], "", input[i:]
+		}
+		if isQuote(r) && !unicode.IsDigit(previous) {
+			inside := input[i+utf8.RuneLen(r):]
+			if end := strings.IndexFunc(inside, isQuote); end >= 0 {
+				_, size := utf8.DecodeRuneInString(inside[end:])
+				return input[:i], inside[:end], inside[end+size:]
+			}
+		}
+		previous = r
+	}
+	return input, "", ""
+}
+
+// patterns returns the patterns of those tokens of a text that keep selects.
+func (p *parser) patterns(input string, literal bool, keep func(*text.Token) bool) (all []pattern) {
+	for part := range strings.SplitAfterSeq(input, "*") {
+		before := len(all)
+		p.splitter.Split(part, func(t *text.Token) {
+			if keep(t) {
+				term := strings.Clone(t.Term)
+				all = append(all, pattern{term: term, folded: term[:len(t.Word)], literal: literal})
+			}
+		})
+		stem, starred := strings.CutSuffix(part, "*")
+		last, _ := utf8.DecodeLastRuneInString(stem)
+		if starred && len(all) > before && unicode.In(last, unicode.L, unicode.M, unicode.N) {
+			all[len(all)-1].prefix = true
+		}
+	}
+	return all
+}
+
+func (p *parser) addWords(input string) {
+	for _, w := range p.patterns(input, false, (*text.Token).InQuery) {
+		p.addTyped(w)
+		if !w.prefix && p.query.language.isStopWord(w.term) {
+			p.stopWords = append(p.stopWords, w)
+		} else {
+			p.addLoose(w)
+		}
+	}
+}
+
+func (p *parser) addLoose(w pattern) {
+	i := p.add(w, 1)
+	p.query.words[i].loose = true
+}
+
+// addPhrase adds words that must, or must not, occur in sequence. An exclusion without quotes is
+// literal only if it has several words, such as -e-mail.
+func (p *parser) addPhrase(input string, quoted, excluded bool) {
+	ph := phrase{excluded: excluded}
+	ph.sequence = p.patterns(input, true, func(t *text.Token) bool {
+		return t.Kind == text.Whole || t.Kind == text.Cluster
+	})
+	count := 1
+	if excluded {
+		count = 0
+	}
+	for _, w := range p.patterns(input, quoted || len(ph.sequence) > 1, (*text.Token).InQuery) {
+		ph.words = append(ph.words, p.add(w, count))
+		if !excluded {
+			p.addTyped(w)
+		}
+	}
+	if len(ph.words) > 0 {
+		p.query.phrases = append(p.query.phrases, ph)
+		p.phraseWords += len(ph.sequence)
+	}
+}
+
+// add counts a word, and returns its index.
+func (p *parser) add(w pattern, count int) int {
+	q := p.query
+	i, known := p.index[w]
+	if !known {
+		i, p.index[w], q.words = len(q.words), len(q.words), append(q.words, word{pattern: w})
+	}
+	q.words[i].count += count
+	q.ranks = q.ranks || count > 0
+	return i
+}
+
+func (p *parser) addTyped(w pattern) {
+	if q := p.query; len(q.typed) < maxTyped {
+		q.typed = append(q.typed, typedWord{pattern: w, word: -1})
+	} else {
+		q.cut = true
+	}
+}
+
+// linkTyped connects the typed words with those that count, and with their neighbors.
+func (p *parser) linkTyped() {
+	q := p.query
+	for i := range q.typed {
+		t := &q.typed[i]
+		if word, known := p.index[t.pattern]; known && q.words[word].count > 0 {
+			t.word = word
+			q.words[word].positions |= 1 << i
+		}
+		if i > 0 && q.typed[i-1].word >= 0 && t.word >= 0 {
+			q.typed[i-1].join = join(&q.typed[i-1].pattern, &t.pattern)
+		}
+	}
+}
+
+// join returns the compound of two words, or nil if they cannot be one.
+func join(first, second *pattern) *pattern {
+	last, _ := utf8.DecodeLastRuneInString(first.folded)
+	next, _ := utf8.DecodeRuneInString(second.folded)
+	switch {
+	case first.literal || second.literal || text.IsUnspaced(first.term) || text.IsUnspaced(second.term):
+		return nil
+	case unicode.IsDigit(last) && unicode.IsDigit(next): // 1 2 is not 12
+		return nil
+	}
+	word := first.folded + second.folded
+	prefix := second.prefix && utf8.RuneCountInString(second.folded) >= minJoinedPrefix
+	return &pattern{term: word, folded: word, prefix: prefix}
+}

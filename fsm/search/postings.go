@@ -1,0 +1,143 @@
+package search
+
+import (
+	"maps"
+	"slices"
+	"sort"
+
+	"github.com/kissvdb/kissvdb/fsm/text"
+)
+
+// run is adjacent terms of a block that stand for a clause.
+type run struct {
+	block    *text.Block
+	from, to int32
+	field    int16
+	compound bool // see Query.isCompound
+	share    float32
+}
+
+// variant is an entry of clause.variants.
+type variant struct {
+	term     string
+	share    float64
+	compound bool
+}
+
+// variantsOf returns the variants of a clause, by term.
+func (q *Query) variantsOf(c *clause) (variants []variant) {
+	for _, term := range slices.Sorted(maps.Keys(c.variants)) {
+		variants = append(variants, variant{term, c.variants[term], q.isCompound(term)})
+	}
+	return variants
+}
+
+// occurs reports whether a live row has the word of a clause as a whole, or one of its variants.
+func (s *Search) occurs(c *clause) bool {
+	whole, variants := pattern{folded: c.folded}, s.query.variantsOf(c)
+	for i := range s.windows {
+		w := &s.windows[i]
+		var rows text.Set
+		for _, r := range whole.appendRuns(nil, w, variants) {
+			r.block.AddTo(&rows, int(r.from), int(r.to))
+		}
+		bitmap(&rows).And(w.live)
+		if rows != (text.Set{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// lookUp finds the postings of a clause and counts its rows, also in the windows.
+func (s *Search) lookUp(c *clause) {
+	c.runs, c.ends = make([]run, 0, len(s.windows)), make([]int, len(s.windows))
+	variants := s.query.variantsOf(c)
+	for i := range s.windows {
+		w := &s.windows[i]
+		c.runs = c.appendRuns(c.runs, w, variants)
+		c.ends[i] = len(c.runs)
+		var rows text.Set
+		if len(c.runsOf(i)) > 0 {
+			c.addRows(&rows, i)
+			bitmap(&rows).And(w.live)
+			c.rows += bitmap(&rows).Count()
+		}
+		if c.count > 0 {
+			bitmap(&w.some).Or(rows[:])
+			bitmap(&w.every).And(rows[:])
+		}
+	}
+	c.idf = idf(c.rows, s.statistics.rows)
+}
+
+// appendRuns appends the terms of a window that stand for the pattern or are among its variants, each once.
+func (p *pattern) appendRuns(runs []run, w *window, variants []variant) []run {
+	for field, b := range w.allBlocks {
+		add := func(from, to int, share float64) {
+			if from < to {
+				runs = append(runs, run{b, int32(from), int32(to), int16(field), false, float32(share)})
+			}
+		}
+		exact, longer := b.Word(p.folded, false)
+		add(exact, longer, exactShare)
+		end := longer
+		if p.prefix {
+			_, end = b.Word(p.folded, true)
+		}
+		for _, v := range variants {
+			i := b.Search(v.term)
+			if i == b.Terms() || b.Term(i) != v.term {
+				continue
+			}
+			add(i, i+1, v.share)
+			runs[len(runs)-1].compound = v.compound
+			if longer <= i && i < end {
+				add(longer, i, prefixShare)
+				longer = i + 1
+			}
+		}
+		add(longer, end, prefixShare)
+	}
+	return runs
+}
+
+// runsOf returns the runs in a window.
+func (c *clause) runsOf(window int) []run {
+	if window == 0 {
+		return c.runs[:c.ends[0]]
+	}
+	return c.runs[c.ends[window-1]:c.ends[window]]
+}
+
+// addRows adds the rows of a window that have the clause to dst, live or not.
+func (c *clause) addRows(dst *text.Set, window int) {
+	for _, r := range c.runsOf(window) {
+		r.block.AddTo(dst, int(r.from), int(r.to))
+	}
+}
+
+// probeCost is how many postings are read in the time of a binary search among them.
+const probeCost = 32
+
+// appendPostings appends the postings of a run for some rows, of which there are n.
+func (r *run) appendPostings(dst []text.Posting, rows *text.Set, n int) []text.Posting {
+	for term := r.from; term < r.to; term++ {
+		postings := r.block.Postings(int(term))
+		if len(postings) <= probeCost*n {
+			for _, p := range postings {
+				if bitmap(rows).Contains(p.Row()) {
+					dst = append(dst, p)
+				}
+			}
+			continue
+		}
+		for row := range bitmap(rows).All {
+			postings = postings[sort.Search(len(postings), func(i int) bool { return postings[i].Row() >= row }):]
+			for ; len(postings) > 0 && postings[0].Row() == row; postings = postings[1:] {
+				dst = append(dst, postings[0])
+			}
+		}
+	}
+	return dst
+}
