@@ -30,7 +30,7 @@ type args struct {
 	Linearizable        bool
 	By                  float64
 	Min, Max            *int64
-	Prefix              string
+	Prefix              any // of keys, or whether the text of a search is one
 	Operations          []args
 	Atomic              bool
 	Op                  string
@@ -55,6 +55,7 @@ type args struct {
 
 	Text, Language string
 	In             map[string]float64
+	Match          client.Match
 	Offset         int
 	Facets         []string
 	Highlight      bool
@@ -193,7 +194,7 @@ func (a *args) point() client.Point { return client.Point{ID: a.ID, Vector: a.Ve
 func (a *args) search() client.Search {
 	return client.Search{
 		Vector: a.Vector, K: a.K, Filter: a.Filter, WithMeta: a.WithMeta, WithVector: a.WithVector,
-		Text: a.Text, Language: a.Language, In: a.In,
+		Text: a.Text, Language: a.Language, In: a.In, Prefix: a.Prefix == true, Match: a.Match,
 	}
 }
 

@@ -60,7 +60,8 @@ func (c *goDriver) keys(name string, a *args) (any, error) {
 	case "delete":
 		return c.client.Delete(c.ctx, a.Key, a.delete()...)
 	case "list":
-		return collect(c.client.List(c.ctx, a.Prefix), item)
+		prefix, _ := a.Prefix.(string)
+		return collect(c.client.List(c.ctx, prefix), item)
 	case "write":
 		return c.write(a)
 	case "commit":
@@ -205,6 +206,7 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 		return searchResult(docs.Search(c.ctx, client.TextSearch{
 			Text: a.Text, Language: a.Language, In: a.In, Filter: a.Filter, Fields: a.Fields,
 			Limit: *cmp.Or(a.Limit, new(0)), Offset: a.Offset, Facets: a.Facets, Highlight: a.Highlight,
+			Prefix: a.Prefix == true, Match: a.Match, Sort: a.Sort,
 		}))
 	case "doc.count":
 		return docs.Count(c.ctx, a.Filter)

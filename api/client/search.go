@@ -15,7 +15,10 @@ type TextSearch struct {
 	Text      string             `json:"text"`
 	Language  string             `json:"language,omitzero"`  // such as "english", for stemming and stop words
 	In        map[string]float64 `json:"in,omitzero"`        // the fields to search, with their weights; nil = all
+	Prefix    bool               `json:"prefix,omitzero"`    // the last word may be unfinished
+	Match     Match              `json:"match,omitzero"`     // empty = MatchAny
 	Filter    Filter             `json:"filter,omitzero"`    // nil = all
+	Sort      []string           `json:"sort,omitzero"`      // as for SortBy, but "-$score" may be among fields
 	Fields    []string           `json:"fields,omitzero"`    // the fields to return; nil = all
 	Limit     int                `json:"limit,omitzero"`     // maximum number of hits; 0 = 20
 	Offset    int                `json:"offset,omitzero"`    // hits to skip, at most 10,000
@@ -23,9 +26,18 @@ type TextSearch struct {
 	Highlight bool               `json:"highlight,omitzero"` // report where the words occur
 }
 
+// Match says which words of a text a document must have.
+type Match string
+
+// The values of Match. A word also counts in another form or with a typo.
+const (
+	MatchAny Match = "any"
+	MatchAll Match = "all"
+)
+
 // A SearchResult is one page of the matches of a [TextSearch].
 type SearchResult struct {
-	Hits   []DocumentHit           // best first
+	Hits   []DocumentHit           // best first, unless sorted
 	Count  int                     // number of all matches
 	Facets map[string][]FacetValue // by field: up to 100 values, most frequent first
 }

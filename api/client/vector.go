@@ -331,6 +331,8 @@ type Search struct {
 	WithVector bool               // return the vectors of hits
 	Language   string             // of Text, as in a [TextSearch]
 	In         map[string]float64 // the metadata fields in which Text is searched, with their weights; nil = all
+	Prefix     bool               // the last word of Text may be unfinished
+	Match      Match              // of Text; empty = MatchAny
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -349,9 +351,11 @@ func (s Search) MarshalJSON() ([]byte, error) {
 		WithVector bool               `json:"include_vector,omitempty"`
 		Language   string             `json:"language,omitempty"`
 		In         map[string]float64 `json:"in,omitzero"`
+		Prefix     bool               `json:"prefix,omitempty"`
+		Match      Match              `json:"match,omitempty"`
 	}{
 		encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text,
-		s.WithVector, s.Language, s.In,
+		s.WithVector, s.Language, s.In, s.Prefix, s.Match,
 	})
 }
 

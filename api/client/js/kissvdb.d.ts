@@ -308,7 +308,8 @@ export class Queue<T = any> {
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
+ *   docs/VECTORS.md
  */
 /** A collection of vectors, searched by similarity. */
 export class Vectors {
@@ -892,7 +893,19 @@ export type TextSearch = {
      * the fields to search, with their weights; by default all
      */
     in?: Record<string, number> | undefined;
+    /**
+     * the last word may be unfinished
+     */
+    prefix?: boolean | undefined;
+    /**
+     * which words a document must have; `any` by default
+     */
+    match?: "all" | "any" | undefined;
     filter?: Record<string, any> | undefined;
+    /**
+     * as for `find`, but `-$score` may be among fields; best first by default
+     */
+    sort?: string[] | undefined;
     /**
      * the fields to return
      */
@@ -1041,7 +1054,8 @@ export type Hit = {
     vector?: number[];
 };
 /**
- * as described in docs/VECTORS.md
+ * as described in
+ *   docs/VECTORS.md
  */
 export type Search = {
     vector: Vector;
@@ -1057,6 +1071,8 @@ export type Search = {
     include_vector?: boolean;
     language?: string;
     in?: Record<string, number>;
+    prefix?: boolean;
+    match?: 'any' | 'all';
 };
 /**
  * an element of `KissVDB.commit`

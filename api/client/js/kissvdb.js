@@ -451,7 +451,7 @@ const OPTIONS = {
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
+    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
@@ -793,7 +793,7 @@ class Caller {
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
     if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
     if (this.options.learn !== false && this.nodes.refreshDue()) {
-      const background = this.with({ retry_ms: 0, signal: undefined });
+      const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
       background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
     }
     return response;
@@ -957,7 +957,10 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
  *   `wor*` is a prefix; without a word, all documents match
  * @property {string} [language] such as `english`, for stemming and stop words
  * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {boolean} [prefix] the last word may be unfinished
+ * @property {'any' | 'all'} [match] which words a document must have; `any` by default
  * @property {Filter} [filter]
+ * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
  * @property {string[]} [fields] the fields to return
  * @property {number} [limit] the maximum number of hits; 20 by default
  * @property {number} [offset] the number of hits to skip, at most 10,000
@@ -2376,7 +2379,8 @@ async function* eventsOf(lines) {
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
+ *   docs/VECTORS.md
  */
 
 /** A collection of vectors, searched by similarity. */

@@ -24,7 +24,7 @@ function intercept(path, send) {
   globalThis.fetch = (url, init) => {
     if (!url.match(path)) return fetch(url, init);
     globalThis.fetch = fetch;
-    return send(() => fetch(url, init), JSON.parse(init.body));
+    return send(() => fetch(url, init), init.body && JSON.parse(init.body));
   };
 }
 
@@ -291,6 +291,18 @@ const tests = {
       await insert(tx, 4);
     }, { timeout_ms: 60_000 });
     deepEqual(await stored(), [1, 2, 3, 4]);
+  },
+
+  async 'the parser of a program does not get the members of the cluster'() {
+    const texts = [], other = new KissVDB(endpoints, { key, parse: text => texts.push(text) });
+    const discovered = new Promise(resolve => intercept(/\/v1\/cluster/, async send => {
+      const response = await send(), text = await response.text();
+      setImmediate(resolve);
+      return Object.assign(response, { text: async () => text });
+    }));
+    await other.call('GET', '/v1/health');
+    await discovered;
+    equal(texts.length, 1);
   },
 
   async 'each step happens once, although responses and nodes are lost'() {

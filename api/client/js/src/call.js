@@ -197,7 +197,7 @@ export class Caller {
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
     if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
     if (this.options.learn !== false && this.nodes.refreshDue()) {
-      const background = this.with({ retry_ms: 0, signal: undefined });
+      const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
       background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
     }
     return response;

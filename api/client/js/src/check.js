@@ -13,7 +13,7 @@ export const OPTIONS = {
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
+    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',

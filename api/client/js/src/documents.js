@@ -40,7 +40,10 @@ import { MAX_PAGE, update } from './state.js';
  *   `wor*` is a prefix; without a word, all documents match
  * @property {string} [language] such as `english`, for stemming and stop words
  * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {boolean} [prefix] the last word may be unfinished
+ * @property {'any' | 'all'} [match] which words a document must have; `any` by default
  * @property {Filter} [filter]
+ * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
  * @property {string[]} [fields] the fields to return
  * @property {number} [limit] the maximum number of hits; 20 by default
  * @property {number} [offset] the number of hits to skip, at most 10,000

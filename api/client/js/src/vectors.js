@@ -19,7 +19,8 @@ import { deleteMatching } from './filter.js';
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
+ *   docs/VECTORS.md
  */
 
 /** A collection of vectors, searched by similarity. */

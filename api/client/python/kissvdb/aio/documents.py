@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from typing import Any, AsyncIterator, Callable, Dict, List, Mapping, Optional, Sequence
+from typing import Any, AsyncIterator, Callable, Dict, List, Literal, Mapping, Optional, Sequence
 
 from ..call import Options
 from ..caller import AsyncCaller
@@ -155,6 +155,9 @@ class AsyncDocuments(AsyncCaller):
         *,
         language: Optional[str] = None,
         in_: Optional[Mapping[str, float]] = None,
+        prefix: bool = False,
+        match: Optional[Literal["any", "all"]] = None,
+        sort: Optional[Sort] = None,
         filter: Optional[Filter] = None,
         fields: Optional[Sequence[str]] = None,
         limit: Optional[int] = None,
@@ -166,11 +169,16 @@ class AsyncDocuments(AsyncCaller):
 
         Any word may match; "a phrase" must occur, -word must not, and wor* is a prefix. `language`,
         such as "english", enables stemming and stop words. `in_` maps the fields to search to their
-        weights. The values of the fields in `facets` are counted over all matches.
+        weights. With `prefix`, the last word may be unfinished, and with `match="all"` every word
+        must match. `sort` is as for `find`, but "-$score" may be among fields. The values of the
+        fields in `facets` are counted over all matches.
         """
         query = omit_none(
             text=text,
             language=language,
+            prefix=prefix or None,
+            match=match,
+            sort=sort,
             filter=filter,
             fields=fields,
             limit=limit,

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Iterator, Dict, Iterable, List, Mapping, Optional
+from typing import Any, Iterator, Dict, Iterable, List, Literal, Mapping, Optional
 
 from ..call import Options
 from ..caller import Caller
@@ -128,6 +128,8 @@ class Vectors(Caller):
         text: Optional[str] = None,
         language: Optional[str] = None,
         in_: Optional[Mapping[str, float]] = None,
+        prefix: bool = False,
+        match: Optional[Literal["any", "all"]] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
@@ -139,14 +141,16 @@ class Vectors(Caller):
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
-        `text` also searches the metadata for words, with `language` and `in_` as in
-        `Documents.search`. docs/VECTORS.md explains the options.
+        `text` also searches the metadata for words, with `language`, `in_`, `prefix` and `match` as
+        in `Documents.search`. docs/VECTORS.md explains the options.
         """
         query = omit_none(
             vector_b64=encode_vector(vector),
             k=k,
             text=text,
             language=language,
+            prefix=prefix or None,
+            match=match,
             filter=filter,
             include_meta=with_meta,
             include_vector=with_vector or None,
