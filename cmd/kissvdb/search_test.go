@@ -10,7 +10,7 @@ func TestSearchDocuments(t *testing.T) {
 	_, port := serveOnFreePort(t, "--logs", "error", "--max-doc-find", "3")
 	for id, doc := range map[string]string{
 		"desk": `{"name":"Desk","about":"It is old. ` + strings.Repeat("𝄞 Made of oak, ", 5) + `with\n room for an old lamp.","tags":["wood"]}`,
-		"lamp": `{"name":"Desk lamp","about":"Gets hot","tags":["wood","light"]}`,
+		"lamp": `{"name":"Desk lamp","about":"Gets hot","tags":["wood","light"],"parts":[{"of":{"kind":"bulb"}}]}`,
 		"sign": `{"name\u001b[2J":"\u001b]0;neon\u0007 neon\u202e\u009b","tags":["\u009b2J"]}`,
 		"tale": `{"about":"Tale` + strings.Repeat(" on", 100) + `"}`,
 	} {
@@ -24,7 +24,7 @@ func TestSearchDocuments(t *testing.T) {
 		{args: []string{"lamp", "--in", "name=0.1,about^50"}, stdout: desk + lamp},
 		{args: []string{"-hot", "lamp"}, stdout: desk},
 		{args: []string{"-old lamp"}, stdout: lamp},
-		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  FIELD  TEXT\nlamp  S  name   Desk [lamp]\n1 of 1 match\n"},
+		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  TITLE      FIELD  TEXT\nlamp  S  Desk lamp  name   Desk [lamp]\n1 of 1 match\n"},
 		{args: []string{"--", "-hot", "lamp"}, stdout: desk},
 		{args: []string{`"desk`, `lamp"`}, stdout: "lamp\tS\tname\t[Desk lamp]\n"},
 		{args: []string{"tale"}, stdout: "tale\tS\tabout\t[Tale]" + strings.Repeat(" on", 64) + " o…\n"},
@@ -37,6 +37,14 @@ func TestSearchDocuments(t *testing.T) {
 		{args: []string{"sofa", "-o", "json"}, stdout: `{"hits":[],"count":0}` + "\n"},
 		{args: []string{"hot", "--offset", "1", "--facets", "name", "-o", "jsonl"}, stdout: `{"count":1,"facets":{"name":[{"value":"Desk lamp","count":1}]}}` + "\n"},
 		{args: []string{"--fields", "none"}, stdout: "desk\tS\t\t{}\nlamp\tS\t\t{}\nsign\tS\t\t{}\n", stderr: "warning: the node returns at most 3 hits"},
+		{args: []string{"gets", "ho", "--prefix", "--match", "all"}, stdout: "lamp\tS\tabout\t[Gets] [hot]\n"},
+		{args: []string{"lamp", "--sort", "name,-$score"}, stdout: desk + lamp},
+		{args: []string{"lamp", "--sort", "-name"}, stdout: lamp + desk},
+		{args: []string{"bulb", "--in", "parts.of.kind,tags"}, stdout: "lamp\tS\tparts.0.of.kind\t[bulb]\n"},
+		{args: []string{"lamp", "--in", "name,abut"}, stdout: lamp, stderr: "note: --in: no document of shop has the field abut\n"},
+		{args: []string{"bulb", "--in", "parts.of.knd"}, stderr: "note: --in: no document of shop has the field parts.of.knd\n"},
+		{args: []string{"lamp", "--filter", `{"tags":"wood"}`}, stderr: `note: tags holds arrays, which equal no element; {"tags":{"$contains":"wood"}}`},
+		{args: []string{"lamp", "--match", "most"}, code: exitError, stderr: "kissvdb: invalid_argument: "},
 		{args: []string{"lamp", "--in", "name=high"}, code: exitUsage, stderr: `kissvdb: --in: the weight in "name=high" is not`},
 		{args: []string{"lamp", "--limit"}, code: exitUsage, stderr: "kissvdb: --limit: "},
 		{args: []string{"lamp", "--lingo", "english"}, code: exitUsage, stderr: "kissvdb: unknown flag --lingo"},

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -144,17 +143,8 @@ func (c *DeleteDocuments) Run(ctx context.Context, s *Session) error {
 	if err := s.printDeletedCount(deleted, err, "document"); err != nil || deleted > 0 {
 		return err
 	}
-	s.noteIfEmpty(ctx, c.Collection)
+	s.explainNoMatch(ctx, c.Collection, filter)
 	return nil
-}
-
-// noteIfEmpty writes a note if a collection has no documents. It explains an empty result, which
-// the API also returns for a mistyped name.
-func (s *Session) noteIfEmpty(ctx context.Context, name string) {
-	for range s.Documents(name).Find(ctx, nil, client.Limit(1)) { //nolint:errcheck // see below
-		return // also after an error: a token may write what it cannot read
-	}
-	fmt.Fprintf(s.Stderr, "note: the collection %s has no documents; kissvdb doc list shows the others\n", name)
 }
 
 // chooseOne returns an error unless exactly one of id, filter and all is given.
@@ -181,12 +171,12 @@ func (s *Session) printDeletedCount(deleted int, err error, noun string) error {
 
 // FindDocuments prints documents that match a filter.
 type FindDocuments struct {
-	Collection string   `arg:"" help:"Name of the collection."`
-	Filter     string   `arg:"" optional:"" help:"What the fields must be, in JSON. Without it, all documents match."`
-	Sort       []string `placeholder:"FIELD" help:"Fields to sort by. A minus before a field reverses its order."`
-	Fields     []string `placeholder:"FIELD" help:"Fields to print. In CSV, each is a column."`
-	Limit      int64    `min:"0" max:"1000000000" default:"0" help:"How many documents to print; 0 = all."`
-	Count      bool     `help:"Only print how many match."`
+	Collection string     `arg:"" help:"Name of the collection."`
+	Filter     string     `arg:"" optional:"" help:"What the fields must be, in JSON. Without it, all documents match."`
+	Sort       SortFields `placeholder:"FIELD,..." help:"Fields to sort by. A minus before a field reverses its order."`
+	Fields     []string   `placeholder:"FIELD" help:"Fields to print. In CSV, each is a column."`
+	Limit      int64      `min:"0" max:"1000000000" default:"0" help:"How many documents to print; 0 = all."`
+	Count      bool       `help:"Only print how many match."`
 	Reading
 }
 
@@ -209,6 +199,9 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 		if err != nil {
 			return err
 		}
+		if count == 0 {
+			s.noteArrays(ctx, c.Collection, filter)
+		}
 		return s.Out.Note(map[string]int{"count": count}, "%d", count)
 	}
 	var options []client.FindOption
@@ -225,7 +218,7 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 	if err != nil || found {
 		return err
 	}
-	s.noteIfEmpty(ctx, c.Collection)
+	s.explainNoMatch(ctx, c.Collection, filter)
 	return nil
 }
 

@@ -40,14 +40,14 @@ func (c *InsertDocument) Run(ctx context.Context, s *Session) error {
 
 // UpdateDocuments changes the first documents that match a filter.
 type UpdateDocuments struct {
-	Collection string   `arg:"" help:"Name of the collection."`
-	Filter     string   `arg:"" help:"What the fields must be, in JSON."`
-	Set        string   `placeholder:"JSON" help:"Fields and their new values."`
-	Unset      []string `placeholder:"FIELD" help:"Fields to remove."`
-	Add        string   `placeholder:"JSON" help:"Fields and the numbers to add to them."`
-	Sort       []string `placeholder:"FIELD" help:"Fields that decide which matches are first. A minus before a field reverses its order."`
-	Limit      int64    `min:"1" max:"1000" default:"1" help:"How many documents to change at most."`
-	Upsert     bool     `help:"Create the document if it does not exist. The filter must name only its $id."`
+	Collection string     `arg:"" help:"Name of the collection."`
+	Filter     string     `arg:"" help:"What the fields must be, in JSON."`
+	Set        string     `placeholder:"JSON" help:"Fields and their new values."`
+	Unset      []string   `placeholder:"FIELD" help:"Fields to remove."`
+	Add        string     `placeholder:"JSON" help:"Fields and the numbers to add to them."`
+	Sort       SortFields `placeholder:"FIELD,..." help:"Fields that decide which matches are first. A minus before a field reverses its order."`
+	Limit      int64      `min:"1" max:"1000" default:"1" help:"How many documents to change at most."`
+	Upsert     bool       `help:"Create the document if it does not exist. The filter must name only its $id."`
 
 	ExpectDocuments *uint16 `placeholder:"N" help:"Write nothing, and exit with code 4, unless exactly so many documents are changed."`
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alecthomas/kong"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -105,4 +106,17 @@ func (s *Session) filter(name, argument string) (filter client.Filter, err error
 	}
 	err = s.decode(name, argument, `a filter such as {"city":"Oslo"}`, &filter)
 	return filter, err
+}
+
+// SortFields is the value of --sort. The parser's own lists take a minus after a comma for a flag.
+type SortFields []string
+
+// Decode implements kong.MapperValue.
+func (s *SortFields) Decode(ctx *kong.DecodeContext) error {
+	var list string
+	if err := ctx.Scan.PopValueInto("fields", &list); err != nil {
+		return err
+	}
+	*s = append(*s, kong.SplitEscaped(list, ',')...)
+	return nil
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,6 +19,8 @@ import (
 type Ranking struct {
 	Language string   `placeholder:"LANGUAGE" help:"Find other forms of the words, and ignore stop words: english, spanish and others."`
 	In       []string `placeholder:"FIELD[=WEIGHT]" help:"Fields to search, such as title=3,body. Without it, all."`
+	Prefix   bool     `help:"The last word may be unfinished."`
+	Match    string   `placeholder:"any|all" help:"Which of the words must match. Without it, any."`
 }
 
 // weighted matches a field with a weight, also as other search engines write it: title^3, title:3.
@@ -47,11 +51,12 @@ type SearchDocuments struct {
 	Collection string   `arg:"" help:"Name of the collection."`
 	Text       []string `arg:"" optional:"" help:"A question or some words. With -, the standard input. Without it, all documents match."`
 	Ranking
-	Filter string   `placeholder:"JSON" help:"Only search documents that match."`
-	Fields []string `placeholder:"FIELD" help:"Fields to print."`
-	Facets []string `placeholder:"FIELD" help:"Fields whose values are counted over all matches."`
-	Limit  int64    `min:"1" max:"1000000" default:"20" help:"How many documents to print."`
-	Offset int64    `min:"0" max:"10000" default:"0" help:"How many of the best to skip."`
+	Filter string     `placeholder:"JSON" help:"Only search documents that match."`
+	Sort   SortFields `placeholder:"FIELD,..." help:"Fields to sort by, as in doc find; '-$$score' is the relevance."`
+	Fields []string   `placeholder:"FIELD" help:"Fields to print."`
+	Facets []string   `placeholder:"FIELD" help:"Fields whose values are counted over all matches."`
+	Limit  int64      `min:"1" max:"1000000" default:"20" help:"How many documents to print."`
+	Offset int64      `min:"0" max:"10000" default:"0" help:"How many of the best to skip."`
 	Reading
 }
 
@@ -70,7 +75,8 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	search := client.TextSearch{
-		Text: string(text), Language: c.Language, Fields: c.Fields, Facets: c.Facets,
+		Text: string(text), Language: c.Language, Prefix: c.Prefix, Match: client.Match(c.Match),
+		Sort: c.Sort, Fields: c.Fields, Facets: c.Facets,
 		Limit: int(c.Limit), Offset: int(c.Offset), Highlight: true,
 	}
 	if search.In, err = c.weights(); err != nil {
@@ -88,11 +94,20 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintf(s.Stderr, "warning: the node returns at most %s (MAX_DOC_FIND); --offset %d continues\n",
 			results.Count(n, "hit"), search.Offset+n)
 	}
-	if err := c.print(s.Out, &found); err != nil || found.Count > 0 {
+	if err := c.print(s.Out, &found); err != nil {
 		return err
 	}
-	s.noteIfEmpty(ctx, c.Collection)
+	if found.Count > 0 || !s.explainNoMatch(ctx, c.Collection, search.Filter) {
+		s.noteUnknownFields(ctx, c.Collection, "--in", unmatched(search.In, found.Hits))
+	}
 	return nil
+}
+
+// unmatched returns those of some fields that no highlight of the hits is known to be in.
+func unmatched(fields map[string]float64, hits []client.DocumentHit) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(fields)), func(field string) bool {
+		return slices.ContainsFunc(hits, func(hit client.DocumentHit) bool { return hit.Highlights[field] != nil })
+	})
 }
 
 // hitJSON is the JSON output for a hit, in the form of the API.
@@ -116,14 +131,7 @@ func (c *SearchDocuments) print(out *results.Printer, found *client.SearchResult
 	if out.Format == results.JSON {
 		return out.Line(searchJSON{hits, found.Count, found.Facets})
 	}
-	rows := out.Rows("ID", "SCORE", "FIELD", "TEXT")
-	for _, hit := range hits {
-		field, text := snippet(&hit.DocumentHit)
-		if err := rows.Add(hit, hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), field, text); err != nil {
-			return err
-		}
-	}
-	err := rows.Close()
+	err := printHits(out, hits)
 	if err == nil && out.Tabular() {
 		err = out.Text(fmt.Sprintf("%d of %s", len(hits), results.Count(found.Count, "match")))
 	}
@@ -134,6 +142,28 @@ func (c *SearchDocuments) print(out *results.Printer, found *client.SearchResult
 		return out.Line(searchJSON{Count: found.Count, Facets: found.Facets})
 	}
 	return c.printFacets(out, found.Facets)
+}
+
+// printHits prints a row for each hit. Only a table has titles, since programs count the other columns.
+func printHits(out *results.Printer, hits []hitJSON) error {
+	const titleColumn = 2
+	columns := []string{"ID", "SCORE", "FIELD", "TEXT"}
+	titled := out.Tabular() && slices.ContainsFunc(hits, func(hit hitJSON) bool { return title(hit.Doc) != "" })
+	if titled {
+		columns = slices.Insert(columns, titleColumn, "TITLE")
+	}
+	rows := out.Rows(columns...)
+	for _, hit := range hits {
+		field, text := snippet(&hit.DocumentHit)
+		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), field, text}
+		if titled {
+			cells = slices.Insert(cells, titleColumn, title(hit.Doc))
+		}
+		if err := rows.Add(hit, cells...); err != nil {
+			return err
+		}
+	}
+	return rows.Close()
 }
 
 func (c *SearchDocuments) printFacets(out *results.Printer, facets map[string][]client.FacetValue) error {
@@ -185,7 +215,7 @@ func (*SearchVectors) Help() string {
 func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	vectors := s.Vectors(c.Collection)
 	search := client.Search{
-		Text: c.Text, Language: c.Language,
+		Text: c.Text, Language: c.Language, Prefix: c.Prefix, Match: client.Match(c.Match),
 		K: int(c.K), Exact: c.Exact, MinScore: c.MinScore,
 		WithMeta: true, WithVector: c.IncludeVector,
 	}
@@ -194,6 +224,8 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 		return &ArgumentError{"<vector>, --like", "give one of them"}
 	case c.Text == "" && (c.Language != "" || c.In != nil):
 		return &ArgumentError{"--language, --in", "need --text"}
+	case c.Text == "" && (c.Prefix || c.Match != ""):
+		return &ArgumentError{"--prefix, --match", "need --text"}
 	case c.Like != "":
 		like, err := vectors.Get(ctx, c.Like)
 		if err != nil {

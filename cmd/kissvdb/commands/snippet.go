@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +16,20 @@ const (
 	snippetLead   = 16  // before its first match
 	snippetWindow = 50  // whose matches are compared: about what a narrow terminal shows
 	snippetLength = 200 // in all
+	titleLength   = 40
 )
+
+// title returns the beginning of the first string of a document that is named like a title, or "".
+func title(doc json.RawMessage) string {
+	var named struct{ Title, Name, Headline, Subject, Label string }
+	_ = json.Unmarshal(doc, &named) // members of other types stay empty
+	text := cmp.Or(named.Title, named.Name, named.Headline, named.Subject, named.Label)
+	line := []rune(strings.Join(strings.Fields(text), " "))
+	if len(line) > titleLength {
+		return string(line[:titleLength]) + "…"
+	}
+	return string(line)
+}
 
 // snippet returns the passage of a hit that matches best, as one line with the matches in
 // brackets, and the field that contains it. Without a match, it returns the document.

@@ -12,16 +12,16 @@ import (
 
 // Watch prints changes as they happen.
 type Watch struct {
-	Prefix     string   `arg:"" optional:"" help:"Only keys that begin with this."`
-	Since      string   `placeholder:"OFFSET" help:"Begin after this offset; also now or oldest. Without it, the last 10 changes come first."`
-	Types      []string `placeholder:"TYPE" help:"Only events of these types, such as state_updated."`
-	Collection string   `placeholder:"NAME" help:"Only documents and vectors of this collection."`
-	Filter     string   `placeholder:"JSON" help:"With --collection: only documents that match, and vectors by their metadata."`
-	Tables     []string `placeholder:"TABLE" help:"Only changes of these SQL tables."`
-	Snapshot   bool     `help:"Begin with what there is."`
-	First      int64    `min:"0" max:"1000000000" default:"0" placeholder:"N" help:"With --collection: follow only the first N documents, beginning with what there is."`
-	Sort       []string `placeholder:"FIELD" help:"With --first: fields to sort by. A minus before a field reverses its order."`
-	Limit      int64    `min:"0" max:"1000000000" default:"0" help:"End after so many events; 0 = never."`
+	Prefix     string     `arg:"" optional:"" help:"Only keys that begin with this."`
+	Since      string     `placeholder:"OFFSET" help:"Begin after this offset; also now or oldest. Without it, the last 10 changes come first."`
+	Types      []string   `placeholder:"TYPE" help:"Only events of these types, such as state_updated."`
+	Collection string     `placeholder:"NAME" help:"Only documents and vectors of this collection."`
+	Filter     string     `placeholder:"JSON" help:"With --collection: only documents that match, and vectors by their metadata."`
+	Tables     []string   `placeholder:"TABLE" help:"Only changes of these SQL tables."`
+	Snapshot   bool       `help:"Begin with what there is."`
+	First      int64      `min:"0" max:"1000000000" default:"0" placeholder:"N" help:"With --collection: follow only the first N documents, beginning with what there is."`
+	Sort       SortFields `placeholder:"FIELD,..." help:"With --first: fields to sort by. A minus before a field reverses its order."`
+	Limit      int64      `min:"0" max:"1000000000" default:"0" help:"End after so many events; 0 = never."`
 }
 
 // Help returns the long text of --help.
