@@ -55,18 +55,22 @@ type importCommand struct {
 	Into string `arg:"" help:"Where to import to: state (keys), doc/NAME (documents), vector/NAME (vectors), sql (a whole SQL database) or sql/TABLE."`
 	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2."`
 
-	Format    string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard input has jsonl or a dump."`
-	IDColumn  string `name:"id-column" placeholder:"NAME" help:"Column or member with the ids. In a table also its number, from 1."`
-	NewIDs    bool   `name:"new-ids" help:"Give each row a new id."`
-	Columns   string `placeholder:"NAME,..." help:"Names of the columns of a table that has no header."`
-	Types     string `placeholder:"NAME=KIND,..." help:"Kinds of columns in a table: text, number or json. A kind without a name is for all columns."`
-	Decimal   string `placeholder:"CHARACTER" help:"Decimal separator of the numbers in a table: . or ,"`
-	Delimiter string `placeholder:"CHARACTER" help:"What separates the cells of a table: a character or tab."`
-	Quotes    string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`
-	Plain     bool   `help:"Keep an apostrophe before a formula, which otherwise is a mark of export."`
-	Encoding  string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
-	Metric    string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, dot or euclidean."`
-	Resume    bool   `help:"Continue an import of this file that was interrupted."`
+	Format       string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard input has jsonl or a dump."`
+	IDColumn     string `name:"id-column" placeholder:"NAME" help:"Column or member with the ids. In a table also its number, from 1."`
+	NewIDs       bool   `name:"new-ids" help:"Give each row a new id."`
+	Records      string `placeholder:"PATH" help:"Array of a JSON file that holds the rows, such as result.points."`
+	VectorColumn string `placeholder:"NAME" help:"Column or member with the vectors."`
+	ExtendedJSON bool   `name:"extended-json" help:"Convert the values of mongoexport to plain ones, also if the ids are strings."`
+	Null         string `placeholder:"TEXT" help:"Cell of a table that stands for null."`
+	Columns      string `placeholder:"NAME,..." help:"Names of the columns of a table that has no header."`
+	Types        string `placeholder:"NAME=KIND,..." help:"Kinds of columns in a table: text, number or json. A kind without a name is for all columns."`
+	Decimal      string `placeholder:"CHARACTER" help:"Decimal separator of the numbers in a table: . or ,"`
+	Delimiter    string `placeholder:"CHARACTER" help:"What separates the cells of a table: a character or tab."`
+	Quotes       string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`
+	Plain        bool   `help:"Keep an apostrophe before a formula, which otherwise is a mark of export."`
+	Encoding     string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
+	Metric       string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, dot or euclidean."`
+	Resume       bool   `help:"Continue an import of this file that was interrupted."`
 
 	SkipExisting bool `help:"Keep what exists: skip rows whose id, or whose primary or unique key in SQL, is in use."`
 }
@@ -92,6 +96,7 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal,
 		IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
 		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
+		Records: c.Records, VectorColumn: c.VectorColumn, ExtendedJSON: c.ExtendedJSON, Null: c.Null,
 		SkipExisting: c.SkipExisting, Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if err != nil && done.Written == 0 {

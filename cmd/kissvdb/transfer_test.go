@@ -20,7 +20,7 @@ func TestExportAndImport(t *testing.T) {
 		code           int
 		stdout, stderr string
 	}{
-		{"import doc/books " + file, exitError, "doc/books: 1 row written\n", "line 3: has no id: --id-column names the column that has it\nkissvdb: rejected 1 of 2 rows\n"},
+		{"import doc/books " + file, exitError, "doc/books: 1 row written\n", "line 3: has no id: --id-column names the column that has it, and --new-ids generates ids\nkissvdb: rejected 1 of 2 rows\n"},
 		{"export doc/books -o " + copied, exitOK, copied + ": 1 row\n", ""},
 		{"export doc/books", exitOK, `{"_id":"1","id":1,"title":"Ficciones"}` + "\n", ""},
 		{"export doc/boks", exitOK, "", "note: the collection boks has no documents; kissvdb doc list shows the others\n"},

@@ -14,6 +14,9 @@ var missing = map[string]bool{
 	"-": true, "–": true, "?": true,
 }
 
+// databaseNull is how the text formats of PostgreSQL and MySQL write NULL.
+const databaseNull = `\N`
+
 // phoneNumber matches an international phone number.
 var phoneNumber = regexp.MustCompile(`^\+\d( ?\d){6,}$`)
 
@@ -41,6 +44,7 @@ type column struct {
 	plus        bool    // some number has a plus sign
 	quantity    bool    // some number is negative or has a fraction
 	placeholder cellRef // the first cell that is in missing
+	null        cellRef // the first cell that is databaseNull
 	ambiguous   cellRef // the first cell that is a different number in each notation
 	notations   [2]numberSummary
 	json        jsonSummary
@@ -50,6 +54,8 @@ type column struct {
 // cellRef is the first cell of its kind.
 type numberSummary struct {
 	numbers   int
+	integers  int     // numbers without a fraction or an exponent
+	integral  bool    // some other number may have the value of an integer
 	exclusive bool    // some number is invalid in the other notation
 	certain   bool    // some number has both separators
 	first     cellRef // a number
@@ -91,6 +97,9 @@ func (c *column) add(line int, cell string) {
 	}
 	c.used = true
 	c.json.add(line, cell)
+	if cell == databaseNull {
+		c.null.set(line, cell)
+	}
 	if missing[cell] {
 		c.placeholder.set(line, cell)
 		return
@@ -131,6 +140,11 @@ func (c *column) addNumber(line int, cell string, n number, in notation, exclusi
 	s.numbers++
 	if s.numbers == 1 {
 		s.scale = len(n.fraction)
+	}
+	if n.fraction == "" && n.exponent == "" {
+		s.integers++
+	} else if n.exponent != "" || strings.Trim(n.fraction, "0") == "" {
+		s.integral = true
 	}
 	s.first.set(line, cell)
 	s.exclusive = s.exclusive || exclusive
@@ -191,6 +205,24 @@ func (j *jsonSummary) encoded() bool {
 	d := j.decoded
 	return j.strings < j.cells || j.fragile || d.json.valid == d.json.cells ||
 		!d.textual(decimalPoint) || !d.textual(decimalComma)
+}
+
+// sqlType returns the declared type for the values of a conversion. It is empty if each type would
+// change some of them.
+func (c *column) sqlType(how conversion) string {
+	switch s := &c.notations[how.notation]; {
+	case how.columnType == typeText:
+		return "TEXT"
+	case s.numbers == 0 || s.numbers < c.cells || s.long.found():
+		return ""
+	case s.integers == s.numbers:
+		return "INTEGER"
+	case s.integers == 0:
+		return "REAL"
+	case !s.integral:
+		return "NUMERIC"
+	}
+	return ""
 }
 
 // mostlyNumbers reports whether more than half of the cells are numbers.

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-var errNoID = errors.New("has no id: --id-column names the column that has it")
+var errNoID = errors.New("has no id: --id-column names the column that has it, and --new-ids generates ids")
 
 // An idReader sets the id of each row.
 type idReader struct {
@@ -49,9 +49,6 @@ func (in *idReader) identify(r *row) (err error) {
 	return err
 }
 
-// mongoWrappers are the types of MongoDB's Extended JSON that can be an id.
-var mongoWrappers = []string{"$oid", "$uuid", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
-
 // idText returns an id as text: a string's contents, or a number as it is written.
 func idText(value jsontext.Value) (string, error) {
 	switch value.Kind() {
@@ -60,9 +57,8 @@ func idText(value jsontext.Value) (string, error) {
 	case '0':
 		return string(value), nil
 	}
-	members, err := parseObject(value)
-	if err == nil && len(members) == 1 && slices.Contains(mongoWrappers, members[0].name) {
-		return idText(members[0].value)
+	if plain, changed := unwrapAll(value, 0); changed {
+		return idText(plain)
 	}
 	return "", fmt.Errorf("the id must be text or a number, not %s", clip(value))
 }

@@ -16,17 +16,21 @@ type Import struct {
 	Stdin  io.Reader
 
 	// These override what is detected from the file; empty = detect.
-	Format    string
-	Encoding  string
-	Delimiter string
-	Decimal   string // . or ,
-	Quotes    string // csv or none
-	Columns   string // names of the columns of a table without a header, such as id,name
-	IDColumn  string // a name, or in a table a number from 1
-	Types     string // such as price=number,zip=text
-	Metric    string // of a new collection of vectors: cosine, which is the default, dot or euclidean
-	NewIDs    bool   // generate an id for each row
-	Plain     bool   // an apostrophe before a formula is text, not a mark
+	Format       string
+	Encoding     string
+	Delimiter    string
+	Decimal      string // . or ,
+	Quotes       string // csv or none
+	Columns      string // names of the columns of a table without a header, such as id,name
+	IDColumn     string // a name, or in a table a number from 1
+	VectorColumn string
+	Records      string // the path of the array that has the rows of a JSON file, such as result.points
+	Null         string // the cell of a table that stands for null
+	Types        string // such as price=number,zip=text
+	Metric       string // of a new collection of vectors: cosine, which is the default, dot or euclidean
+	NewIDs       bool   // generate an id for each row
+	Plain        bool   // an apostrophe before a formula is text, not a mark
+	ExtendedJSON bool   // the file is of mongoexport
 
 	SkipExisting bool // a row whose id or key exists is not written
 
@@ -81,6 +85,11 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 	if im.NewIDs && (im.IDColumn != "" || run.model.ids() == nil) {
 		return Result{}, &OptionError{"--new-ids", "is for keys, documents and vectors, and excludes --id-column"}
 	}
+	if v, ok := run.model.(*vectors); ok {
+		v.column = im.VectorColumn
+	} else if im.VectorColumn != "" {
+		return Result{}, &OptionError{"--vector-column", "is for vector/NAME"}
+	}
 	if run.src, err = openSource(im.File, im.Stdin); err != nil {
 		return Result{}, err
 	}
@@ -101,6 +110,9 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 }
 
 func (im *importer) load(ctx context.Context, format format) error {
+	if format != formatJSON && format != formatJSONLines && (im.Records != "" || im.ExtendedJSON) {
+		return &OptionError{"--records, --extended-json", "are for JSON"}
+	}
 	if format != formatNPY && format != formatSQLite {
 		if err := im.src.setEncoding(im.Encoding, im.notes); err != nil {
 			return err
@@ -137,14 +149,7 @@ func (im *importer) open(format format) (in rowReader, err error) {
 		im.unit = "row"
 		in, err = openNPY(im.src, im.File)
 	case formatJSON, formatJSONLines:
-		if im.Delimiter+im.Decimal+im.Quotes+im.Columns+im.Types != "" {
-			return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types",
-				"are for tables, not for JSON"}
-		}
-		var isFrame bool
-		if in, isFrame = newJSON(im.src.text(), im.IDColumn == indexMember, im.notes); isFrame {
-			im.unit = "row"
-		}
+		in, err = im.openJSON(format, ids.names != nil)
 	default:
 		in, err = im.openTable(format, ids)
 	}
@@ -155,11 +160,30 @@ func (im *importer) open(format format) (in rowReader, err error) {
 	return ids, nil
 }
 
+// openJSON returns the rows of a JSON file. needsID says whether they must have ids.
+func (im *importer) openJSON(format format, needsID bool) (in rowReader, err error) {
+	if im.Delimiter+im.Decimal+im.Quotes+im.Columns+im.Types+im.Null != "" {
+		return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types, --null",
+			"are for tables, not for JSON"}
+	}
+	path, err := im.findRecords(format, needsID)
+	if err != nil {
+		return nil, err
+	}
+	var isFrame bool
+	if path != "" {
+		in, err = openRecords(im.src, path)
+	} else if in, isFrame = newJSON(im.src.text(), im.IDColumn == indexMember, im.notes); isFrame {
+		im.unit = "row"
+	}
+	return &extendedRows{rowReader: in, convert: im.ExtendedJSON, notes: im.notes}, err
+}
+
 // openTable returns the rows of a table, and points ids at its id column.
 func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	o := &tableOptions{
 		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes,
-		columnNames: splitNames(im.Columns), plain: im.Plain,
+		columnNames: splitNames(im.Columns), plain: im.Plain, null: im.Null,
 		ids: ids.names, notes: im.notes, progress: im.progress,
 	}
 	o.sql, _ = im.model.(*sqlTable)

@@ -115,8 +115,11 @@ func (j *jsonValues) next() (row, error) {
 	j.feed.recordBytes = 0
 	kind := j.decoder.PeekKind()
 	if j.array && kind == ']' {
-		if _, err := j.decoder.ReadToken(); err != nil {
-			return row{}, j.wrap(err)
+		for j.decoder.StackDepth() > 0 { // the array may be within objects
+			j.feed.recordBytes = 0
+			if _, err := j.decoder.ReadToken(); err != nil {
+				return row{}, j.wrap(err)
+			}
 		}
 		if _, err := j.decoder.ReadToken(); !errors.Is(err, io.EOF) {
 			return row{}, fmt.Errorf("line %d: there is more text after the array", j.line())

@@ -58,8 +58,23 @@ func (im *importer) openSQLite(path, mode string) (*sqliteFile, error) {
 	return f, err
 }
 
+// foreignDumps has what the beginning of a dump of another system contains, and SQLite cannot run.
+var foreignDumps = map[string]*regexp.Regexp{
+	"PostgreSQL": regexp.MustCompile(`(?m)\A(\s|--.*|\\.*)*^SET [a-z_]+ = `),
+	"MySQL or MariaDB": regexp.MustCompile(
+		`(?ms)\A\s*(-- (MySQL|MariaDB|phpMyAdmin)|/\*M?!\d{5}).*(\) ENGINE=|^LOCK TABLES )`),
+}
+
+const exportTables = "export each table as CSV with a header, and import that into sql/TABLE"
+
 // loadScript imports a script, such as a dump.
 func (im *importer) loadScript(ctx context.Context) error {
+	head, _ := im.src.text().Peek(headBytes) // reading the script repeats an error
+	for system, pattern := range foreignDumps {
+		if pattern.Match(head) {
+			return fmt.Errorf("the file is a dump of %s, whose SQL is not that of SQLite: %s", system, exportTables)
+		}
+	}
 	s, err := im.stage(ctx)
 	small := im.src.size < maxScript
 	switch {

@@ -62,6 +62,9 @@ func (s *source) open(path string, stdin io.Reader) error {
 	if err != nil {
 		return err
 	}
+	if info.IsDir() {
+		return fmt.Errorf("%s is a directory: import its files one at a time", path)
+	}
 	if !info.Mode().IsRegular() {
 		return s.spool(file)
 	}

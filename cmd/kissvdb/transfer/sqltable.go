@@ -16,13 +16,14 @@ import (
 )
 
 // sqlTable is the model of an SQL table. A row is inserted. A table that does not exist
-// is created, with untyped columns.
+// is created.
 type sqlTable struct {
-	name    string
-	notes   io.Writer
-	columns map[string]sqlColumn // by foldName
-	created bool
-	warned  bool // about a value that cannot be preserved
+	name     string
+	notes    io.Writer
+	columns  map[string]sqlColumn // by foldName
+	newTypes map[string]string    // the declared types for the columns of a new table, as far as they are known
+	created  bool
+	warned   bool // about a value that cannot be preserved
 }
 
 // sqlColumn is the declaration of a column. The zero value accepts everything.
@@ -99,7 +100,7 @@ func (*sqlTable) stripsID(string) bool { return false }
 
 // describe reads the column declarations. It must be called before the other methods.
 func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
-	t.columns = map[string]sqlColumn{}
+	t.columns, t.newTypes = map[string]sqlColumn{}, map[string]string{}
 	query := "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL'" +
 		" FROM pragma_table_xinfo(" + literal(quote(t.name)) + ")"
 	for r, err := range (cluster{c}).query(ctx, query) {
@@ -163,7 +164,8 @@ func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) e
 
 // addColumn adds a column, and creates the table with the first one.
 func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string) error {
-	table, column := sqlite3.QuoteIdentifier(t.name), sqlite3.QuoteIdentifier(name)
+	table := sqlite3.QuoteIdentifier(t.name)
+	column := strings.TrimSpace(sqlite3.QuoteIdentifier(name) + " " + t.newTypes[name])
 	sql := "ALTER TABLE " + table + " ADD COLUMN " + column
 	if !t.created {
 		sql = "CREATE TABLE " + table + " (" + column + ")"

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
@@ -25,6 +27,7 @@ type tableOptions struct {
 	quotes      string
 	types       columnTypes
 	columnNames []string  // if the file has no header
+	null        string    // the cell that stands for null
 	plain       bool      // the file has no formula marks
 	ids         []string  // columns that may hold the id, in order of preference
 	sql         *sqlTable // the destination; nil = not SQL
@@ -99,6 +102,13 @@ func (t *table) inferTypes(columns []column) error {
 		if err != nil {
 			return err
 		}
+		if null := columns[i].null; null.found() && r.columnType == typeText && t.types.of(name) == "" {
+			fmt.Fprintf(t.notes, "warning: line %d, column %s: %s is read as text: --null '%[3]s' reads it as null\n",
+				null.line, name, null.cell)
+		}
+		if t.sql != nil {
+			t.sql.newTypes[name] = columns[i].sqlType(r)
+		}
 		t.conversions = append(t.conversions, r)
 		t.template = append(t.template, newMember(name, nil))
 	}
@@ -156,7 +166,7 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 			return nil, err
 		}
 		for i, c := range r.cells[:min(len(r.cells), len(columns))] {
-			if r.err == nil {
+			if r.err == nil && !t.isNull(c) {
 				columns[i].add(r.line, c.text())
 				formulas.add(c.text())
 			}
@@ -199,6 +209,8 @@ func (t *table) rectangular() bool {
 	}
 }
 
+func (t *table) isNull(c cell) bool { return t.null != "" && !c.quoted && c.text() == t.null }
+
 func (t *table) unmark(cell string) string {
 	if t.marked && isMarked(cell) {
 		return cell[1:]
@@ -227,9 +239,12 @@ func (t *table) next() (row, error) {
 			continue
 		}
 		m := t.template[i]
-		if m.value, err = t.conversions[i].value(text); err != nil {
+		if t.isNull(c) {
+			m.value = jsontext.Value("null")
+		} else if m.value, err = t.conversions[i].value(text); err != nil {
 			r.err = fmt.Errorf("column %s: %w", m.name, err)
-		} else if m.value != nil {
+		}
+		if m.value != nil {
 			r.members = append(r.members, m)
 		}
 	}

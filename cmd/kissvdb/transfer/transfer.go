@@ -13,6 +13,7 @@
 //	column.go, infer.go, number.go     inferring column types
 //	tablewriter.go, formula.go         writing tables
 //	json.go, dataframe.go              JSON, and pandas DataFrames in JSON
+//	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
 //	sql.go, dump.go, sqlitefile.go     SQL values, schemas and dumps
 //	load.go, script.go, filedump.go    importing SQL scripts and SQLite files

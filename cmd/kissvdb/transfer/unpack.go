@@ -81,6 +81,8 @@ func (s *source) checkReadable() error {
 		what = "Parquet (.parquet)"
 		how = `convert it to JSON Lines or CSV, for example with: ` +
 			`duckdb -c "COPY (FROM read_parquet('FILE')) TO 'rows.jsonl'"`
+	case s.hasMagic(0, "PGDMP"):
+		what, how = "an archive of pg_dump", exportTables
 	case s.hasMagic(0, "ARROW1\x00"):
 		what = "Arrow (.arrow or .feather)"
 		how = "convert it to JSON Lines or CSV, for example with pandas.read_feather"

@@ -20,11 +20,13 @@ import (
 // vectors is the model of a vector collection. A row has an id, a vector and metadata.
 // Any other members are metadata too.
 type vectors struct {
-	name   string
-	metric client.Metric // for a new collection; "" = cosine
-	dim    int           // likewise; 0 = that of the first vector
-	notes  io.Writer
-	exists bool
+	name     string
+	metric   client.Metric // for a new collection; "" = cosine
+	dim      int           // likewise; 0 = that of the first vector
+	column   string        // the member with the vector; "" = one of vectorNames
+	notes    io.Writer
+	examined bool // chooseColumn has seen a row with a vector
+	exists   bool
 }
 
 // Member names that other programs use.
@@ -41,6 +43,9 @@ func (*vectors) ids() []string        { return []string{"id", idMember} }
 func (*vectors) stripsID(string) bool { return true }
 
 func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) error {
+	if err := v.chooseColumn(batch); err != nil {
+		return err
+	}
 	if v.exists {
 		return nil
 	}
@@ -72,6 +77,38 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 	return err
 }
 
+// chooseColumn finds the vectors in a file that has none of vectorNames, if only one member has any.
+func (v *vectors) chooseColumn(batch []row) error {
+	for i := 0; i < len(batch) && v.column == "" && !v.examined; i++ {
+		r := &batch[i]
+		if r.vector != nil || r.find(vectorNames...) >= 0 {
+			v.examined = true
+			break
+		}
+		var names []string
+		for _, m := range r.members {
+			if looksLikeVector(m.value) {
+				names = append(names, m.name)
+			}
+		}
+		switch {
+		case len(names) == 1:
+			v.column = names[0]
+			fmt.Fprintf(v.notes, "The vectors are in the column %s.\n", v.column)
+		case len(names) > 1:
+			return fmt.Errorf("line %d: the columns %s have vectors: --vector-column names the one to import",
+				r.line, strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
+// looksLikeVector reports whether a value is several numbers in brackets.
+func looksLikeVector(value jsontext.Value) bool {
+	vector, err := parseVector(value)
+	return err == nil && len(vector) > 1 && (value.Kind() == '[' || strings.HasPrefix(unquote(value), "["))
+}
+
 func (v *vectors) write(b *batch, r row) error {
 	point, err := v.point(r)
 	switch {
@@ -90,7 +127,11 @@ func (v *vectors) point(r row) (point client.Point, err error) {
 	point.ID = r.id
 	point.Vector = r.vector
 	if point.Vector == nil {
-		if point.Vector, err = parseVector(r.take(vectorNames...)); err != nil {
+		names := vectorNames
+		if v.column != "" {
+			names = []string{v.column}
+		}
+		if point.Vector, err = parseVector(r.take(names...)); err != nil {
 			return point, err
 		}
 	}
@@ -133,11 +174,13 @@ func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	return appendObject(nil, members), nil
 }
 
+var errNoVector = errors.New("has no vector: --vector-column names the column that has it")
+
 // parseVector parses an array of numbers, or a string that holds one, such as "[0.1
 // 0.2]".
 func parseVector(value jsontext.Value) ([]float32, error) {
 	if value == nil {
-		return nil, errors.New("has no vector")
+		return nil, errNoVector
 	}
 	list := string(value)
 	if value.Kind() == '"' {

@@ -129,7 +129,7 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 		`{"id":"a","vector":[1,null]}`:                     `the vector has null, which is not a 32-bit number`,
 		`{"id":"a","vector":[[1],[2]]}`:                    `the vector has [1], which is not a 32-bit number`,
 		`{"id":"a","vector":[1e39]}`:                       `the vector has 1e39, which is not a 32-bit number`,
-		`{"id":"a","title":"b"}`:                           `has no vector`,
+		`{"id":"a","title":"b"}`:                           errNoVector.Error(),
 		`{"id":"a","vector":[1],"meta":{"b":1},"title":2}`: `a [1] {"b":1,"title":2}`,
 		`{"id":"a","vector":[1],"meta":null,"title":2}`:    `a [1] {"title":2}`,
 		`{"id":"a","vector":[1],"meta":{"b":1},"b":2}`:     `has different values for b in the metadata and beside it`,

@@ -82,6 +82,7 @@ type writer struct {
 	*importer
 	ids      idLines
 	existing idSet // see dropExisting; nil = not read
+	repeats  repeats
 
 	rows     []row // not yet written
 	bytes    int
@@ -90,7 +91,8 @@ type writer struct {
 
 // copy writes the rows that follow the checkpoint.
 func (im *importer) copy(ctx context.Context, in rowReader) error {
-	w := &writer{importer: im, ids: newIDLines()}
+	w := &writer{importer: im, ids: newIDLines(), repeats: repeats{}}
+	defer w.repeats.report(im.notes, im.unit)
 	for n := 0; ; n++ {
 		r, err := in.next()
 		if err != nil {
@@ -310,7 +312,9 @@ func (w *writer) reject(r *row, err error) {
 		return
 	}
 	w.checkpoint.Rejected++
-	fmt.Fprintf(w.notes, "%s: %v\n", w.where(r), err)
+	if !w.repeats.add(r.line, err) {
+		fmt.Fprintf(w.notes, "%s: %v\n", w.where(r), err)
+	}
 }
 
 // isRowError reports whether an error code concerns a row's data, so that the other rows
