@@ -17,6 +17,7 @@ func (p console) search() {
 	puts := []any{put("odd", map[string]any{"name": "𝄞 <b>lamp</b>", "tags": []string{hostile, "wood"}})}
 	for i := range 120 {
 		doc := map[string]any{"name": fmt.Sprint("A tall lamp for the desk, size ", i), "tags": []string{"wood", "glass"}[i%2]}
+		doc["width"], doc["rooms"] = 320+i%2, [][]string{{"hall", "study"}, {"attic"}, {"attic"}}[i%3]
 		puts = append(puts, put(fmt.Sprintf("%03d", i), doc))
 	}
 	p.post("/v1/state/batch_put", map[string]any{"operations": puts})
@@ -35,7 +36,7 @@ func (p console) search() {
 
 	p.click(hostile + "1")
 	p.wait(".rows tr:only-child .name", "odd")
-	if got := p.eval("document.querySelector('.snippet').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
+	if got := p.eval("document.querySelector('.hit .title').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
 		p.t.Errorf("the snippet is %s", got)
 	}
 	p.fill(".search [name=text]", "desk")
@@ -44,6 +45,8 @@ func (p console) search() {
 	p.wait(".count", "Matches: 120")
 	p.click("wood60")
 	p.wait(".count", "Matches: 60")
+	p.expect("[...document.querySelectorAll('.facets [role=group]')].map(facet => facet.ariaLabel).sort().join()", "rooms,tags")
+	p.typeAndSort()
 
 	spec, err := openapi3.NewLoader().LoadFromFile("../api/openapi.yaml")
 	if err != nil {
@@ -55,4 +58,28 @@ func (p console) search() {
 	if fmt.Sprint(offered) != fmt.Sprint(known) {
 		p.t.Errorf("the languages are %v, want %v", offered, known)
 	}
+}
+
+// typeAndSort searches for an unfinished word, sorts the hits, and filters them by a field of arrays.
+func (p console) typeAndSort() {
+	p.t.Helper()
+	p.click("wood60")
+	p.fill(".search [name=text]", "stu")
+	p.wait(".count", "Matches: 40")
+	p.wait(".rows tr:first-child .hit .title", "size 0")
+	p.wait(".rows tr:first-child .snippet mark", "study")
+	change := func(selector, value string) {
+		p.t.Helper()
+		p.eval(fmt.Sprintf("{ const e = document.querySelector(%q); e.value = %q; e.dispatchEvent(new Event('change')); }", selector, value))
+	}
+	change("[name=sort]", "-$id")
+	p.wait(".rows tr:first-child .name", "117")
+
+	p.fill(".search [name=text]", "lam")
+	change(".filter .code", `{"rooms":"attic"}`)
+	p.wait(".rows .empty", `{"rooms":{"$contains":"attic"}}`)
+	p.click("Add a condition")
+	change(".conditions input", "rooms")
+	change(".conditions input:nth-of-type(2)", "attic")
+	p.wait(".count", "Matches: 80")
 }

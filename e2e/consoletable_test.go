@@ -26,7 +26,7 @@ func (p console) table() {
 	p.wait("dialog .error", "Line 3: ")
 	load(big + scalar + `{"id":7,"n":2}` + "\n" + `{"_id":"x","n":1}` + "\n" + `{"_id":"x","n":3}`)
 	p.wait(".count", "Documents: 4")
-	p.expect("[...document.querySelectorAll('.rows th')].map(heading => heading.textContent).join()", ",Id,id,n,price,Value")
+	p.expect("[...document.querySelectorAll('.rows th:not(.hit)')].map(heading => heading.textContent).join()", ",Id,id,n,price,Value")
 
 	p.click("n")
 	p.expect(names, "x,7,big,scalar")

@@ -26,13 +26,26 @@ export function operand(operator, text) {
 }
 
 /**
+ * Returns what a field must be. In a field of arrays, a value is compared with the elements.
+ * @type {(operator: string, value: any, holdsArrays: boolean) => any}
+ */
+function requirement(operator, value, holdsArrays) {
+  const scalar = Object(value) !== value;
+  if (operator === '$eq' && scalar) return holdsArrays ? { $contains: value } : value;
+  if (operator === '$ne' && scalar && holdsArrays) return { $not: { $contains: value } };
+  if (operator === '$in' && holdsArrays) return { $elemMatch: { $in: value } };
+  return { [operator]: value };
+}
+
+/**
  * Returns the API filter for a conjunction of conditions.
  * @param {Condition[]} conditions
+ * @param {Set<string>} arrays the fields that hold arrays
  */
-export function toFilter(conditions) {
+function toFilter(conditions, arrays) {
   const parts = conditions.filter(([field, operator]) => field || operator === '$text').map(([field, operator, text]) => {
     const value = operand(operator, text);
-    return !field ? { [operator]: value } : { [field]: operator === '$eq' && Object(value) !== value ? value : { [operator]: value } };
+    return field ? { [field]: requirement(operator, value, arrays.has(field)) } : { [operator]: value };
   });
   const fields = parts.flatMap(Object.keys);
   return new Set(fields).size === fields.length ? Object.assign({}, ...parts) : { $and: parts };
@@ -41,9 +54,10 @@ export function toFilter(conditions) {
 /**
  * Creates a filter builder. It also shows the filter as editable JSON.
  * @param {any} filter the initial filter
+ * @param {import('./sample.js').Sample} sample
  * @param {(filter: any) => void} changed
  */
-export function filterForm(filter, changed) {
+export function filterForm(filter, sample, changed) {
   const rows = h('div', { class: 'conditions' });
   const json = h('input', { class: 'code', 'aria-label': t('Filter in JSON'), spellcheck: 'false', autocomplete: 'off',
     placeholder: '{"age":{"$gte":18}}', value: Object.keys(filter).length ? JSON.stringify(filter) : '', onchange: () => read() });
@@ -56,11 +70,12 @@ export function filterForm(filter, changed) {
       json.reportValidity();
     }
   };
-  const build = () => {
+  const build = async () => {
+    const arrays = await sample.arrays();
     const conditions = [...rows.children].map(row => (
       /** @type {Condition} */ ([...row.querySelectorAll('input, select')].map((/** @type {any} */ field) => field.value))
     ));
-    json.value = conditions.length ? JSON.stringify(toFilter(conditions)) : '';
+    json.value = conditions.length ? JSON.stringify(toFilter(conditions, arrays)) : '';
     read();
   };
   const add = () => {

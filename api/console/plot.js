@@ -3,7 +3,11 @@ import { toNumber } from './json.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 
+/** In the units of the picture. Labels have a monospaced font. */
+const HALF_WIDTH = 115, HALF_HEIGHT = 100, RADIUS = 2, LETTER_WIDTH = 4, LINE_HEIGHT = 8, DESCENT = 2;
+
 /** @typedef {{id: string, vector: number[]}} Point */
+/** @typedef {{left: number, right: number, top: number, bottom: number}} Box */
 
 /**
  * Plots vectors along their first two principal components, so that similar ones are close together.
@@ -18,18 +22,39 @@ export function plot(points, target, metric) {
   const first = principalComponent(centered, []), second = principalComponent(centered, [first]);
   const positions = centered.map(row => [dot(row, first), dot(row, second)]);
   const size = Math.max(1e-9, ...positions.flat().map(Math.abs));
-  const svg = document.createElementNS(SVG, 'svg');
-  svg.setAttribute('viewBox', '-115 -100 230 200');
-  svg.setAttribute('aria-hidden', 'true');
-  positions.forEach(([x, y], i) => {
-    const dot = document.createElementNS(SVG, 'circle'), name = document.createElementNS(SVG, 'text');
-    const [cx, cy] = [90 * x / size, 90 * y / size];
-    for (const [key, value] of Object.entries({ cx, cy, r: points[i] ? 2 : 3.5, class: points[i] ? '' : 'target' })) dot.setAttribute(key, `${value}`);
-    for (const [key, value] of Object.entries({ x: cx, y: cy - 4, 'text-anchor': 'middle' })) name.setAttribute(key, `${value}`);
-    name.textContent = points[i] && points.length <= 20 ? points[i].id.slice(0, 20) : '';
-    svg.append(dot, name);
+  const svg = element('svg', { viewBox: `${-HALF_WIDTH} ${-HALF_HEIGHT} ${2 * HALF_WIDTH} ${2 * HALF_HEIGHT}`, 'aria-hidden': 'true' });
+  const centers = positions.map(([x, y]) => [90 * x / size, 90 * y / size]);
+  const taken = centers.map(([x, y]) => ({ left: x - RADIUS, right: x + RADIUS, top: y - RADIUS, bottom: y + RADIUS }));
+  centers.forEach(([cx, cy], i) => {
+    const circle = svg.appendChild(element('circle', { cx, cy, r: points[i] ? RADIUS : 3.5, class: points[i] ? '' : 'target' }));
+    if (!points[i]) return;
+    circle.append(element('title', {}, points[i].id));
+    const text = points[i].id.slice(0, 20), box = points.length <= 20 && placeLabel(cx, cy, text, taken);
+    if (!box) return;
+    taken.push(box);
+    svg.append(element('text', { x: (box.left + box.right) / 2, y: box.bottom - DESCENT, 'text-anchor': 'middle' }, text));
   });
   return h('figure', { class: 'picture' }, svg);
+}
+
+/** @type {(name: string, attributes: Record<string, string | number>, text?: string) => SVGElement} */
+function element(name, attributes, text = '') {
+  const created = document.createElementNS(SVG, name);
+  for (const [key, value] of Object.entries(attributes)) created.setAttribute(key, `${value}`);
+  created.textContent = text;
+  return created;
+}
+
+/** Returns a free place for the label of a point: above, below or beside it. It returns undefined if there is none.
+ *  @type {(x: number, y: number, text: string, taken: Box[]) => Box | undefined} */
+function placeLabel(x, y, text, taken) {
+  const wide = text.match(/[^\0-\u2e7f]/gu)?.length ?? 0; // such as Chinese characters
+  const width = LETTER_WIDTH * (text.length + wide), gap = RADIUS + 1;
+  const centered = Math.max(-HALF_WIDTH, Math.min(x - width / 2, HALF_WIDTH - width)), middle = y - LINE_HEIGHT / 2;
+  return [[centered, y - gap - LINE_HEIGHT], [centered, y + gap], [x + gap, middle], [x - gap - width, middle]]
+    .map(([left, top]) => ({ left, top, right: left + width, bottom: top + LINE_HEIGHT }))
+    .filter(box => box.left >= -HALF_WIDTH && box.right <= HALF_WIDTH && box.top >= -HALF_HEIGHT && box.bottom <= HALF_HEIGHT)
+    .find(box => !taken.some(other => box.left < other.right && other.left < box.right && box.top < other.bottom && other.top < box.bottom));
 }
 
 /** @type {(a: number[], b: number[]) => number} */

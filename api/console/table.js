@@ -39,7 +39,7 @@ export class Table {
    *  @type {Map<string, HTMLElement>} */ #fields = new Map();
   /** @type {Map<string, HTMLTableRowElement>} */ #rows = new Map();
   /** @type {string | null} */ #current = null;
-  /** @type {string | undefined} */ #order;
+  #order = '';
   #all = h('input', { type: 'checkbox', 'aria-label': t('Select all loaded rows'), onchange: () => this.#selectAll(this.#all.checked) });
   #head = h('tr', {}, h('th', { class: 'select' }, this.#all));
   #body = arrowNavigation(h('tbody'));
@@ -86,7 +86,7 @@ export class Table {
   }
 
   /** Shows the order of the rows.
-   *  @param {string | undefined} order a field, after `-` if descending; undefined = it cannot be changed */
+   *  @param {string} order a field, after `-` if descending; empty = none */
   showOrder(order) {
     this.#order = order;
     for (const heading of this.#head.querySelectorAll('th')) this.#showOrder(heading);
@@ -96,7 +96,6 @@ export class Table {
   #showOrder(heading) {
     const button = heading.querySelector('button'), order = this.#order;
     if (!button) return;
-    button.disabled = order === undefined;
     heading.setAttribute('aria-sort', order === button.value ? 'ascending' : order === `-${button.value}` ? 'descending' : 'none');
   }
 

@@ -11,6 +11,8 @@ import { t } from './i18n.js';
 /** The documents in a request, and the characters after which it gets no more. */
 const BATCH_SIZE = 100, BATCH_LENGTH = 1_000_000;
 
+const useCommand = () => t('The console cannot read this kind of file. Use the command kissvdb import doc/NAME FILE.');
+
 /** Returns a UUIDv7, which sorts by time. */
 export function newID() {
   const random = [...crypto.getRandomValues(new Uint8Array(18))].map(byte => (byte % 16).toString(16)).join('');
@@ -79,6 +81,7 @@ export async function importDocuments(collection = '') {
 async function read(file) {
   const bytes = await file.arrayBuffer();
   const text = at(t('The file is not UTF-8'), () => new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+  if (isOneObjectOfRecords(text)) throw new Error(useCommand());
   /** @type {[place: string, row: any][]} */
   const rows = text.trimStart().startsWith('[')
     ? at(file.name, () => parse(text)).map((/** @type {any} */ row, /** @type {number} */ i) => [t('Element {number}', { number: i + 1 }), row])
@@ -88,6 +91,19 @@ async function read(file) {
     });
   if (!rows.length) throw new Error(t('The file has no documents'));
   return rows.map(([place, row]) => ({ place, ...at(place, () => toDocument(row)) }));
+}
+
+/** Returns whether a file is one object without an id that holds its records, or their columns.
+ *  @param {string} text */
+function isOneObjectOfRecords(text) {
+  let whole;
+  try {
+    whole = JSON.parse(text);
+  } catch {
+    return false;
+  }
+  if (!isObject(whole) || '_id' in whole || (whole.id !== undefined && !isObject(whole.id))) return false;
+  return Object.values(whole).some(value => isObject(value) || (Array.isArray(value) && typeof value[0] === 'object'));
 }
 
 /** Calls `work`, and puts the place before the message of its error.
@@ -103,6 +119,7 @@ function at(place, work) {
 /** @type {(row: any) => Document} */
 function toDocument(row) {
   if (!isObject(row)) throw new Error(t('It is not an object.'));
+  if (isObject(row._id)) throw new Error(useCommand()); // mongoexport
   const { _id, _doc, _expires_at_ms, ...fields } = row, given = _id ?? fields.id ?? newID();
   const id = typeof given === 'string' ? given : JSON.stringify(given);
   if (!id || (typeof given !== 'string' && !/^-?\d/.test(id))) throw new Error(t('The id must be a number or a text that is not empty.'));

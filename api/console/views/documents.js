@@ -4,8 +4,10 @@ import { field, h, input, show } from '../dom.js';
 import { keyEntry } from '../editor.js';
 import { filterForm } from '../filter.js';
 import { COLLECTION } from '../grants.js';
-import { parse } from '../json.js';
-import { searchBox, snippet } from '../search.js';
+import { summary } from '../hit.js';
+import { isObject, parse } from '../json.js';
+import { Sample } from '../sample.js';
+import { searchBox } from '../search.js';
 import { session } from '../session.js';
 import { fieldsOf } from '../table.js';
 import { exportDocuments, importDocuments, newID } from '../transfer.js';
@@ -26,10 +28,11 @@ export async function documents(page) {
 
   const count = h('p', { class: 'facts count', role: 'status' }), { grants } = session;
   const sort = input(t('Sort: -age, name'), { name: 'sort', value: page.params.get('sort') ?? '', onchange: () => order(sort.value) });
-  const box = searchBox(page, name, count, () => refresh());
+  const sample = new Sample(name), box = searchBox(page, name, sample, count, () => refresh());
   let filter = parse(page.params.get('filter') ?? '{}');
   const filtered = () => Object.keys(filter).length > 0;
-  const matches = () => box.search(filter) ?? find(name, filtered() ? filter : undefined, sort.value, count);
+  const sortFields = () => (sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined);
+  const matches = () => box.search(filter, sortFields()) ?? find(name, filtered() ? filter : undefined, sortFields(), count);
   const order = (/** @type {string} */ fields) => {
     page.set({ sort: sort.value = fields });
     refresh();
@@ -42,22 +45,22 @@ export async function documents(page) {
   const selected = /** @returns {AsyncIterable<Document>} */ () => among(matches(), new Set(table.selection));
   const { view, table, refresh, start } = browse(page, {
     param: 'id',
-    table: { heading: t('Id'), sort: field => order(sort.value === field ? `-${field}` : sort.value === `-${field}` ? '' : field) },
+    table: { heading: t('Id'), columns: { hit: t('Match') }, sort: field => order(sort.value === field ? `-${field}` : sort.value === `-${field}` ? '' : field) },
     caption: count,
     items: /** @returns {AsyncIterable<Document>} */ () => {
-      sort.disabled = box.active(); // hits are ordered by relevance
-      table.showOrder(box.active() ? undefined : sort.value.split(',')[0].trim());
+      view.classList.toggle('hits', box.hasText());
+      table.showOrder(sortFields()?.[0] ?? '');
       show(count);
       return matches();
     },
-    row: (/** @type {any} */ hit) => ({ name: hit.id, fields: fieldsOf(hit.doc).map(([field, content]) => [field, snippet(hit, field) ?? content]) }),
-    empty: () => (filtered() || box.active() ? h('p', { class: 'empty' }, t('No documents match')) : introduction(page, name)),
+    row: (/** @type {any} */ hit) => ({ name: hit.id, cells: [box.hasText() && summary(hit)], fields: fieldsOf(hit.doc) }),
+    empty: () => (filtered() || box.active() ? noMatch(name, filter) : introduction(page, name)),
     entry: id => documentEntry(name, id),
     edited: (id, { value }) => ({ id, doc: value }),
     remove: grants.may('delete', `doc/${name}`) && (ids => session.db.commit(ids.map(id => ({ op: 'doc.delete', collection: name, id })))),
     actions: exporter(t('Export selected'), selected),
   });
-  const conditions = filterForm(filter, changed => {
+  const conditions = filterForm(filter, sample, changed => {
     filter = changed;
     page.set({ filter: filtered() ? JSON.stringify(filter) : null });
     refresh();
@@ -67,6 +70,22 @@ export async function documents(page) {
     exporter(t('Export'), matches), ...creators(page, name));
   show(page.root, box.form, conditions, box.facets, view);
   start();
+}
+
+/**
+ * Says that nothing matches, and which equalities of the filter fail because their field holds arrays.
+ * @param {string} collection
+ * @param {Record<string, any>} filter
+ */
+function noMatch(collection, filter) {
+  const message = h('p', { class: 'empty' }, t('No documents match'));
+  for (const [field, condition] of Object.entries(filter)) {
+    const value = isObject(condition) ? condition.$eq : condition, contains = { [field]: { $contains: value } };
+    if (value === undefined || field.startsWith('$')) continue;
+    const hint = t('{field} holds arrays. This filter looks into them: {filter}', { field, filter: JSON.stringify(contains) });
+    session.background.documents(collection).count(contains).then(found => found && message.append(h('br'), hint), () => {});
+  }
+  return message;
 }
 
 /** @type {(page: Page, collection?: string) => HTMLElement} */
@@ -105,12 +124,11 @@ const documentEntry = (collection, id) => ({
  * Yields the documents that match, and shows their number. Without a filter, they include those that are not objects.
  * @param {string} collection
  * @param {any} filter
- * @param {string} order fields, separated by commas
+ * @param {string[] | undefined} sort
  * @param {HTMLElement} count
  * @returns {AsyncGenerator<Document, void>}
  */
-async function* find(collection, filter, order, count) {
-  const sort = order.trim() ? order.split(',').map(field => field.trim()) : undefined;
+async function* find(collection, filter, sort, count) {
   const label = h('span');
   show(count, label); // a later find detaches it
   let after;

@@ -1,0 +1,50 @@
+import { isObject } from './json.js';
+import { session } from './session.js';
+
+const DOCUMENTS = 100;
+/** The length up to which a string can be a category. */
+const CATEGORY_LENGTH = 40;
+
+/** What the first documents of a collection tell about its top-level fields. It reads them once, when it is asked. */
+export class Sample {
+  #collection;
+  /** @type {Promise<Map<string, any[]>> | undefined} */ #values;
+
+  /** @param {string} collection */
+  constructor(collection) { this.#collection = collection; }
+
+  /** Returns the fields whose values are short words or booleans that repeat, those that repeat most first.
+   *  Numbers are left out, because most are measurements. */
+  async categories() {
+    const ranked = [];
+    for (const [field, values] of await this.#read()) {
+      const all = values.flat().filter(value => value !== null && value !== ''), distinct = new Set(all).size;
+      const words = all.every(value => typeof value === 'boolean' || (typeof value === 'string' && value.length <= CATEGORY_LENGTH));
+      if (/^[^$]/.test(field) && words && distinct > 1 && distinct <= all.length * 2 / 3) ranked.push({ field, variety: distinct / all.length });
+    }
+    return ranked.sort((a, b) => a.variety - b.variety).map(({ field }) => field);
+  }
+
+  /** Returns the fields that have only arrays. */
+  async arrays() {
+    const fields = [...await this.#read()].filter(([, values]) => values.every(Array.isArray));
+    return new Set(fields.map(([field]) => field));
+  }
+
+  #read() { return this.#values ??= valuesByField(this.#collection); }
+}
+
+/** Returns the values other than null in the first documents.
+ *  @param {string} collection */
+async function valuesByField(collection) {
+  /** @type {Map<string, any[]>} */ const values = new Map();
+  try {
+    for await (const { doc } of session.background.documents(collection).find(undefined, { limit: DOCUMENTS })) {
+      for (const [field, value] of Object.entries(isObject(doc) ? doc : {})) {
+        if (value !== null) values.set(field, [...values.get(field) ?? [], value]);
+      }
+    }
+  } catch { // the request that follows reports what is wrong
+  }
+  return values;
+}
