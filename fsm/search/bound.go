@@ -22,11 +22,11 @@ type lengths uint8
 // add adds the bounds of the matches in a window to dst, and the rows that have one to bounded.
 func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Search, window int) {
 	w := &s.windows[window]
-	rows := w.every
-	bitmap(&rows).And(w.matches)
-	if s.query.cut || rows == (text.Set{}) {
+	if s.query.cut || w.complete == nil {
 		return
 	}
+	rows := *w.complete
+	bitmap(&rows).And(w.matches)
 	var (
 		visited   = rows
 		compounds text.Set

@@ -24,10 +24,11 @@ type clause struct {
 	maxTypos int                // if it occurs nowhere
 	variants map[string]float64 // the terms of other words that it matches, with their shares
 
-	runs []run   // its postings, by window
-	ends []int   // of the runs of each window
-	rows int     // the number of live rows that have it
-	idf  float64 // its inverse document frequency, times scoreScale
+	sorted []variant // variants, once they are complete
+	runs   []run     // its postings, by window
+	ends   []int     // of the runs of each window
+	rows   int       // the number of live rows that have it
+	idf    float64   // its inverse document frequency, times scoreScale
 }
 
 func newClauses(q *Query) []clause {

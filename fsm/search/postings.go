@@ -49,26 +49,27 @@ func (s *Search) occurs(c *clause) bool {
 	return false
 }
 
-// lookUp finds the postings of a clause and counts its rows, also in the windows.
-func (s *Search) lookUp(c *clause) {
-	c.runs, c.ends = make([]run, 0, len(s.windows)), make([]int, len(s.windows))
-	variants := s.query.variantsOf(c)
-	for i := range s.windows {
-		w := &s.windows[i]
-		c.runs = c.appendRuns(c.runs, w, variants)
-		c.ends[i] = len(c.runs)
+// lookUp finds the postings of the clauses in the next window, and counts their rows. It returns the
+// live rows that have some of the clauses that count, and those that have all of them.
+func (s *Search) lookUp(window int) (some, every text.Set) {
+	w := &s.windows[window]
+	copy(every[:], w.live)
+	for i := range s.clauses {
+		c := &s.clauses[i]
+		c.runs = c.appendRuns(c.runs, w, c.sorted)
+		c.ends = append(c.ends, len(c.runs))
 		var rows text.Set
-		if len(c.runsOf(i)) > 0 {
-			c.addRows(&rows, i)
+		if len(c.runsOf(window)) > 0 {
+			c.addRows(&rows, window)
 			bitmap(&rows).And(w.live)
 			c.rows += bitmap(&rows).Count()
 		}
 		if c.count > 0 {
-			bitmap(&w.some).Or(rows[:])
-			bitmap(&w.every).And(rows[:])
+			bitmap(&some).Or(rows[:])
+			bitmap(&every).And(rows[:])
 		}
 	}
-	c.idf = idf(c.rows, s.statistics.rows)
+	return some, every
 }
 
 // appendRuns appends the terms of a window that stand for the pattern or are among its variants, each once.
@@ -83,11 +84,12 @@ func (p *pattern) appendRuns(runs []run, w *window, variants []variant) []run {
 		add(exact, longer, exactShare)
 		end := longer
 		if p.prefix {
-			_, end = b.Word(p.folded, true)
+			exact, end = b.Word(p.folded, true)
+			longer = max(longer, exact)
 		}
 		for _, v := range variants {
-			i := b.Search(v.term)
-			if i == b.Terms() || b.Term(i) != v.term {
+			i, found := b.Find(v.term)
+			if !found {
 				continue
 			}
 			add(i, i+1, v.share)

@@ -89,6 +89,7 @@ func (s *Search) scan(ctx context.Context, threshold *int64, visit func(scoredRo
 			visit(scoredRow{segment: segment, row: row, score: score, maxBonus: maxBonus})
 		})
 	}
+	promising.rows = slices.DeleteFunc(promising.rows, func(r scoredRow) bool { return r.score < *threshold })
 	promising.sorted()
 	return promising, nil
 }
@@ -98,7 +99,7 @@ type scoredRow struct {
 	row      uint32
 	score    int64
 	maxBonus int64
-	id       string // set by top
+	id       string // set by top where the order needs it
 }
 
 func compareRows(x, y scoredRow) int {
@@ -124,7 +125,9 @@ func (t *top) add(r scoredRow) {
 	if r.score < t.last.score {
 		return
 	}
-	r.id, _ = t.search.segments[r.segment].Source(r.row)
+	if t.full && r.score == t.last.score {
+		t.identify(&r)
+	}
 	if !t.admits(r) {
 		return
 	}
@@ -135,9 +138,19 @@ func (t *top) add(r scoredRow) {
 
 // sorted keeps the best k rows, and returns them in order.
 func (t *top) sorted() []scoredRow {
+	for i := range t.rows {
+		t.identify(&t.rows[i])
+	}
 	slices.SortFunc(t.rows, compareRows)
 	if len(t.rows) >= t.k {
 		t.rows, t.last, t.full = t.rows[:t.k], t.rows[t.k-1], true
 	}
 	return t.rows
+}
+
+// identify sets the id of a row, at the cost of a cache miss.
+func (t *top) identify(r *scoredRow) {
+	if r.id == "" {
+		r.id, _ = t.search.segments[r.segment].Source(r.row)
+	}
 }

@@ -65,15 +65,17 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 		return nil, err
 	}
 	for i := range s.clauses {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		s.lookUp(&s.clauses[i])
+		c := &s.clauses[i]
+		c.sorted = q.variantsOf(c)
+		c.runs, c.ends = make([]run, 0, len(s.windows)), make([]int, 0, len(s.windows))
 	}
 	for i := range s.windows {
 		if err := s.match(ctx, i); err != nil {
 			return nil, err
 		}
+	}
+	for i := range s.clauses {
+		s.clauses[i].idf = idf(s.clauses[i].rows, s.statistics.rows)
 	}
 	return s, nil
 }

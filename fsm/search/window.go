@@ -14,7 +14,7 @@ type window struct {
 	first         uint32        // its first row in the segment
 	blocks        []text.Blocks // of each field
 	live, matches filter.Bitmap // its parts of Segment.Live and Segment.Matches
-	some, every   text.Set      // the live rows that have some of the clauses that count, and all of them
+	complete      *text.Set     // the live rows that have all clauses that count; nil = none
 }
 
 // allBlocks yields the blocks of the window, each with the index of its field.
@@ -79,7 +79,6 @@ func (s *Search) addWindows(i int) []window {
 		w := window{segment: i, first: first, blocks: make([]text.Blocks, len(s.query.fields))}
 		from, to := first/64, (min(first+text.WindowRows, segment.Rows)+63)/64
 		w.live, w.matches = segment.Live[from:to], segment.Matches[from:to]
-		copy(w.every[:], w.live)
 		s.windows = append(s.windows, w)
 	}
 	return s.windows[before:]
@@ -87,14 +86,18 @@ func (s *Search) addWindows(i int) []window {
 
 func bitmap(s *text.Set) filter.Bitmap { return s[:] }
 
-// match removes the rows that do not match from a window.
+// match removes the rows that do not match from the next window.
 func (s *Search) match(ctx context.Context, window int) error {
 	w := &s.windows[window]
+	some, every := s.lookUp(window)
+	if every != (text.Set{}) {
+		w.complete = new(every)
+	}
 	switch {
 	case s.query.all:
-		w.matches.And(w.every[:])
+		w.matches.And(every[:])
 	case s.query.ranks:
-		w.matches.And(w.some[:])
+		w.matches.And(some[:])
 	}
 	for i := range s.query.phrases {
 		p := &s.query.phrases[i]

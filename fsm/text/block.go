@@ -66,6 +66,7 @@ type Block struct {
 	text     string       // all terms, in order
 	starts   []start      // of each term, and of the end
 	samples  []uint64     // abbreviations of every sampleTerms-th term, which save cache misses
+	words    bloomFilter  // of the terms, without their spellings
 	postings []Posting    // of all terms, by row
 	sets     map[int]*Set // of dense terms
 	lengths  []uint32     // of each row, in positions
@@ -133,6 +134,15 @@ func (b *Block) Search(term string) int {
 	return low + sort.Search(high-low, func(i int) bool { return b.Term(low+i) >= term })
 }
 
+// Find returns the number of a term, if the block has it.
+func (b *Block) Find(term string) (i int, found bool) {
+	if word, _ := SplitTerm(term); !b.words.mayContain(word) {
+		return 0, false
+	}
+	i = b.Search(term)
+	return i, i < b.Terms() && b.Term(i) == term
+}
+
 // abbreviate returns the first eight bytes of a term as a number that sorts like them.
 func abbreviate(term string) uint64 {
 	var first [8]byte
@@ -140,8 +150,12 @@ func abbreviate(term string) uint64 {
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// Word returns the range of the terms of a word, or of all words that begin with it.
+// Word returns the range of the terms of a word, or of all words that begin with it. An empty range
+// may be anywhere, unless isPrefix is set.
 func (b *Block) Word(word string, isPrefix bool) (from, to int) {
+	if !isPrefix && !b.words.mayContain(word) {
+		return 0, 0
+	}
 	from = b.Search(word)
 	for to = from; to < b.Terms(); to++ {
 		rest, ok := strings.CutPrefix(b.Term(to), word)
@@ -194,6 +208,6 @@ func (b *Block) Rows(i int) iter.Seq[uint32] {
 // Bytes returns about how much memory the block takes.
 func (b *Block) Bytes() int64 {
 	const setBytes = len(Set{})*8 + 32
-	return int64(int(unsafe.Sizeof(*b)) + len(b.text) + 8*cap(b.starts) + 8*cap(b.samples) + 2*cap(b.postings) +
-		setBytes*len(b.sets) + 4*cap(b.lengths))
+	return int64(int(unsafe.Sizeof(*b)) + len(b.text) + 8*cap(b.starts) + 8*cap(b.samples) + 8*cap(b.words) +
+		2*cap(b.postings) + setBytes*len(b.sets) + 4*cap(b.lengths))
 }

@@ -159,7 +159,7 @@ func (b *Builder) pack(first uint32) *Block {
 		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil,
 		cost: b.size(), lengths: slices.Clone(b.lengths),
 		starts: make([]start, 1, len(b.terms)+1), samples: make([]uint64, 0, len(b.terms)/sampleTerms+1),
-		postings: make([]Posting, len(b.occurrences)), sets: map[int]*Set{},
+		postings: make([]Posting, len(b.occurrences)), sets: map[int]*Set{}, words: newBloomFilter(len(b.terms)),
 	}
 	for _, length := range b.lengths {
 		block.length, block.nonEmpty = block.length+uint64(length), block.nonEmpty+uint64(min(length, 1))
@@ -170,7 +170,10 @@ func (b *Builder) pack(first uint32) *Block {
 		if i%sampleTerms == 0 {
 			block.samples = append(block.samples, sorted.key)
 		}
-		text.WriteString(b.term(sorted.term))
+		term := b.term(sorted.term)
+		text.WriteString(term)
+		word, _ := SplitTerm(term)
+		block.words.add(word)
 		t := &b.terms[sorted.term]
 		t.last = block.starts[i].postings // from here on, where its next posting goes
 		block.starts = append(block.starts, start{uint32(text.Len()), t.last + t.postings})

@@ -5,6 +5,7 @@
 //	join.go                                adjacent words that may be typed as one
 //	legacy.go                              word splitting up to record format 5
 //	index.go, builder.go, block.go         the inverted index
+//	bloom.go                               the words that a block certainly lacks
 package text
 
 import "strings"
