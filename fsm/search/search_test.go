@@ -195,6 +195,23 @@ func TestExactAmongMany(t *testing.T) {
 	}
 }
 
+// TestPairAmongSkipped has a row that beats an earlier one only by the bonus of a pair, for one of
+// the frequencies of its words.
+func TestPairAmongSkipped(t *testing.T) {
+	t.Parallel()
+	for frequent := range 60 {
+		texts := slices.Repeat([]string{strings.Repeat("rare ", 80)}, 2)
+		texts = append(texts, slices.Repeat([]string{"wine not red"}, frequent)...)
+		texts = append(texts, slices.Repeat([]string{strings.Repeat("other ", 80)}, 100-frequent)...)
+		c := newCollection(quoted(append(texts, strings.Repeat("red wine ", 40))...)...)
+		c.segmentRows = 10
+		q := mustParse(t, "red wine rare", "", nil)
+		if first, all := c.search(t, q, nil, 1), c.search(t, q, nil, 200); first.ids[0] != all.ids[0] {
+			t.Errorf("with %d: the best hit is %s, the first of all %s", frequent, first.ids[0], all.ids[0])
+		}
+	}
+}
+
 func TestPathsThroughArrays(t *testing.T) {
 	t.Parallel()
 	const doc = `{"book":{"authors":[{"name":"Ann Lee","tags":["x","y"]},7,{"name":"Bo","tags":["x"],"city":"Lee"}]}}`
