@@ -32,7 +32,7 @@ func (p console) search() {
 	p.wait(".count", "Matches: 121")
 	p.wait(".rows tr:nth-child(100) mark", "lamp")
 	p.eval("document.querySelector('.rows .end')?.scrollIntoView()")
-	p.wait(".rows tr:nth-child(121) .name", "odd")
+	p.wait(".rows tr:nth-child(121) .name", "117")
 
 	p.click(hostile + "1")
 	p.wait(".rows tr:only-child .name", "odd")
