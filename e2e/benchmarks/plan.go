@@ -102,6 +102,7 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
+			bench("fsm/doc", "^BenchmarkWrite$", s.runs, times(s.keys/2)),
 		}},
 		{"finds", "", []command{drivers("^BenchmarkFinds$")}},
 		{"rules", "", []command{cluster("^BenchmarkRules$", s.runs, s.keys/5)}},

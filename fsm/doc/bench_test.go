@@ -32,8 +32,13 @@ func people(b testing.TB, n int) (*state.Store, *doc.Index, *record.Change) {
 
 // write writes a document of about 200 bytes.
 func write(store *state.Store, index *doc.Index, change *record.Change, i int) {
+	writeAs(store, index, change, i, i)
+}
+
+// writeAs writes document i under the id of another.
+func writeAs(store *state.Store, index *doc.Index, change *record.Change, id, i int) {
 	store.Put(change, &record.StatePut{
-		Key: []byte(record.DocumentKey("people", fmt.Sprintf("user-%08d", i))),
+		Key: []byte(record.DocumentKey("people", fmt.Sprintf("user-%08d", id))),
 		Value: fmt.Appendf(nil, `{"name":"Person %d","email":"person%d@example.com","age":%d,"score":%d.%02d,"city":"city%d","active":%t,"tags":["t%d","t%d"],"address":{"street":"Street %d","zip":"%05d"}}`,
 			i, i, i%90, i*7919%100000, i%100, i%500, i%3 == 0, i%10, i%7, i%1000, i%99999),
 	})
@@ -172,18 +177,24 @@ func BenchmarkWriteAndFind(b *testing.B) {
 	}
 }
 
-// BenchmarkReplace is what a write of a document costs the index.
-func BenchmarkReplace(b *testing.B) {
-	store, index, change := people(b, 100_000)
-	var items []*state.Item
-	for item := range store.All("") {
-		items = append(items, item)
-	}
-	i := 0
-	for b.Loop() {
-		item := items[i%len(items)]
-		index.Replace(change.Offset, item, item)
-		i++
+// BenchmarkWrite replaces documents with other values, without ordered indexes and with three.
+func BenchmarkWrite(b *testing.B) {
+	for name, fields := range map[string][]string{"plain": nil, "indexed": {"-score", "email", "address.zip"}} {
+		b.Run(name, func(b *testing.B) {
+			const n = 100_000
+			store, index, change := people(b, n)
+			for _, field := range fields {
+				sort, err := filter.ParseSort([]string{field})
+				if err != nil {
+					b.Fatal(err)
+				}
+				find(b, index, change.Offset, &doc.Query{Sort: sort, Limit: 20})
+			}
+			for i := 0; b.Loop(); i++ {
+				change.Reset(1, change.Offset)
+				writeAs(store, index, change, i*7919%n, n+i)
+			}
+		})
 	}
 }
 
