@@ -32,7 +32,7 @@ func describeMachine() (*machine, error) {
 		&m.Hnswlib:   `dpkg-query --show --showformat '${source:Upstream-Version}' libhnswlib-dev`,
 		&m.Xapian:    `dpkg-query --show --showformat '${source:Upstream-Version}' libxapian-dev`,
 		&m.SQLite:    `dpkg-query --show --showformat '${source:Upstream-Version}' libsqlite3-dev`,
-		&m.Postgres:  `dpkg-query --show --showformat '${source:Upstream-Version}' postgresql | cut -d + -f 1`,
+		&m.Postgres:  `pg_config --version | cut -d ' ' -f 2`,
 		&m.Redis:     `dpkg-query --show --showformat '${source:Upstream-Version}' redis-server`,
 		&m.Commit:    `git rev-parse --short HEAD; git diff --quiet HEAD -- ':!*.md' || echo with changes`,
 	} {

@@ -151,8 +151,10 @@ func measurePages(b *testing.B, name string, c catalog, size int) {
 			}
 			return err
 		}
-		if err := page(); err != nil { // it builds the index
-			b.Error(err)
+		for range 3 { // each node builds its index
+			if err := page(); err != nil {
+				b.Error(err)
+			}
 		}
 		report(fmt.Sprintf(name, kind), 1000/rate(b, 1, page), "ms")
 	}
