@@ -103,6 +103,7 @@ func (n *Node) awaitLevel(ctx context.Context, r Read) error {
 				"this node has just started, and does not know yet which entries it lacks").At(n.fsm.Offset())
 		}
 	}
+	n.replica.RefreshCommit() // the client has seen the offset, so its entry is probably in the log
 	if err := n.fsm.WaitOffset(ctx, r.MinOffset); err != nil {
 		now := n.fsm.Offset()
 		return fault.New(fault.StaleRead, "this node has applied offset %d, asked for %d", now, r.MinOffset).At(now)

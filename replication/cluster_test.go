@@ -72,6 +72,19 @@ func TestFollowerLearnsCommitAtOnce(t *testing.T) {
 	}
 }
 
+// TestRefreshCommit: followers that ask apply a write to the leader, which never tells them.
+func TestRefreshCommit(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitInterval = time.Hour })
+	for i := range 5 {
+		propose(t, c.leader(), fmt.Sprint(i))
+		for _, n := range c.nodes {
+			n.RefreshCommit()
+		}
+		c.sameTapes(i + 1)
+	}
+}
+
 // TestFollowersLearnLastCommit: the last write is soon visible on all nodes, although no
 // other follows and raft never repeats how far the log is committed.
 func TestFollowersLearnLastCommit(t *testing.T) {

@@ -273,6 +273,10 @@ func Linger(ctx context.Context, d time.Duration) context.Context { return write
 // called. After an error, the read must not be answered.
 func (r *Replica) ReadIndex(ctx context.Context) error { return r.index.Wait(ctx) }
 
+// RefreshCommit makes a follower ask the leader what is committed, of which it would otherwise learn
+// up to Timeouts.CommitInterval later. It does not block.
+func (r *Replica) RefreshCommit() { r.index.RefreshCommit() }
+
 // Recovered is closed once this node has applied everything that was committed when it started.
 func (r *Replica) Recovered() <-chan struct{} { return r.index.Recovered() }
 

@@ -81,6 +81,13 @@ func (x *Index) Wait(ctx context.Context) error {
 	}
 }
 
+// RefreshCommit makes a follower ask the leader what is committed. It does not block.
+func (x *Index) RefreshCommit() {
+	if _, follows := x.cfg.Leadership.Remote(); follows {
+		x.asFollower.request()
+	}
+}
+
 // Recovered is closed once this node has applied everything that was committed when it
 // started. Until then, writes that it acknowledged earlier may be missing.
 func (x *Index) Recovered() <-chan struct{} { return x.recovered }

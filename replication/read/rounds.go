@@ -23,25 +23,41 @@ type round struct {
 	err  error
 }
 
+// do returns the result of a round that begins after the call.
 func (s *rounds) do(ctx context.Context) (session.Position, error) {
-	s.mu.Lock()
-	if s.next == nil {
-		s.next = &round{done: make(chan struct{})}
-	}
-	mine, first := s.next, !s.running
-	s.running = true
-	s.mu.Unlock()
+	mine, first := s.join()
 	if first && s.step() { // its own round needs no other goroutine
-		go func() {
-			for s.step() {
-			}
-		}()
+		go s.drain()
 	}
 	select {
 	case <-mine.done:
 		return mine.at, mine.err
 	case <-ctx.Done():
 		return session.Position{}, context.Cause(ctx)
+	}
+}
+
+// request has a round begin after the call, and does not wait for it.
+func (s *rounds) request() {
+	if _, first := s.join(); first {
+		go s.drain()
+	}
+}
+
+// join returns the next round. first reports that none is running, so that the caller must run it.
+func (s *rounds) join() (next *round, first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.next == nil {
+		s.next = &round{done: make(chan struct{})}
+	}
+	first, s.running = !s.running, true
+	return s.next, first
+}
+
+// drain runs rounds until nobody waits for another.
+func (s *rounds) drain() {
+	for s.step() {
 	}
 }
 
