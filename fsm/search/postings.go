@@ -58,12 +58,16 @@ func (s *Search) lookUp(window int) (some, every text.Set) {
 		c := &s.clauses[i]
 		c.runs = c.appendRuns(c.runs, w, c.sorted)
 		c.ends = append(c.ends, len(c.runs))
-		var rows text.Set
-		if len(c.runsOf(window)) > 0 {
-			c.addRows(&rows, window)
-			bitmap(&rows).And(w.live)
-			c.rows += bitmap(&rows).Count()
+		if len(c.runsOf(window)) == 0 {
+			if c.count > 0 {
+				every = text.Set{}
+			}
+			continue
 		}
+		var rows text.Set
+		c.addRows(&rows, window)
+		bitmap(&rows).And(w.live)
+		c.rows += bitmap(&rows).Count()
 		if c.count > 0 {
 			bitmap(&some).Or(rows[:])
 			bitmap(&every).And(rows[:])

@@ -52,7 +52,7 @@ const (
 	// denseRows is the number of postings from which a term also has a Set, which is no larger.
 	denseRows = len(Set{}) * 8 / 2
 	// sampleTerms is the distance of the terms in Block.samples.
-	sampleTerms = 16
+	sampleTerms = 8
 )
 
 // Block is the inverted index of consecutive rows. It is immutable except for Tag, and has few
@@ -63,14 +63,15 @@ type Block struct {
 	// Tag is for the owner of something that is derived from blocks, to mark those that it includes.
 	Tag atomic.Value
 
-	text     string       // all terms, in order
-	starts   []start      // of each term, and of the end
-	samples  []uint64     // abbreviations of every sampleTerms-th term, which save cache misses
-	words    bloomFilter  // of the terms, without their spellings
-	postings []Posting    // of all terms, by row
-	sets     map[int]*Set // of dense terms
-	lengths  []uint32     // of each row, in positions
-	joined   bool         // it has the term of a Joined token
+	text     string      // all terms, in order
+	starts   []start     // of each term, and of the end
+	samples  []uint64    // abbreviations of every sampleTerms-th term, which save cache misses
+	words    bloomFilter // of the terms, without their spellings
+	postings []Posting   // of all terms, by row
+	dense    []uint32    // the numbers of the dense terms
+	sets     []Set       // of each of those
+	lengths  []uint32    // of each row, in positions
+	joined   bool        // it has the term of a Joined token
 
 	length, nonEmpty uint64 // the sum of lengths, and how many are not 0
 	cost             int    // Builder.size when it was complete
@@ -182,7 +183,8 @@ func (b *Block) AddTo(dst *Set, from, to int) {
 			dst.add(postings)
 			continue
 		}
-		for j, word := range b.sets[i] {
+		at, _ := slices.BinarySearch(b.dense, uint32(i))
+		for j, word := range &b.sets[at] {
 			dst[j] |= word
 		}
 	}
@@ -207,7 +209,7 @@ func (b *Block) Rows(i int) iter.Seq[uint32] {
 
 // Bytes returns about how much memory the block takes.
 func (b *Block) Bytes() int64 {
-	const setBytes = len(Set{})*8 + 32
+	const setBytes = len(Set{})*8 + 4
 	return int64(int(unsafe.Sizeof(*b)) + len(b.text) + 8*cap(b.starts) + 8*cap(b.samples) + 8*cap(b.words) +
 		2*cap(b.postings) + setBytes*len(b.sets) + 4*cap(b.lengths))
 }

@@ -159,7 +159,7 @@ func (b *Builder) pack(first uint32) *Block {
 		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil,
 		cost: b.size(), lengths: slices.Clone(b.lengths),
 		starts: make([]start, 1, len(b.terms)+1), samples: make([]uint64, 0, len(b.terms)/sampleTerms+1),
-		postings: make([]Posting, len(b.occurrences)), sets: map[int]*Set{}, words: newBloomFilter(len(b.terms)),
+		postings: make([]Posting, len(b.occurrences)), words: newBloomFilter(len(b.terms)),
 	}
 	for _, length := range b.lengths {
 		block.length, block.nonEmpty = block.length+uint64(length), block.nonEmpty+uint64(min(length, 1))
@@ -186,10 +186,13 @@ func (b *Builder) pack(first uint32) *Block {
 		t.last++
 	}
 	for i := range block.Terms() {
-		if postings := block.Postings(i); len(postings) >= denseRows {
-			block.sets[i] = new(Set)
-			block.sets[i].add(postings)
+		if len(block.Postings(i)) >= denseRows {
+			block.dense = append(block.dense, uint32(i))
 		}
+	}
+	block.sets = make([]Set, len(block.dense))
+	for at, i := range block.dense {
+		block.sets[at].add(block.Postings(int(i)))
 	}
 	return block
 }
