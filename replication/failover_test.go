@@ -227,12 +227,18 @@ func TestOlderLogLosesElection(t *testing.T) {
 	deaf.Store(&lagging.id)
 	propose(t, leader, "2")
 	c.crash(leader.id)
-	deaf.Store(nil)
-	lagging.raft.Campaign(0) // out of turn
-	propose(t, lagging, "3")
-	if l := c.leader(); l == lagging {
+	lagging.raft.Campaign(0) // out of turn; it stays deaf, since it may win once it has caught up
+	var elected string
+	testenv.Eventually(t, "another leader", func() bool {
+		m, known := lagging.raft.Leadership.Leader()
+		elected = m.ID
+		return known && elected != leader.id
+	})
+	if elected == lagging.id {
 		t.Error("the older log leads")
 	}
+	deaf.Store(nil)
+	propose(t, lagging, "3")
 	c.sameTapes(3)
 }
 
