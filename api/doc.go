@@ -145,11 +145,11 @@ func (h *docHandlers) drop(w *response, r *request) error {
 }
 
 func (h *docHandlers) deleteMatching(w *response, r *request) error {
-	matching, err := readMatching(r, access.Documents, h.limits)
+	matching, err := readMatching(r, record.Documents, h.limits)
 	if err != nil {
 		return err
 	}
-	res, err := h.store.DeleteMatching(r.deadline(), matching, &r.write)
+	res, err := h.store.WriteMatching(r.deadline(), matching, &r.write)
 	if err != nil {
 		return err
 	}
@@ -228,8 +228,7 @@ func (h *docHandlers) txDelete(in txInput) (operation, error) {
 }
 
 func (h *docHandlers) txDeleteMatching(in txInput) (operation, error) {
-	matching, err := decodeTxMatching(in, access.Documents, h.limits)
-	return matchingOperation(&matching, access.Documents(string(matching.Collection)), h.writer.deletes), err
+	return decodeTxMatching(in, record.Documents, h.limits, h.writer.deletes)
 }
 
 // docRef names the document of an operation.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
-	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -76,11 +76,8 @@ type docUpdateBody struct {
 	Expect wire.OptionalUint `json:"expect_documents"`
 }
 
-// record checks the update, and returns its record. It contains this node's size limit, so that
-// all nodes decide alike.
-func (b *docUpdateBody) record(
-	collection []byte, where compactFilter, sender bearer, l *limits,
-) (record.DocUpdate, error) {
+// parse checks the update. Its record contains this node's size limit, so that all nodes decide alike.
+func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bearer, l *limits) (*plan.Query, error) {
 	u := record.DocUpdate{
 		Collection: collection, Filter: where, Sort: b.Sort, Set: b.Set, Unset: b.Unset, Add: b.Add,
 		Limit: 1, Upsert: bool(b.Upsert), MaxBytes: uint64(l.json.Max), Expect: b.Expect.Optional,
@@ -88,19 +85,14 @@ func (b *docUpdateBody) record(
 	if b.Limit.Set {
 		u.Limit = int(min(b.Limit.Value, record.MaxDocUpdate+1))
 	}
-	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
-		return u, err
-	}
-	parsed, err := filter.ParseUpdate(&u, record.Format, 0)
+	q, err := parseMatching(&u, where, l)
 	if err != nil {
-		return u, err
+		return nil, err
 	}
-	if id, ok := parsed.Filter.ID(); ok && u.Upsert {
-		return u, l.checkID(id) // not narrowed: apply checks the rules
+	if id, ok := q.Filter.ID(); ok && u.Upsert {
+		return q, l.checkID(id) // not narrowed: apply checks the rules
 	}
-	err = cmp.Or(refuseEmpty(where, parsed.Filter, `to update any document, use {"$id":{"$exists":true}}`),
-		sender.narrow(access.Documents(string(collection)), record.Update, &u.Filter))
-	return u, err
+	return sender.narrow(q, record.Update)
 }
 
 func (h *docHandlers) update(w *response, r *request) error {
@@ -109,11 +101,11 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	update, err := body.record([]byte(r.collection), where, r.bearer, h.limits)
+	update, err := body.parse([]byte(r.collection), where, r.bearer, h.limits)
 	if err != nil {
 		return err
 	}
-	res, err := h.store.Update(r.deadline(), update, &r.write)
+	res, err := h.store.WriteMatching(r.deadline(), update, &r.write)
 	if err != nil {
 		return err
 	}
@@ -133,11 +125,11 @@ func (h *docHandlers) txUpdate(in txInput) (operation, error) {
 	if err := in.decodeStrict(&body); err != nil {
 		return operation{}, err
 	}
-	update, err := body.record(collection, where, in.bearer, h.limits)
+	update, err := body.parse(collection, where, in.bearer, h.limits)
 	result := func(_ context.Context, res *record.Result) (any, error) {
 		return h.updated(in.bearer, string(collection), res), nil
 	}
-	return operation{record: &update, resource: access.Documents(string(collection)), result: result}, err
+	return operation{record: update, resource: access.Documents(string(collection)), result: result}, err
 }
 
 // updateResult is the answer to an update by filter.

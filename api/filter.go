@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node"
 )
 
 // compactFilter is a filter in compact JSON; nil = missing or null.
@@ -64,65 +64,81 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 var errNow = fault.New(fault.InvalidArgument,
 	"$now works only in an update: compare with a number of milliseconds here")
 
-// checkSelective returns an error unless f is a filter that may be used to delete.
-func (f compactFilter) checkSelective(l *limits) error {
-	if f == nil {
-		return wire.ErrMissing("filter")
+// parseMatching parses an update or a delete, whose filter is where.
+func parseMatching(op record.Record, where compactFilter, l *limits) (*plan.Query, error) {
+	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
+		return nil, err
 	}
-	parsed, err := f.parse("filter", l)
+	q, err := plan.Parse(op)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return refuseEmpty(f, parsed, "to delete everything, delete the collection")
-}
-
-// refuseEmpty returns an error if the filter of a write matches everything by mistake.
-func refuseEmpty(f compactFilter, parsed *filter.Filter, advice string) error {
+	advice := "to delete everything, delete the collection"
+	if q.Update != nil {
+		advice = `to update any document, use {"$id":{"$exists":true}}`
+	}
 	switch {
-	case string(f) == "{}":
-		return fault.New(fault.InvalidArgument, "filter is empty; %s", advice)
-	case parsed.HasEmpty():
-		return fault.New(fault.InvalidArgument,
+	case q.Update == nil && q.Filter.HasNow():
+		return nil, errNow
+	case string(where) == "{}":
+		return nil, fault.New(fault.InvalidArgument, "filter is empty; %s", advice)
+	case q.Filter.HasEmpty():
+		return nil, fault.New(fault.InvalidArgument,
 			"filter has an empty object in $and, $or or $not, which matches everything; %s", advice)
 	}
-	return nil
+	return q, nil
+}
+
+// parseDelete parses a delete of the documents or points that match a filter.
+func parseDelete(model record.Model, d *record.DocDelete, sender bearer, l *limits) (*plan.Query, error) {
+	var op record.Record = d
+	if model == record.Vectors {
+		op = (*record.VectorDeleteMatching)(d)
+	}
+	q, err := parseMatching(op, d.Filter, l)
+	if err != nil {
+		return nil, err
+	}
+	return sender.narrow(q, record.Delete)
 }
 
 // readMatching reads a request to delete the documents or points that match a filter.
-func readMatching(r *request, resource func(string) access.Resource, l *limits) (record.DocDelete, error) {
+func readMatching(r *request, model record.Model, l *limits) (*plan.Query, error) {
 	var where compactFilter
 	if err := r.decodeJSON(new(where.members())); err != nil {
-		return record.DocDelete{}, err
+		return nil, err
 	}
-	d := record.DocDelete{Collection: []byte(r.collection), Filter: where}
-	err := cmp.Or(where.checkSelective(l), r.bearer.narrow(resource(r.collection), record.Delete, &d.Filter))
-	return d, err
+	return parseDelete(model, &record.DocDelete{Collection: []byte(r.collection), Filter: where}, r.bearer, l)
 }
 
 // decodeTxMatching is readMatching for an operation of a transaction. It refuses unknown
 // members, because a misspelled one could select more than was meant.
-func decodeTxMatching(in txInput, resource func(string) access.Resource, l *limits) (record.DocDelete, error) {
+func decodeTxMatching(in txInput, model record.Model, l *limits, deletes prometheus.Counter) (operation, error) {
 	collection, err := in.collection(l)
 	if err != nil {
-		return record.DocDelete{}, err
+		return operation{}, err
 	}
 	var where compactFilter
 	if err := in.decodeStrict(&struct {
 		txCollection
 		filterMembers
 	}{filterMembers: where.members()}); err != nil {
-		return record.DocDelete{}, err
+		return operation{}, err
 	}
-	d := record.DocDelete{Collection: collection, Filter: where, All: true}
-	err = cmp.Or(where.checkSelective(l), in.bearer.narrow(resource(string(collection)), record.Delete, &d.Filter))
-	return d, err
+	q, err := parseDelete(model, &record.DocDelete{Collection: collection, Filter: where, All: true}, in.bearer, l)
+	if err != nil {
+		return operation{}, err
+	}
+	result := func(_ context.Context, res *record.Result) (any, error) { return countDeleted(res, deletes), nil }
+	return operation{record: q, resource: resourceOf(q), result: result}, nil
 }
 
-// matchingOperation returns the operation of a transaction for a delete by a filter.
-func matchingOperation(rec node.Operation, resource access.Resource, deletes prometheus.Counter) operation {
-	return operation{record: rec, resource: resource, result: func(_ context.Context, res *record.Result) (any, error) {
-		return countDeleted(res, deletes), nil
-	}}
+// resourceOf returns the collection that a query writes.
+func resourceOf(q *plan.Query) access.Resource {
+	if q.Collection.Model == record.Vectors {
+		return access.Vectors(q.Collection.Collection)
+	}
+	return access.Documents(q.Collection.Collection)
 }
 
 type deleteManyResult struct {

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -80,14 +82,16 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 }
 
 // narrow limits the filter of a delete or an update to the items that the bearer's rules allow.
-func (b bearer) narrow(collection access.Resource, verb record.Verbs, where *[]byte) error {
-	narrowed, ok := b.token.Narrow(collection, verb, *where)
+func (b bearer) narrow(q *plan.Query, verb record.Verbs) (*plan.Query, error) {
+	narrowed, ok := b.token.Narrow(resourceOf(q), verb, q.Where)
 	if !ok {
 		action := map[record.Verbs]string{record.Update: "update", record.Delete: "delete from"}[verb]
-		return errForbidden(action, collection)
+		return nil, errForbidden(action, resourceOf(q))
 	}
-	*where = narrowed
-	return nil
+	if bytes.Equal(narrowed, q.Where) {
+		return q, nil
+	}
+	return q.WithFilter(narrowed)
 }
 
 // mayReadDoc reports whether the answer to a write may contain the document that it has written.

@@ -135,11 +135,11 @@ func (h *pointHandlers) delete(w *response, r *request) error {
 }
 
 func (h *pointHandlers) deleteMatching(w *response, r *request) error {
-	matching, err := readMatching(r, access.Vectors, h.limits)
+	matching, err := readMatching(r, record.Vectors, h.limits)
 	if err != nil {
 		return err
 	}
-	res, err := h.store.DeleteMatching(r.deadline(), record.VectorDeleteMatching(matching), &r.write)
+	res, err := h.store.DeleteMatching(r.deadline(), matching, &r.write)
 	if err != nil {
 		return err
 	}
@@ -287,7 +287,5 @@ func (h *pointHandlers) txDelete(in txInput) (operation, error) {
 }
 
 func (h *pointHandlers) txDeleteMatching(in txInput) (operation, error) {
-	matching, err := decodeTxMatching(in, access.Vectors, h.limits)
-	resource := access.Vectors(string(matching.Collection))
-	return matchingOperation((*record.VectorDeleteMatching)(&matching), resource, h.ops), err
+	return decodeTxMatching(in, record.Vectors, h.limits, h.ops)
 }

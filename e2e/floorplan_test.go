@@ -20,8 +20,8 @@ import (
 var floorPlan = map[string][]string{
 	"api": {
 		"api/access", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/wire", "fsm", "fsm/doc",
-		"fsm/event", "fsm/filter", "fsm/record", "fsm/search", "fsm/state", "fsm/vector", "internal/fault", "node",
-		"node/archive", "node/backup", "node/cluster",
+		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/state", "fsm/vector",
+		"internal/fault", "node", "node/archive", "node/backup", "node/cluster",
 	},
 	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault"},
 	"api/client":            {},
@@ -213,7 +213,7 @@ var testImports = map[string][]string{
 	"fsm/doc":      {"e2e/corpus"},
 	"fsm/search":   {"e2e/corpus"},
 	"node":         {"internal/ports", "node/nodetest"},
-	"node/backup":  {"fsm/event", "fsm/record", "node", "node/nodetest", "node/offline"},
+	"node/backup":  {"fsm/event", "fsm/plan", "fsm/record", "node", "node/nodetest", "node/offline"},
 	"node/offline": {"node", "node/nodetest"},
 	"replication":  {"e2e/simnet", "internal/ports", "replication/replay"},
 }

@@ -121,13 +121,15 @@ func (w *twins) request(rec []byte) *request {
 	}
 	var operations []record.Record
 	for _, op := range tx.Operations {
-		operations = append(operations, decodeOperation(op))
+		decoded := decodeOperation(op)
+		if q, err := plan.Parse(decoded); err != nil {
+			w.t.Fatal(err)
+		} else if q != nil {
+			decoded = q
+		}
+		operations = append(operations, decoded)
 	}
-	planner, err := plan.New(operations, inTx)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return &request{rec: rec, planner: planner}
+	return &request{rec: rec, planner: plan.New(operations, inTx)}
 }
 
 // decodeOperation decodes the operations that a planner looks at. It returns nil for the others.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
-	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -33,30 +33,13 @@ func (d *Docs) Patch(ctx context.Context, p record.DocPatch, w *Write) (record.R
 
 // Insert writes a document under a generated id, which is the Value of the result.
 func (d *Docs) Insert(ctx context.Context, i record.DocInsert, w *Write) (record.Result, error) {
-	i.Nonce = w.nonce()
 	return d.n.write(ctx, &i, w)
 }
 
-// Update changes the first documents that match a filter. The result has them.
-func (d *Docs) Update(ctx context.Context, u record.DocUpdate, w *Write) (record.Result, error) {
-	return d.n.write(ctx, &u, w)
-}
-
-// DeleteMatching deletes the documents of a collection that match a filter. The result
-// has their number, and whether there are more.
-func (d *Docs) DeleteMatching(ctx context.Context, m record.DocDelete, w *Write) (record.Result, error) {
-	if err := checkDelete(&m); err != nil {
-		return record.Result{}, err
-	}
-	return d.n.write(ctx, &m, w)
-}
-
-// checkDelete returns an error if apply could not read the filter, which would stop
-// all nodes. It sets m.Text and m.ID.
-func checkDelete(m *record.DocDelete) error {
-	f, err := filter.ParseOptional(m.Filter)
-	m.Text, m.ID = f.HasText(), f.HasID()
-	return err
+// WriteMatching updates or deletes the documents that match a filter. The result of an update has them;
+// that of a delete has their number, and whether there are more.
+func (d *Docs) WriteMatching(ctx context.Context, q *plan.Query, w *Write) (record.Result, error) {
+	return d.n.write(ctx, q, w)
 }
 
 // Drop deletes all documents of a collection, by as many records as it takes. The result

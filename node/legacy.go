@@ -6,6 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
@@ -27,10 +28,8 @@ func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (
 		case *record.SQLExec:
 			differs = afterSQL && op.Kind() == record.KindSQLExec && slices.ContainsFunc(op.Statements, readsCounters)
 			afterSQL = true
-		case *record.DocDelete:
-			differs, err = deleteDiffers(ctx, op, operations[:i], l.anyDocument)
-		case *record.VectorDeleteMatching:
-			differs, err = deleteDiffers(ctx, (*record.DocDelete)(op), operations[:i], l.anyMeta)
+		case *plan.Query:
+			differs, err = l.deleteDiffers(ctx, op, operations[:i])
 		}
 	}
 	return differs, err
@@ -38,26 +37,22 @@ func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (
 
 func readsCounters(s record.SQLStatement) bool { return syntax.ReadsCounters(string(s.SQL)) }
 
-// anyFunc reports whether an item of a collection satisfies match.
-type anyFunc func(ctx context.Context, collection string, match func(value string) bool) (bool, error)
-
 // deleteDiffers reports whether a delete by $text would select other items than a find,
 // among those that are stored and those that the earlier operations of its transaction write.
-func deleteDiffers(ctx context.Context, d *record.DocDelete, earlier []record.Record, anyStored anyFunc) (bool, error) {
-	if !d.Text {
+func (l *legacyCheck) deleteDiffers(ctx context.Context, q *plan.Query, earlier []record.Record) (bool, error) {
+	if q.Update != nil || !q.Filter.HasText() {
 		return false, nil
 	}
-	current, err := filter.Parse(d.Filter)
-	if err != nil {
-		return false, err
-	}
-	legacy, invalid := filter.ParseStored(d.Filter, true)
+	legacy, invalid := filter.ParseStored(q.Where, true)
 	// A record with $id is never legacy.
-	differs := func(value string) bool { return current.Match("", value) != legacy.Match("", value) }
+	differs := func(value string) bool { return q.Filter.Match("", value) != legacy.Match("", value) }
 	if invalid != nil || slices.ContainsFunc(earlier, func(op record.Record) bool { return mayWrite(op, differs) }) {
 		return true, nil //nolint:nilerr // a filter that apply cannot parse would stop all nodes
 	}
-	return anyStored(ctx, string(d.Collection), differs)
+	if q.Collection.Model == record.Vectors {
+		return l.anyMeta(ctx, q.Collection.Collection, differs)
+	}
+	return l.anyDocument(ctx, q.Collection.Collection, differs)
 }
 
 // mayWrite reports whether an operation may write a value that satisfies match.

@@ -25,7 +25,7 @@ func TestLegacyDiffers(t *testing.T) {
 		}
 	}
 	docs := func(filter string) *record.DocDelete {
-		return &record.DocDelete{Collection: []byte("c"), Filter: []byte(filter), Text: true}
+		return &record.DocDelete{Collection: []byte("c"), Filter: []byte(filter)}
 	}
 	points := func(filter string) record.Record { return (*record.VectorDeleteMatching)(docs(filter)) }
 	sql := func(text string) record.Record {
@@ -50,6 +50,13 @@ func TestLegacyDiffers(t *testing.T) {
 		{[]record.Record{&note, sql("INSERT INTO t VALUES (changes())"), sql("INSERT INTO changes(x) VALUES ('changes()')")}, false},
 		{[]record.Record{sql("DELETE FROM t"), &note, sql("INSERT INTO t VALUES (LAST_INSERT_ROWID ())")}, true},
 	} {
+		for j, op := range c.operations {
+			prepared, err := prepare(op, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.operations[j] = prepared
+		}
 		if got, err := n.formats.legacy.differs(ctx, c.operations); got != c.want || err != nil {
 			t.Errorf("case %d: %v, %v", i, got, err)
 		}

@@ -53,11 +53,11 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 		return &record.DocDelete{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, i)}
 	}
 	for range 2 { // the second round is replayed
-		docs, err := n.Docs.DeleteMatching(timeout(t), *matching(1), withKey(t, "docs"))
+		docs, err := n.write(timeout(t), matching(1), withKey(t, "docs"))
 		if err != nil || docs.Count != 1 {
 			t.Fatal(docs, err)
 		}
-		points, err := n.Vectors.DeleteMatching(timeout(t), record.VectorDeleteMatching(*matching(1)), withKey(t, "points"))
+		points, err := n.write(timeout(t), (*record.VectorDeleteMatching)(matching(1)), withKey(t, "points"))
 		if err != nil || points.Count != 1 {
 			t.Fatal(points, err)
 		}
@@ -134,7 +134,7 @@ func claimBy(sort ...string) record.DocUpdate {
 func claims(t *testing.T, n *Node, claim record.DocUpdate, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
-		if res, err := n.Docs.Update(timeout(t), claim, nil); err != nil || len(res.Documents) != 1 || res.Documents[0].ID != id {
+		if res, err := n.write(timeout(t), &claim, nil); err != nil || len(res.Documents) != 1 || res.Documents[0].ID != id {
 			t.Fatalf("the claim of %s: %+v, %v", id, res, err)
 		}
 	}
@@ -165,7 +165,7 @@ func TestPlannedClaimsTakeEachJobOnce(t *testing.T) {
 			claim := claimBy() // no index helps
 			claim.Limit = 100
 			for range 2 * cheapScanItems / claim.Limit / 8 {
-				if res, err := n.Docs.Update(timeout(t), claim, nil); err != nil || len(res.Documents) != claim.Limit {
+				if res, err := n.write(timeout(t), &claim, nil); err != nil || len(res.Documents) != claim.Limit {
 					t.Errorf("%d jobs, %v", len(res.Documents), err)
 				}
 			}
@@ -243,7 +243,7 @@ func TestClaimOnFullMemory(t *testing.T) {
 	many.Limit, large.Set = 2, []byte(`{"text":"`+strings.Repeat("x", 64)+`"}`)
 	upsert.Filter, upsert.Upsert = []byte(`{"$id":"new"}`), true
 	for _, u := range []record.DocUpdate{many, large, upsert} {
-		if _, err := n.Docs.Update(timeout(t), u, nil); !fault.Is(err, fault.InsufficientStorage) {
+		if _, err := n.write(timeout(t), &u, nil); !fault.Is(err, fault.InsufficientStorage) {
 			t.Errorf("%+v: %v", u, err)
 		}
 	}
@@ -275,7 +275,7 @@ func TestUnreadableUpdateIsRefused(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
 	u := record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"n":{"$unknown":7}}`), Unset: []string{"n"}, Limit: 1, MaxBytes: 100}
-	_, alone := n.Docs.Update(timeout(t), u, nil)
+	_, alone := n.write(timeout(t), &u, nil)
 	_, inTx := n.Transact(timeout(t), []Operation{&u}, withKey(t, "tx"))
 	if !fault.Is(alone, fault.InvalidArgument) || !fault.Is(inTx, fault.InvalidArgument) {
 		t.Error(alone, inTx)

@@ -11,17 +11,34 @@ import (
 
 // proposal is what a client writes: one operation, or those of a transaction.
 type proposal struct {
-	operations []record.Record
+	operations []Operation // prepared
 	inTx       bool
 	encoded    []byte // the record, without a header
 }
 
+// prepare returns an operation as it is proposed, or the error that it has whatever the data is. All
+// operations pass through it, also those of transactions. SQL has further checks; see SQL.check.
+func prepare(op Operation, w *Write) (Operation, error) {
+	if err := record.Validate(op); err != nil {
+		return nil, err
+	}
+	if insert, ok := op.(*record.DocInsert); ok {
+		insert.Nonce = w.nonce()
+	}
+	query, err := plan.Parse(op)
+	if query == nil {
+		return op, err
+	}
+	return query, nil
+}
+
 // write checks a record and adds it to the log.
-func (n *Node) write(ctx context.Context, rec record.Record, w *Write) (record.Result, error) {
-	if err := record.Validate(rec); err != nil {
+func (n *Node) write(ctx context.Context, op Operation, w *Write) (record.Result, error) {
+	op, err := prepare(op, w)
+	if err != nil {
 		return record.Result{}, err
 	}
-	return n.propose(ctx, &proposal{operations: []record.Record{rec}, encoded: record.Encode(rec)}, w)
+	return n.propose(ctx, &proposal{operations: []Operation{op}, encoded: record.Encode(op)}, w)
 }
 
 // propose adds a client's write to the log. The writes of all models use it.
@@ -33,10 +50,6 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 	if err != nil {
 		return record.Result{}, err
 	}
-	planner, err := plan.New(p.operations, p.inTx) // a filter that apply could not parse would stop all nodes
-	if err != nil {
-		return record.Result{}, fault.From(err)
-	}
 	if w.Idempotent() {
 		n.bounds.begin(ctx)
 	}
@@ -45,6 +58,7 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 		w.Replayed = res.Replayed
 		return res, err
 	}
+	planner := plan.New(p.operations, p.inTx)
 	if planner == nil || format < record.FormatPlans {
 		return send(nil)
 	}

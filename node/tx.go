@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -9,8 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Operation is an operation of a transaction: a pointer to a record whose kind
-// record.InTx allows.
+// Operation is a write: a pointer to a record, or a *plan.Query. In a transaction, record.InTx must allow its kind.
 type Operation = record.Record
 
 // Transact applies all operations or none. Each sees the effects of those before it;
@@ -21,14 +19,12 @@ func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (
 		return record.Result{}, fault.New(fault.InvalidArgument,
 			"a transaction has 1 to %d operations, not %d", record.MaxTx, len(operations))
 	}
-	tx := record.Tx{Operations: make([][]byte, len(operations))}
-	if err := n.CheckOperations(ctx, operations); err != nil {
+	operations, err := n.prepareAll(ctx, operations, w)
+	if err != nil {
 		return record.Result{}, err
 	}
+	tx := record.Tx{Operations: make([][]byte, len(operations))}
 	for i, op := range operations {
-		if insert, ok := op.(*record.DocInsert); ok {
-			insert.Nonce = w.nonce()
-		}
 		tx.Operations[i] = record.Encode(op)
 		if !record.InTx(record.KindOf(tx.Operations[i])) { // apply could not decode it
 			invalid := fault.New(fault.Internal, "%T is not a valid operation in a transaction", op)
@@ -39,25 +35,23 @@ func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (
 }
 
 // CheckOperations returns the error of the first operation that Transact would refuse
-// whatever the data is. It does not parse updates by filter: propose does, once.
+// whatever the data is.
 func (n *Node) CheckOperations(ctx context.Context, operations []Operation) error {
-	for i, op := range operations {
-		if err := n.checkOperation(ctx, op); err != nil {
-			return fault.InOperation(err, i)
-		}
-	}
-	return nil
+	_, err := n.prepareAll(ctx, operations, nil)
+	return err
 }
 
-// checkOperation makes the same checks as the method of the operation's model.
-func (n *Node) checkOperation(ctx context.Context, op Operation) error {
-	switch op := op.(type) {
-	case *record.SQLExec:
-		return n.SQL.check(ctx, op, sqlite.Allowed{})
-	case *record.DocDelete:
-		return cmp.Or(record.Validate(op), checkDelete(op))
-	case *record.VectorDeleteMatching:
-		return cmp.Or(record.Validate(op), checkDelete((*record.DocDelete)(op)))
+// prepareAll is prepare for the operations of a transaction.
+func (n *Node) prepareAll(ctx context.Context, operations []Operation, w *Write) (prepared []Operation, err error) {
+	prepared = make([]Operation, len(operations))
+	for i, op := range operations {
+		prepared[i], err = prepare(op, w)
+		if x, ok := prepared[i].(*record.SQLExec); ok {
+			err = n.SQL.check(ctx, x, sqlite.Allowed{})
+		}
+		if err != nil {
+			return nil, fault.InOperation(err, i)
+		}
 	}
-	return record.Validate(op)
+	return prepared, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -59,11 +60,8 @@ func (v *Vectors) DeleteBatch(ctx context.Context, b record.VectorDeleteBatch, w
 
 // DeleteMatching deletes the points of a collection whose metadata matches a filter. The
 // result has their number, and whether there are more.
-func (v *Vectors) DeleteMatching(ctx context.Context, m record.VectorDeleteMatching, w *Write) (record.Result, error) {
-	if err := checkDelete((*record.DocDelete)(&m)); err != nil {
-		return record.Result{}, err
-	}
-	return v.n.write(ctx, &m, w)
+func (v *Vectors) DeleteMatching(ctx context.Context, q *plan.Query, w *Write) (record.Result, error) {
+	return v.n.write(ctx, q, w)
 }
 
 // Vacuum makes every node remove the dead rows of a collection. It returns once this

@@ -130,6 +130,11 @@ func nesting(value string) (deepest int) {
 	return deepest
 }
 
+// HasNow reports whether the filter or a value has $now.
+func (u *Update) HasNow() bool {
+	return u.FiltersByTime || slices.ContainsFunc(u.edits, func(e edit) bool { return e.timed })
+}
+
 // SetsTimeIn reports whether the update sets a value with $now where a filter or a sort may look.
 func (u *Update) SetsTimeIn(f *Filter, by *Sort) bool {
 	var read []pathQuery

@@ -54,43 +54,40 @@ type step struct {
 	found matches
 }
 
-// New returns the Planner for a request: one operation, or those of a transaction. It is nil if there is
-// no update or delete by filter. The error is that of a filter which apply could not parse.
-func New(operations []record.Record, inTx bool) (*Planner, error) {
+// New returns the Planner for a request: one operation, or those of a transaction. It is nil unless one
+// of them is a Query that searches.
+func New(operations []record.Record, inTx bool) *Planner {
 	if !slices.ContainsFunc(operations, searches) {
-		return nil, nil
+		return nil
 	}
 	p := &Planner{inTx: inTx}
 	for _, op := range operations {
-		p.steps = append(p.steps, step{op: op})
+		st := step{op: op}
+		if searches(op) {
+			st.query = op.(*Query)
+			p.queries = append(p.queries, st.query)
+		}
+		p.steps = append(p.steps, st)
 	}
-	if err := p.parse(0); err != nil || len(p.queries) == 0 {
-		return nil, err
-	}
-	return p, nil
+	return p
 }
 
 func searches(op record.Record) bool {
-	switch op.(type) {
-	case *record.DocUpdate, *record.DocDelete, *record.VectorDeleteMatching:
-		return true
-	}
-	return false
+	q, ok := op.(*Query)
+	return ok && !q.update.Upsert
 }
 
-// parse parses the queries, with now for $now.
-func (p *Planner) parse(now int64) error {
-	p.queries = nil
+// resolveNow replaces $now in the queries of the steps.
+func (p *Planner) resolveNow(now int64) (err error) {
 	for i := range p.steps {
-		q, err := newQuery(p.steps[i].op, record.Format, now)
-		if err != nil {
-			return p.inOperation(err, i)
-		}
-		if q == nil || q.update.Upsert {
+		st := &p.steps[i]
+		if st.query == nil || st.query.Update == nil || !st.query.Update.HasNow() {
 			continue
 		}
-		p.steps[i].query, p.queries = q, append(p.queries, q)
-		if q.Update != nil && q.Update.FiltersByTime {
+		if st.query, err = updateQuery(st.query.update, record.Format, now); err != nil {
+			return p.inOperation(err, i)
+		}
+		if st.query.Update.FiltersByTime {
 			p.plan.Time = now
 		}
 	}
@@ -112,7 +109,7 @@ func (p *Planner) Queries() []*Query { return p.queries }
 func (p *Planner) Plan(ctx context.Context, source Source) (*record.Plan, error) {
 	if p.spare == 0 {
 		p.spare = max(planSpare/len(p.queries), minSpare)
-		if err := p.parse(source.Now()); err != nil {
+		if err := p.resolveNow(source.Now()); err != nil {
 			return nil, err
 		}
 	} else {

@@ -19,9 +19,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Query is the search of an update or a delete by filter.
+// Query is a parsed update or delete by filter. It encodes as the record that it was parsed from.
 type Query struct {
+	record.Record
+
 	Collection record.Ref // without an id
+	Where      []byte     // the text of Filter
 	Filter     *filter.Filter
 	Update     *filter.Update // nil = it is a delete
 
@@ -33,7 +36,7 @@ type Query struct {
 	delete record.DocDelete
 }
 
-// decodeQuery is newQuery for an encoded update or delete by filter.
+// decodeQuery parses an encoded update or delete by the rules of a format, with now for $now.
 func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
 	if record.KindOf(op) == record.KindDocUpdate {
 		u, err := record.DecodeDocUpdate(op)
@@ -52,35 +55,55 @@ func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
 	return deleteQuery(record.Documents, d, format)
 }
 
-// newQuery returns the query of an operation by the rules of a format, with now for $now; nil if it
-// has none.
-func newQuery(op record.Record, format uint64, now int64) (*Query, error) {
+// Parse returns the query of an operation that is to be proposed; nil if it is not an update or a delete by
+// filter. A Query is its own. The error is a *fault.Error; in apply, it would stop all nodes.
+func Parse(op record.Record) (*Query, error) {
 	switch op := op.(type) {
+	case *Query:
+		return op, nil
 	case *record.DocUpdate:
-		return updateQuery(*op, format, now)
+		return updateQuery(*op, record.Format, 0)
 	case *record.DocDelete:
-		return deleteQuery(record.Documents, *op, format)
+		return deleteQuery(record.Documents, *op, record.Format)
 	case *record.VectorDeleteMatching:
-		return deleteQuery(record.Vectors, record.DocDelete(*op), format)
+		return deleteQuery(record.Vectors, record.DocDelete(*op), record.Format)
 	}
 	return nil, nil
 }
 
+// WithFilter is Parse for the same operation with another filter.
+func (q *Query) WithFilter(where []byte) (*Query, error) {
+	if q.Update != nil {
+		u := q.update
+		u.Filter = where
+		return Parse(&u)
+	}
+	d := q.delete
+	d.Filter = where
+	return deleteQuery(q.Collection.Model, d, record.Format)
+}
+
 func updateQuery(u record.DocUpdate, format uint64, now int64) (q *Query, err error) {
-	q = &Query{update: u, writes: u.Limit, need: u.Limit}
+	q = &Query{Where: u.Filter, update: u, writes: u.Limit, need: u.Limit}
 	q.Collection = record.Ref{Model: record.Documents, Collection: string(u.Collection)}
 	if q.Update, err = filter.ParseUpdate(&q.update, format, now); err != nil {
 		return nil, err
 	}
-	q.Filter, q.sort = q.Update.Filter, q.Update.Sort
+	q.Record, q.Filter, q.sort = &q.update, q.Update.Filter, q.Update.Sort
 	return q, nil
 }
 
 func deleteQuery(model record.Model, d record.DocDelete, format uint64) (q *Query, err error) {
-	q = &Query{delete: d, writes: d.Limit(), need: d.Limit() + 1} // the result tells whether there are more
+	q = &Query{Where: d.Filter, delete: d, writes: d.Limit()}
+	q.need = q.writes + 1 // the result tells whether there are more
 	q.Collection = record.Ref{Model: model, Collection: string(d.Collection)}
 	if q.Filter, err = filter.ParseStored(d.Filter, format < record.FormatWords); err != nil {
 		return nil, err
+	}
+	q.delete.Text, q.delete.ID = q.Filter.HasText(), q.Filter.HasID()
+	q.Record = &q.delete
+	if model == record.Vectors {
+		q.Record = (*record.VectorDeleteMatching)(&q.delete)
 	}
 	return q, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
@@ -60,10 +61,13 @@ func TestDropsInLog(t *testing.T) {
 	exec("CREATE TABLE a (x)", "CREATE VIRTUAL TABLE b USING fts5 (x)", "CREATE TABLE c (x)")
 	must(n.Vectors.Create(ctx, record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}, nil))
 	start := n.Offset()
-	step := record.DocDelete{Collection: []byte("d"), Step: true}
-	must(n.Docs.DeleteMatching(ctx, step, nil))
+	step, err := plan.Parse(&record.DocDelete{Collection: []byte("d"), Step: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	must(n.Docs.WriteMatching(ctx, step, nil))
 	exec("ALTER TABLE c ADD y") // between the steps
-	must(n.Docs.DeleteMatching(ctx, step, nil))
+	must(n.Docs.WriteMatching(ctx, step, nil))
 	exec("DROP TABLE a", "CREATE TABLE a (y)", "DROP TABLE b")
 	must(n.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte("v")}, nil))
 	end := n.Offset()
