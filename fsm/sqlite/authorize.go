@@ -22,6 +22,7 @@ const tempSchema = "temp"
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
 	writer      bool         // the connection may write
+	sql         string       // the text that is being compiled
 	client      bool         // the statement is a client's, not an internal one
 	inRecord    bool         // it is compiled while a record runs
 	querying    bool         // it is a query on the connection that writes
@@ -42,13 +43,20 @@ type authorizer struct {
 	reason      *fault.Error // why it was refused
 }
 
-func (a *authorizer) begin() {
+func (a *authorizer) begin(sql string) {
+	a.sql = sql
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
 	a.temporary, a.listsTables = false, false
 	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
-func (a *authorizer) end() { a.client = false }
+func (a *authorizer) end() { a.client, a.sql = false, "" }
+
+// sets reports whether a pragma is given a value. The driver reports an empty one like none. A record has
+// been validated, and keeps its effect.
+func (a *authorizer) sets(pragma, value string) bool {
+	return value != "" || !a.inRecord && syntax.SetsPragma(a.sql, pragma)
+}
 
 // recordTables records which tables an action changes.
 func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, name4th string) {
@@ -184,7 +192,7 @@ func readsMachine(action sqlite3.AuthorizerActionCode, name string) bool {
 		return syntax.IsStoreTable(name)
 	case sqlite3.AUTH_PRAGMA:
 		name = strings.ToLower(name)
-		return !describesTables(name) && !allowedInScript(name, "") && !usedInternally(name)
+		return !describesTables(name) && !allowedInScript(name, false) && !usedInternally(name)
 	}
 	return false
 }
@@ -225,7 +233,7 @@ func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 	if describesTables(strings.ToLower(name)) {
 		return sqlite3.AUTH_OK
 	}
-	if a.script && allowedInScript(strings.ToLower(name), value) {
+	if a.script && allowedInScript(strings.ToLower(name), a.sets(name, value)) {
 		a.scriptOnly = true
 		return sqlite3.AUTH_OK
 	}
@@ -234,9 +242,9 @@ func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 
 // allowedInScript reports whether scripts may use a pragma: it applies to the whole database,
 // and its result is the same on every node.
-func allowedInScript(name, value string) bool {
+func allowedInScript(name string, sets bool) bool {
 	return name == "user_version" || name == "application_id" ||
-		value == "" && (name == "foreign_keys" || name == "defer_foreign_keys")
+		!sets && (name == "foreign_keys" || name == "defer_foreign_keys")
 }
 
 func errPragma(name string) *fault.Error {

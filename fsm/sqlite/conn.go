@@ -263,7 +263,7 @@ func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 	if syntax.FirstWord(sql) == "VACUUM" {
 		return nil, errVacuum // SQLite does not call the authorizer until it runs
 	}
-	c.authorizer.begin()
+	c.authorizer.begin(sql)
 	defer c.authorizer.end()
 	stmt, tail, err := c.db.Prepare(sql)
 	if err != nil {

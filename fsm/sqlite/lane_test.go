@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -85,6 +86,32 @@ func TestLaneQueryChecksSpace(t *testing.T) {
 	}
 	l.Add(execStep("INSERT INTO t " + spills))
 	wantCommitted(t, s, 1000)
+}
+
+// TestLaneQuerySetsNoPragma: only one node runs a query, so the replicas would differ. Some pragmas take
+// effect when they are compiled.
+func TestLaneQuerySetsNoPragma(t *testing.T) {
+	t.Parallel()
+	s, l := testLane(t, nil, "CREATE TABLE t(x)")
+	query := func(sql string) (record.SQLResult, error) {
+		return l.Query(t.Context(), &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}})
+	}
+	for _, name := range []string{"user_version", "application_id", "defer_foreign_keys"} {
+		for _, form := range []string{
+			"PRAGMA %s=0", "PRAGMA %s=''", `pragma main."%s"([])`, "EXPLAIN PRAGMA %s==``", `SELECT 1; PRAGMA %s=""`,
+		} {
+			if err := s.w.c.db.Exec("PRAGMA " + name + "=1"); err != nil {
+				t.Fatal(err)
+			}
+			sql := fmt.Sprintf(form, name)
+			if _, err := query(sql); !fault.Is(err, fault.SQLite) {
+				t.Errorf("%s: %v, want a refusal", sql, err)
+			}
+			if res, err := query("PRAGMA " + name); err != nil || res.Rows[0][0].Int != 1 {
+				t.Errorf("after %s: %v, %v", sql, res.Rows, err)
+			}
+		}
+	}
 }
 
 // TestLanesRestartWAL: the WAL is bounded even if all writes belong to transactions, small or large.

@@ -118,7 +118,7 @@ func (a *authorizer) readPragma(name, value string) sqlite3.AuthorizerReturnCode
 		"encoding", "foreign_keys", "freelist_count", "function_list", "journal_mode", "legacy_alter_table",
 		"module_list", "page_count", "page_size",
 		"pragma_list", "read_uncommitted", "recursive_triggers", "schema_version", "user_version":
-		if value == "" {
+		if !a.sets(name, value) {
 			return sqlite3.AUTH_OK
 		}
 	}

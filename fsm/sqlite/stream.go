@@ -135,7 +135,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	}
 	c.host.reseed(rand.Uint64())
 	// Table-valued pragma functions are compiled when they run.
-	c.authorizer.begin()
+	c.authorizer.begin("")
 	defer c.authorizer.end()
 	return c.authorizer.explain(fn(s))
 }

@@ -117,50 +117,10 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	return nil
 }
 
-// isTuningPragma reports whether a pragma only affects performance or durability. Dumps often
-// contain such pragmas, but each node has its own settings.
-func isTuningPragma(name string) bool {
-	switch name {
-	case "journal_mode", "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size",
-		"busy_timeout", "journal_size_limit",
-		"wal_autocheckpoint", "page_size", "auto_vacuum":
-		return true
-	}
-	return false
-}
-
-// parsePragma returns the name of a pragma in lower case and the value that it sets.
-func parsePragma(sql string) (name, value string) {
-	l := lexer{text: sql}
-	l.next()
-	_, name = l.next()
-	_, mark := l.next()
-	if mark == "." { // the first name was the schema
-		_, name = l.next()
-		_, mark = l.next()
-	}
-	if mark == "=" || mark == "(" {
-		if _, value = l.next(); value == "-" || value == "+" {
-			_, number := l.next()
-			value += number
-		}
-	}
-	return strings.ToLower(Unquoted(name)), strings.ToLower(Unquoted(value))
-}
-
 // Unquoted returns a name or string without its quotes, if there are any.
 func Unquoted(name string) string {
 	if len(name) > 1 && strings.ContainsRune("\"`['", rune(name[0])) {
 		return name[1 : len(name)-1]
 	}
 	return name
-}
-
-// isOn parses a boolean value like SQLite.
-func isOn(value string) bool {
-	switch value {
-	case "on", "yes", "true":
-		return true
-	}
-	return value != "" && value[0] >= '1' && value[0] <= '9'
 }
