@@ -39,7 +39,7 @@ var (
 		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
 	// ownRefusals matches the errors of limits, and of statements that belong to another route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
-		`nested too deep|only reads|there is no statement|there is more behind|parameters|PRAGMA quick_check`)
+		`nested too deep|only reads|there is no statement|there is more behind|parameters`)
 )
 
 // sqlOracle expects SQL to have the same outcome as in plain SQLite, on a copy of the database.

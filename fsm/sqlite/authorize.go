@@ -25,6 +25,7 @@ type authorizer struct {
 	sql         string       // the text that is being compiled
 	client      bool         // the statement is a client's, not an internal one
 	inRecord    bool         // it is compiled while a record runs
+	format      uint64       // of that record
 	querying    bool         // it is a query on the connection that writes
 	validating  bool         // it is compiled only to validate it for the writer
 	script      bool         // it is part of a script, which may do more
@@ -142,7 +143,7 @@ func (a *authorizer) authorize(
 	a.recordTables(action, name3rd, name4th)
 	switch action {
 	case sqlite3.AUTH_READ:
-		if name, ok := strings.CutPrefix(strings.ToLower(name3rd), "pragma_"); ok {
+		if name, ok := strings.CutPrefix(strings.ToLower(name3rd), "pragma_"); ok && !a.checksAddedColumn(name) {
 			return a.pragma(name, "") // a pragma used as a table is only compiled when it runs
 		}
 	case sqlite3.AUTH_SELECT, sqlite3.AUTH_FUNCTION, sqlite3.AUTH_RECURSIVE, sqlite3.AUTH_REINDEX:
@@ -166,6 +167,16 @@ func (a *authorizer) authorize(
 		return a.deny(forbidden(action))
 	}
 	return sqlite3.AUTH_OK
+}
+
+// formatCheckedColumns is the format from which a record can add a column that existing rows may violate.
+const formatCheckedColumns = 8
+
+// checksAddedColumn reports whether SQLite itself reads a pragma, to check the rows after ALTER TABLE has
+// added a column. It does if the table is STRICT, or the column has a CHECK, or is generated and NOT NULL.
+func (a *authorizer) checksAddedColumn(pragma string) bool {
+	return pragma == "quick_check" && syntax.FirstWord(a.sql) == "ALTER" &&
+		(!a.inRecord || a.format >= formatCheckedColumns)
 }
 
 // changesTemporary reports whether an action changes a temporary table, view, index or trigger.

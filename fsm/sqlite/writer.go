@@ -238,7 +238,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	w.setFormat(op)
 	defer w.log.end()
 	a := &c.authorizer
-	a.inRecord, a.script, a.open = true, op.x.Script, op.open && op.format >= FormatTemporary
+	a.inRecord, a.format, a.script = true, op.format, op.x.Script
+	a.open = op.open && op.format >= FormatTemporary
 	c.catalog.off = op.format < formatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < formatDeepStack {
