@@ -26,7 +26,7 @@ type catalog struct {
 	used bool // the statement that is being compiled reads one of them
 }
 
-// listing is a virtual table with the rows of a query, whose second column is the name of a table.
+// listing is a virtual table with the rows of a query, whose second column is a name.
 type listing struct {
 	c        *conn
 	columns  string
@@ -34,6 +34,9 @@ type listing struct {
 	argument int // the hidden column that selects a name, or none
 	rowID    int // the column of the query with the row id, or none
 }
+
+// sqlDatabaseList takes the place of PRAGMA database_list.
+const sqlDatabaseList = "SELECT 0 AS seq, 'main' AS name, '' AS file"
 
 const none = -2 // -1 is the row id
 
@@ -46,8 +49,12 @@ func (c *conn) registerCatalog() error {
 		c: c, columns: "schema, name, type, ncol, wr, strict, arg HIDDEN",
 		query: "PRAGMA table_list", argument: 6, rowID: none,
 	}
+	databases := listing{ // without the path of this node's file
+		c: c, columns: "seq, name, file", query: sqlDatabaseList, argument: none, rowID: none,
+	}
 	return errors.Join(
-		schema.register("sqlite_master"), schema.register("sqlite_schema"), tables.register("pragma_table_list"),
+		schema.register("sqlite_master"), schema.register("sqlite_schema"),
+		tables.register("pragma_table_list"), databases.register("pragma_database_list"),
 	)
 }
 

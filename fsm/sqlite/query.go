@@ -110,17 +110,24 @@ func (a *authorizer) authorizeRead(
 
 // readPragma allows pragmas that return information about the data and set nothing.
 func (a *authorizer) readPragma(name, value string) sqlite3.AuthorizerReturnCode {
-	switch strings.ToLower(name) {
-	case "table_info", "table_xinfo", "table_list", "index_info", "index_xinfo", "index_list",
-		"foreign_key_list", "foreign_key_check", "integrity_check", "quick_check":
+	name = strings.ToLower(name)
+	switch {
+	case describesTables(name), name == "table_list", name == "integrity_check", name == "quick_check":
 		return sqlite3.AUTH_OK
-	case "application_id", "auto_vacuum", "collation_list", "compile_options", "data_version", "defer_foreign_keys",
-		"encoding", "foreign_keys", "freelist_count", "function_list", "journal_mode", "legacy_alter_table",
-		"module_list", "page_count", "page_size",
-		"pragma_list", "read_uncommitted", "recursive_triggers", "schema_version", "user_version":
-		if !a.sets(name, value) {
-			return sqlite3.AUTH_OK
-		}
+	case isReadable(name) && !a.sets(name, value):
+		return sqlite3.AUTH_OK
 	}
-	return a.deny(errPragma(name))
+	return a.deny(refuse("PRAGMA %s: only a PRAGMA that describes the data is allowed in a query, "+
+		"and the settings of connections are fixed", name))
+}
+
+// isReadable reports whether a query may use a pragma without a value.
+func isReadable(pragma string) bool {
+	switch pragma {
+	case "application_id", "collation_list", "compile_options", "data_version", "defer_foreign_keys", "encoding",
+		"foreign_keys", "freelist_count", "function_list", "legacy_alter_table", "module_list", "page_count",
+		"pragma_list", "recursive_triggers", "schema_version", "user_version":
+		return true
+	}
+	return syntax.IsTuningPragma(pragma)
 }

@@ -166,7 +166,7 @@ func TestQueryRefused(t *testing.T) {
 		{"PRAGMA writable_schema = 1", "PRAGMA writable_schema: only a PRAGMA that describes"},
 		{"PRAGMA wal_checkpoint", "PRAGMA wal_checkpoint: only a PRAGMA that describes"},
 		{"PRAGMA optimize", "PRAGMA optimize: only a PRAGMA that describes"},
-		{"PRAGMA database_list", "PRAGMA database_list: only a PRAGMA that describes"},
+		{"PRAGMA cache_size = ''", "PRAGMA cache_size: only a PRAGMA that describes"},
 		{"PRAGMA user_version = 3", "PRAGMA user_version: only a PRAGMA that describes"},
 		{"SELECT * FROM _kissvdb", "the table _kissvdb belongs to the store"},
 		{"SELECT load_extension('x')", "no such function: load_extension"},
@@ -195,6 +195,7 @@ func TestQueryRefused(t *testing.T) {
 	for _, sql := range []string{
 		"PRAGMA integrity_check", "PRAGMA main.table_info('t')", "PRAGMA user_version", "SELECT name FROM pragma_table_list",
 		"SELECT * FROM pragma_index_list('t')", "EXPLAIN DELETE FROM t", "EXPLAIN QUERY PLAN SELECT * FROM t", "VALUES (1)", "PRAGMA function_list", "PRAGMA journal_mode",
+		"PRAGMA synchronous", "PRAGMA cache_size",
 	} {
 		if _, err := r.query(t.Context(), sql); err != nil {
 			t.Errorf("%s: %v", sql, err)

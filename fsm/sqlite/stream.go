@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -116,12 +117,15 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	if err := r.sizeCache(); err != nil {
 		return err
 	}
-	c := r.c
+	c, sql := r.c, x.SQL
+	if syntax.IsDatabaseList(string(sql)) {
+		sql = []byte(sqlDatabaseList)
+	}
 	var s *statement
 	if r.borrowed { // writes are compiled differently, and must not find it in the cache
-		s, err = c.newStatement(string(x.SQL))
+		s, err = c.newStatement(string(sql))
 	} else {
-		s, err = c.prepare(x.SQL)
+		s, err = c.prepare(sql)
 	}
 	if err != nil {
 		return err

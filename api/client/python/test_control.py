@@ -1,4 +1,4 @@
-"""Runs the cases of transaction control through the driver's parser, and through SQLite."""
+"""Runs the shared cases through the driver's parser, and those of transactions through SQLite."""
 
 import json
 import sqlite3
@@ -8,6 +8,7 @@ from pathlib import Path
 
 from kissvdb.dbapi.control import parse_control
 from kissvdb.dbapi.parse import parse
+from kissvdb.dbapi.pragma import is_ignored
 
 CASES = Path(__file__).parent.parent / "testdata" / "transaction_control.json"
 
@@ -60,6 +61,12 @@ class ControlTest(unittest.TestCase):
             with self.subTest(case["sql"]):
                 self.assertEqual(by_sqlite(case["sql"]), want)
                 self.assertEqual(by_driver(case["sql"]), want)
+
+    def test_pragmas(self):
+        cases = json.loads(CASES.with_name("pragmas.json").read_text(encoding="utf-8"))
+        for pragma in cases["ignored"] + cases["queries"]:
+            ignored = is_ignored(*parse("PRAGMA " + pragma).pragma())
+            self.assertEqual(ignored, pragma in cases["ignored"], pragma)
 
 
 if __name__ == "__main__":

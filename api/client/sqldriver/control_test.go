@@ -30,3 +30,17 @@ func TestTransactionControl(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredPragmas(t *testing.T) {
+	text, err := os.ReadFile("../testdata/pragmas.json")
+	must(t, err)
+	var cases struct{ Ignored, Queries []string }
+	must(t, json.Unmarshal(text, &cases))
+	for want, pragmas := range map[kind][]string{setting: cases.Ignored, read: cases.Queries} {
+		for _, pragma := range pragmas {
+			if got := split("PRAGMA " + pragma)[0].kind(); got != want {
+				t.Errorf("%s has kind %d, want %d", pragma, got, want)
+			}
+		}
+	}
+}

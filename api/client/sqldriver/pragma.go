@@ -48,20 +48,32 @@ func (s *statement) pragma() (name, value string, set bool) {
 
 // pragmaKind returns how a PRAGMA is run.
 func (s *statement) pragmaKind() kind {
-	switch name, _, set := s.pragma(); name {
-	case "foreign_keys", "defer_foreign_keys", "busy_timeout", "journal_mode", "optimize", "wal_checkpoint":
+	switch name, value, set := s.pragma(); {
+	case name == "foreign_keys", name == "defer_foreign_keys", name == "busy_timeout", name == "journal_mode",
+		isIgnored(name, value, set):
 		return setting
-	case "user_version", "application_id":
-		if set {
-			return write
-		}
-	case "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size", "journal_size_limit",
-		"wal_autocheckpoint", "page_size", "auto_vacuum":
-		if set {
-			return setting
-		}
+	case set && (name == "user_version" || name == "application_id"):
+		return write
 	}
 	return read
+}
+
+// isIgnored reports whether no result depends on a pragma: it tunes or maintains a file, or sets what
+// always holds. ../testdata/pragmas.json has the cases.
+func isIgnored(name, value string, set bool) bool {
+	switch name {
+	case "incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint":
+		return true
+	case "analysis_limit", "auto_vacuum", "cache_size", "cache_spill", "checkpoint_fullfsync", "fullfsync",
+		"journal_size_limit", "locking_mode", "mmap_size", "page_size", "read_uncommitted", "synchronous",
+		"temp_store", "threads", "wal_autocheckpoint":
+		return set
+	case "case_sensitive_like", "ignore_check_constraints", "legacy_alter_table", "query_only", "recursive_triggers":
+		return slices.Contains([]string{"0", "OFF", "NO", "FALSE"}, value)
+	case "encoding":
+		return value == "UTF-8" || value == "UTF8"
+	}
+	return false
 }
 
 // defaultBusyTimeout is the default of client.Config.RetryFor.
@@ -72,8 +84,7 @@ func (c *conn) setBusyTimeout(timeout time.Duration) {
 	c.busyTimeout, c.client = timeout, c.shared.WithBusyTimeout(timeout)
 }
 
-// set runs a PRAGMA that concerns the connection. Those that tune a database file have no
-// effect, because each node looks after its own.
+// set runs a PRAGMA that concerns the connection.
 func (c *conn) set(s *statement) *rows {
 	name, value, set := s.pragma()
 	on := slices.Contains([]string{"ON", "YES", "TRUE"}, value) || value >= "1" && value < ":"

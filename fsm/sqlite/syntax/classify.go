@@ -15,7 +15,7 @@ const (
 	VerbRead                    // a query, or a pragma that changes nothing
 	VerbExplain                 // a read as well
 	VerbPragma                  // sets user_version or application_id
-	VerbTune                    // VACUUM, or a pragma that each node decides for itself
+	VerbTune                    // VACUUM, or a pragma without an effect
 	VerbForeignKeys             // reads foreign_keys
 	VerbSetForeignKeys
 	VerbDeferForeignKeys
@@ -201,6 +201,8 @@ func classifyPragma(sql string) Class {
 	switch name, value := parsePragma(sql); {
 	case name == "foreign_keys" && value == "":
 		return Class{Verb: VerbForeignKeys}
+	case isIgnored(name, value):
+		return Class{Verb: VerbTune}
 	case value == "":
 	case name == "foreign_keys":
 		return Class{Verb: VerbSetForeignKeys, On: isOn(value)}
@@ -208,8 +210,6 @@ func classifyPragma(sql string) Class {
 		return Class{Verb: VerbDeferForeignKeys}
 	case name == "user_version", name == "application_id":
 		return Class{Verb: VerbPragma}
-	case isTuningPragma(name), name == "legacy_alter_table" && !isOn(value):
-		return Class{Verb: VerbTune}
 	}
 	return Class{Verb: VerbRead}
 }

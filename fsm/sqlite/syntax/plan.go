@@ -97,6 +97,8 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	switch {
 	case name == "user_version" || name == "application_id":
 		p.script = p.script || value != "" || p.multi
+	case lasts && isIgnored(name, value):
+		return p.set(s, record.SQLSkip)
 	case value == "":
 		p.script = p.script || p.multi // its rows are part of the results
 	case name == "foreign_keys" && isOn(value):
@@ -109,8 +111,6 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLDeferForeignKey)
 	case name == "foreign_keys" || name == "defer_foreign_keys":
 		return errLonePragma
-	case lasts && isTuningPragma(name):
-		return p.set(s, record.SQLSkip)
 	default:
 		p.script = p.script || p.multi
 	}

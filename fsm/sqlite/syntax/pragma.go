@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -45,16 +46,40 @@ func SetsPragma(sql, name string) bool {
 	return false
 }
 
-// isTuningPragma reports whether a pragma only affects performance or durability. Dumps often
-// contain such pragmas, but each node has its own settings.
-func isTuningPragma(name string) bool {
+// IsTuningPragma reports whether a setting only affects performance or durability. Each node has its own.
+func IsTuningPragma(name string) bool {
 	switch name {
-	case "journal_mode", "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size",
-		"busy_timeout", "journal_size_limit",
-		"wal_autocheckpoint", "page_size", "auto_vacuum":
+	case "analysis_limit", "auto_vacuum", "busy_timeout", "cache_size", "cache_spill", "checkpoint_fullfsync",
+		"fullfsync", "journal_mode", "journal_size_limit", "locking_mode", "mmap_size", "page_size",
+		"read_uncommitted", "synchronous", "temp_store", "threads", "wal_autocheckpoint":
 		return true
 	}
 	return false
+}
+
+// isIgnored reports whether no result depends on a pragma: it tunes or maintains a file, or sets what
+// always holds. api/client/testdata/pragmas.json has the cases.
+func isIgnored(name, value string) bool {
+	switch name {
+	case "incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint":
+		return true
+	case "case_sensitive_like", "ignore_check_constraints", "legacy_alter_table", "query_only", "recursive_triggers":
+		return slices.Contains([]string{"0", "off", "no", "false"}, value)
+	case "encoding":
+		return value == "utf-8" || value == "utf8"
+	}
+	return value != "" && IsTuningPragma(name)
+}
+
+// IsDatabaseList reports whether a text is PRAGMA database_list, and nothing else.
+func IsDatabaseList(sql string) bool {
+	l := lexer{text: sql}
+	if !l.accept("PRAGMA", "DATABASE_LIST") {
+		return false
+	}
+	l.accept(";")
+	kind, _ := l.next()
+	return kind == tokenEnd
 }
 
 // isOn parses a boolean value like SQLite.

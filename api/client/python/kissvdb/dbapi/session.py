@@ -15,6 +15,7 @@ from ..transport import run
 from .control import Control, parse_control
 from .keeper import keep_alive
 from .parse import Statement, all_tokens
+from .pragma import is_ignored
 
 Body = Dict[str, Any]  # of a request or a response
 
@@ -22,12 +23,6 @@ LEGACY_TRANSACTION_CONTROL = -1
 
 # Pragmas that are part of the data.
 _STORED = {"USER_VERSION", "APPLICATION_ID"}
-
-# Pragmas that tune a connection or a file. Each node has its own settings, so they do nothing.
-_TUNING = set(
-    """AUTO_VACUUM CACHE_SIZE JOURNAL_MODE JOURNAL_SIZE_LIMIT LOCKING_MODE MMAP_SIZE
-    PAGE_SIZE READ_UNCOMMITTED SYNCHRONOUS TEMP_STORE WAL_AUTOCHECKPOINT""".split()
-)
 
 
 class Session:
@@ -222,7 +217,7 @@ class Session:
         elif name in _STORED and value:
             self.begin_implicitly(statement)
             self._write(body)
-        elif not (name in _TUNING and value or name in ("OPTIMIZE", "WAL_CHECKPOINT")):
+        elif not is_ignored(name, value):
             return self._read(statement, body)
         return {}
 

@@ -1,0 +1,32 @@
+package syntax
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+func TestIgnoredPragmas(t *testing.T) {
+	text, err := os.ReadFile("../../../api/client/testdata/pragmas.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases struct{ Ignored, Queries []string }
+	if err := json.Unmarshal(text, &cases); err != nil {
+		t.Fatal(err)
+	}
+	for want, pragmas := range map[Verb][]string{VerbTune: cases.Ignored, VerbRead: cases.Queries} {
+		for _, pragma := range pragmas {
+			if got, err := Classify("PRAGMA " + pragma); got.Verb != want || err != nil {
+				t.Errorf("%s has verb %d, want %d; %v", pragma, got.Verb, want, err)
+			}
+			x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("PRAGMA " + pragma)}}}
+			err := Plan(&x, true)
+			if skipped := x.Statements[0].Action == record.SQLSkip; skipped != (want == VerbTune) || err != nil {
+				t.Errorf("%s is skipped in a transaction: %v, %v", pragma, skipped, err)
+			}
+		}
+	}
+}
