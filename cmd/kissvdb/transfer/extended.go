@@ -77,6 +77,9 @@ func unwrapAll(value jsontext.Value, depth int) (plain jsontext.Value, changed b
 	return appendObject(nil, members), changed
 }
 
+// legacyDate is the layout of dates in version 1 of Extended JSON. Its offset is not that of RFC 3339.
+const legacyDate = "2006-01-02T15:04:05-0700"
+
 // unwrap returns the plain value for the only member of an object, or nil if that is no wrapper.
 func unwrap(m member) jsontext.Value {
 	isText := m.value.Kind() == '"'
@@ -88,6 +91,9 @@ func unwrap(m member) jsontext.Value {
 	case "$date":
 		if ms, err := strconv.ParseInt(string(m.value), 10, 64); err == nil {
 			return quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+		}
+		if at, err := time.Parse(legacyDate, unquote(m.value)); err == nil {
+			return quote(at.UTC().Format(time.RFC3339Nano))
 		}
 	case "$oid", "$uuid", "$symbol":
 	default:

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -17,6 +19,7 @@ func TestForeignFiles(t *testing.T) {
 		own     = `{"_id":"a","at":{"$date":0}}`
 		two     = `{"a":[{"id":1}],"b":{"c":[{"id":2}],"d":[3]}}`
 		vectors = "id,a,b,n\n1,\"[1, 2]\",[3 4],5\n"
+		named   = `{"id":1,"vector":{"text":[1,2]}}` + "\n" + `{"id":2,"vector":{"text":[3,4],"image":[5]}}`
 		copied  = "id\tnote\tn\n1\t\\N\t7\n2\tx\t\n"
 	)
 	c := start(t)
@@ -33,6 +36,9 @@ func TestForeignFiles(t *testing.T) {
 			`{"_id":"a","id":"a"} {"_id":"b","id":"b"}`, "the array items"},
 		{"doc", "json", `{"id":1,"items":[{"id":"a"}]}`, Import{}, `{"_id":"1","id":1,"items":[{"id":"a"}]}`, ""},
 		{"doc", "json", `{"n":{"0":1},"l":{"0":[{}]}}`, Import{IDColumn: "n"}, `{"_id":"1","n":1,"l":[{}]}`, ""},
+		{"doc", "jsonl", `{"_id":1,"at":{"$date":"2020-01-01T01:00:00.000+0100"}}`, Import{}, `{"_id":"1","at":"2020-01-01T00:00:00Z"}`, ""},
+		{"doc", "json", `[{"p":{"n":"a"}},{"p.n":"b","p":{"n":"c"}},{"p":1}]`, Import{IDColumn: "p.n"},
+			`{"_id":"a","p":{"n":"a"}} {"_id":"b","p.n":"b","p":{"n":"c"}}`, "has no id"},
 		{"doc", "json", two, Import{}, "", "the arrays a, b.c: --records"},
 		{"doc", "json", two, Import{Records: "b.c"}, `{"_id":"2","id":2}`, ""},
 		{"doc", "json", two, Import{Records: "b"}, "", "no array at b; it has the arrays a, b.c"},
@@ -47,6 +53,10 @@ func TestForeignFiles(t *testing.T) {
 		{"vector", "json", `{"result":{"points":[{"id":1,"payload":{"a":1},"vector":[1,2]}],"next":null}}`, Import{Metric: "cosine"},
 			`{"id":"1","vector":[1,2],"meta":{"a":1}}`, "result.points"},
 		{"vector", "csv", "id,e,n\n1,[1 2],3\n", Import{}, `{"id":"1","vector":[1,2],"meta":{"n":3}}`, "in the column e"},
+		{"vector", "csv", "id,e\n1,\"{1.5,2}\"\n", Import{}, `{"id":"1","vector":[1.5,2]}`, "in the column e"},
+		{"vector", "jsonl", named, Import{}, "", "as in vector.text\nline 2: the same as in line 1"},
+		{"vector", "jsonl", named, Import{VectorColumn: "vector.text", Metric: "cosine"},
+			`{"id":"1","vector":[1,2]} {"id":"2","vector":[3,4],"meta":{"vector":{"image":[5]}}}`, ""},
 		{"vector", "csv", vectors, Import{}, "", "the columns a, b have vectors: --vector-column"},
 		{"vector", "csv", vectors, Import{VectorColumn: "b", Metric: "cosine"}, `{"id":"1","vector":[3,4],"meta":{"a":[1,2],"n":5}}`, ""},
 		{"vector", "csv", vectors, Import{VectorColumn: "c"}, "", "has no vector"},
@@ -63,6 +73,19 @@ func TestForeignFiles(t *testing.T) {
 		if got != test.want || !strings.Contains(report.String(), test.report) || test.report == "" && report.Len() > 0 {
 			t.Errorf("%s with %+v:\n%s\n%s\nwant\n%s\n%s", test.content, test.options, got, &report, test.want, test.report)
 		}
+	}
+}
+
+func TestGeoJSONByItsName(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "places.geojson")
+	const content = `{"type":"FeatureCollection","features":[{"properties":{"name":"a"}},{"properties":{"name":"b"}}]}`
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	im := Import{Client: start(t), Into: "doc/places", File: file, IDColumn: "properties.name", Report: t.Output()}
+	if done, err := im.Run(t.Context()); err != nil || done != (Result{Written: 2}) {
+		t.Errorf("%+v, %v", done, err)
 	}
 }
 

@@ -39,8 +39,9 @@ func (in *idReader) next() (row, error) {
 
 func (in *idReader) identify(r *row) (err error) {
 	i := r.find(in.names...)
-	if i < 0 || r.members[i].value.Kind() == 'n' {
-		return errNoID
+	if i < 0 {
+		r.id, err = idText(r.at(in.names[0])) // --id-column may be a path
+		return err
 	}
 	r.id, err = idText(r.members[i].value)
 	if in.stripsID(r.members[i].name) {
@@ -52,6 +53,8 @@ func (in *idReader) identify(r *row) (err error) {
 // idText returns an id as text: a string's contents, or a number as it is written.
 func idText(value jsontext.Value) (string, error) {
 	switch value.Kind() {
+	case 0, 'n':
+		return "", errNoID
 	case '"':
 		return unquote(value), nil
 	case '0':

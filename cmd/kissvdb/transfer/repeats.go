@@ -10,7 +10,7 @@ import (
 )
 
 // fileErrors are the errors of a row that are usually those of the whole file. Each is explained once.
-var fileErrors = []error{errNoID, errNoVector}
+var fileErrors = []error{errNoID, errNoVector, errNamedVectors}
 
 // maxRanges is how many ranges of lines are listed for one of fileErrors.
 const maxRanges = 20

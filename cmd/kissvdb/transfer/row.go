@@ -68,6 +68,30 @@ func (r *row) take(names ...string) jsontext.Value {
 	return value
 }
 
+// takePath is take for a name, or else for a path such as a.b. An object that it leaves empty is removed.
+func (r *row) takePath(path string) jsontext.Value {
+	name, rest, nested := strings.Cut(path, ".")
+	i := r.find(name)
+	if !nested || i < 0 || r.find(path) >= 0 {
+		return r.take(path)
+	}
+	var inner row
+	inner.members, _ = parseObject(r.members[i].value) // anything else has no members
+	value := inner.takePath(rest)
+	switch {
+	case value == nil:
+	case len(inner.members) == 0:
+		r.take(name)
+	default:
+		r.members = slices.Clone(r.members)
+		r.members[i].value = appendObject(nil, inner.members)
+	}
+	return value
+}
+
+// at returns what takePath would, and leaves the row as it is.
+func (r *row) at(path string) jsontext.Value { return (&row{members: r.members}).takePath(path) }
+
 // find returns the index of the first of the named members that exists, or -1.
 func (r *row) find(names ...string) int {
 	return find(len(r.members), func(i int) string { return r.members[i].name }, names)

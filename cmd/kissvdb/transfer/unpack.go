@@ -2,12 +2,14 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"compress/bzip2"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -121,6 +123,9 @@ func (s *source) format(named, path string, m model) (format, error) {
 		if strings.HasSuffix(strings.ToLower(path), extension) {
 			path = path[:len(path)-len(extension)]
 		}
+	}
+	if strings.EqualFold(filepath.Ext(path), ".geojson") { // not in extensions: an export does not write it
+		named = cmp.Or(named, string(formatJSON))
 	}
 	f, err := findFormat(named, path, m)
 	if err != nil && named == "" && s.unpacked {

@@ -23,7 +23,7 @@ type vectors struct {
 	name     string
 	metric   client.Metric // for a new collection; "" = cosine
 	dim      int           // likewise; 0 = that of the first vector
-	column   string        // the member with the vector; "" = one of vectorNames
+	column   string        // the path of the vector; "" = one of vectorNames
 	notes    io.Writer
 	examined bool // chooseColumn has seen a row with a vector
 	exists   bool
@@ -106,7 +106,7 @@ func (v *vectors) chooseColumn(batch []row) error {
 // looksLikeVector reports whether a value is several numbers in brackets.
 func looksLikeVector(value jsontext.Value) bool {
 	vector, err := parseVector(value)
-	return err == nil && len(vector) > 1 && (value.Kind() == '[' || strings.HasPrefix(unquote(value), "["))
+	return err == nil && len(vector) > 1 && bytes.ContainsAny(value[:2], "[{")
 }
 
 func (v *vectors) write(b *batch, r row) error {
@@ -127,11 +127,7 @@ func (v *vectors) point(r row) (point client.Point, err error) {
 	point.ID = r.id
 	point.Vector = r.vector
 	if point.Vector == nil {
-		names := vectorNames
-		if v.column != "" {
-			names = []string{v.column}
-		}
-		if point.Vector, err = parseVector(r.take(names...)); err != nil {
+		if point.Vector, err = v.takeVector(&r); err != nil {
 			return point, err
 		}
 	}
@@ -148,6 +144,22 @@ func (v *vectors) point(r row) (point client.Point, err error) {
 		point.Meta = meta
 	}
 	return point, err
+}
+
+// takeVector removes the vector from a row.
+func (v *vectors) takeVector(r *row) ([]float32, error) {
+	path := v.column
+	if i := r.find(vectorNames...); path == "" && i >= 0 {
+		path = r.members[i].name
+	}
+	value := r.takePath(path)
+	switch {
+	case path == "", value == nil:
+		return nil, errNoVector
+	case value.Kind() == '{':
+		return nil, errNamedVectors
+	}
+	return parseVector(value)
 }
 
 // joinMeta merges a row's other members into its metadata. It returns nil if there are
@@ -174,17 +186,16 @@ func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	return appendObject(nil, members), nil
 }
 
-var errNoVector = errors.New("has no vector: --vector-column names the column that has it")
+var (
+	errNoVector     = errors.New("has no vector: --vector-column names the column that has it")
+	errNamedVectors = errors.New("has an object as its vector: --vector-column names a member of it, as in vector.text")
+)
 
-// parseVector parses an array of numbers, or a string that holds one, such as "[0.1
-// 0.2]".
+// parseVector parses an array of numbers, or a string that holds one, such as "[0.1 0.2]" or "{0.1,0.2}".
 func parseVector(value jsontext.Value) ([]float32, error) {
-	if value == nil {
-		return nil, errNoVector
-	}
 	list := string(value)
 	if value.Kind() == '"' {
-		list = unquote(value)
+		list = strings.Trim(unquote(value), "{}")
 	}
 	inner := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(list), "["), "]")
 	var vector []float32
