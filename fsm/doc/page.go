@@ -75,7 +75,7 @@ func (p *page) position(item *state.Item) position {
 func (p *page) add(item *state.Item, score float64) {
 	at := p.position(item)
 	p.by.SetScore(at.values, score)
-	if p.after != nil && !p.after.less(p.by, &at) || p.cutoff != nil && !at.less(p.by, p.cutoff) {
+	if !p.admits(&at) {
 		return
 	}
 	at.values = slices.Clone(at.values)
@@ -83,6 +83,11 @@ func (p *page) add(item *state.Item, score float64) {
 	if len(p.entries) >= 2*p.limit {
 		p.trim()
 	}
+}
+
+// admits reports whether a position may be on the page.
+func (p *page) admits(at *position) bool {
+	return (p.after == nil || p.after.less(p.by, at)) && (p.cutoff == nil || at.less(p.by, p.cutoff))
 }
 
 // trim sorts the entries and keeps those that fit on the page.

@@ -83,19 +83,45 @@ func (r *Reader) first(
 		}
 		return hits, err
 	}
-	score, err := run.Scores(ctx)
+	scores, err := run.Scores(ctx)
 	if err != nil {
 		return nil, err
 	}
 	p := page{by: q.Sort, limit: q.Offset + q.Limit}
+	var bounded []search.Hit
 	for i := 0; i < len(segments) && ctx.Err() == nil; i++ {
 		for row := range segments[i].Matches.All {
-			p.add(r.rows(i)[row].item, score(i, row))
+			if score, exact := scores.Bound(i, row); exact {
+				p.add(r.rows(i)[row].item, score)
+			} else {
+				bounded = append(bounded, search.Hit{Segment: i, Row: row, Score: score})
+			}
 		}
 	}
+	r.addBounded(ctx, &p, bounded, scores)
 	p.trim()
 	for _, e := range p.entries {
 		hits = append(hits, Hit{Item: e.item, Score: e.score})
 	}
 	return hits, ctx.Err()
+}
+
+// addBounded adds matches whose scores are upper bounds. It computes the scores, which is slow, in the
+// order that the bounds give, until a match cannot be on the page.
+func (r *Reader) addBounded(ctx context.Context, p *page, matches []search.Hit, scores *search.Scores) {
+	atBest := page{by: p.by, limit: len(matches) + 1, cutoff: p.cutoff}
+	byItem := make(map[*state.Item]search.Hit, len(matches))
+	for _, m := range matches {
+		item := r.rows(m.Segment)[m.Row].item
+		atBest.add(item, m.Score)
+		byItem[item] = m
+	}
+	atBest.trim()
+	for _, e := range atBest.entries {
+		if ctx.Err() != nil || !p.admits(&e.position) {
+			return
+		}
+		m := byItem[e.item]
+		p.add(e.item, scores.Of(m.Segment, m.Row))
+	}
 }

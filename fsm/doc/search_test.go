@@ -1,16 +1,73 @@
 package doc_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/corpus"
 	"github.com/kissvdb/kissvdb/fsm/doc"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
+
+// TestSortedSearch compares sorted pages with all ranked hits, sorted afterwards.
+func TestSortedSearch(t *testing.T) {
+	t.Parallel()
+	const size = 3000 // more than get a bonus
+	store, change, random := state.New(), record.Change{}, rand.New(rand.NewPCG(1, 2))
+	for i := range size {
+		text := ""
+		for range 1 + random.IntN(6) {
+			text += []string{"red ", "green ", "blue ", "black "}[random.IntN(4)]
+		}
+		value := fmt.Appendf(nil, `{"n":%d,"text":%q}`, random.IntN(10), text)
+		change.Reset(1, change.Offset)
+		store.Put(&change, &record.StatePut{Key: fmt.Append(nil, "doc:c:", i), Value: value})
+		store.Commit(func(_, _ *state.Item) {})
+	}
+	reader := doc.New(store, nil).Reader("c", change.Offset, change.Time)
+	ask := func(text string, by *filter.Sort, limit int) []doc.Hit {
+		q, err := search.Parse(text, search.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		results, err := reader.Search(t.Context(), &doc.Search{Text: q, Sort: by, Limit: limit})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return results.Hits
+	}
+	n := func(h doc.Hit) int { return int(h.Item.Value()[len(`{"n":`)]) }
+	for paths, compare := range map[string]func(a, b doc.Hit) int{
+		"n":          func(a, b doc.Hit) int { return n(a) - n(b) },
+		"-n -$score": func(a, b doc.Hit) int { return cmp.Or(n(b)-n(a), cmp.Compare(b.Score, a.Score)) },
+		"-$score n":  func(a, b doc.Hit) int { return cmp.Or(cmp.Compare(b.Score, a.Score), n(a)-n(b)) },
+	} {
+		by, err := filter.ParseSearchSort(strings.Fields(paths))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{"red", "red green", "green bl* red"} {
+			want := ask(text, nil, size)
+			slices.SortFunc(want, func(a, b doc.Hit) int {
+				return cmp.Or(compare(a, b), cmp.Compare(a.Item.Key(), b.Item.Key()))
+			})
+			for _, limit := range []int{1, 20, 1200} {
+				if !reflect.DeepEqual(ask(text, by, limit), want[:limit]) {
+					t.Errorf("the first %d for %q by %s differ", limit, text, paths)
+				}
+			}
+		}
+	}
+}
 
 var texts = flag.Int("texts", 100_000, "the documents of BenchmarkSearch")
 

@@ -43,29 +43,56 @@ func (s *Search) Best(ctx context.Context, k int) ([]Hit, error) {
 	return hits, nil
 }
 
-// Scores returns the score of each match, by segment and row. The error is that of ctx.
-func (s *Search) Scores(ctx context.Context) (func(segment int, row uint32) float64, error) {
+// Scores has the scores of all matches. It reads a row for its bonus only on demand.
+type Scores struct {
+	base     [][]int64        // by segment and row; nil = the query does not rank
+	maxBonus map[rowRef]int64 // of the rows that may get a bonus
+	reader   *reader
+}
+
+type rowRef struct {
+	segment int
+	row     uint32
+}
+
+// Scores scores the matches. The error is that of ctx.
+func (s *Search) Scores(ctx context.Context) (*Scores, error) {
 	if !s.query.ranks || len(s.windows) == 0 {
-		return func(int, uint32) float64 { return 0 }, ctx.Err()
+		return &Scores{}, ctx.Err()
 	}
-	scores := make([][]int64, len(s.segments))
+	base := make([][]int64, len(s.segments))
 	promising, err := s.scan(ctx, new(int64), func(r scoredRow) {
-		if scores[r.segment] == nil {
-			scores[r.segment] = make([]int64, s.segments[r.segment].Rows)
+		if base[r.segment] == nil {
+			base[r.segment] = make([]int64, s.segments[r.segment].Rows)
 		}
-		scores[r.segment][r.row] = r.score
+		base[r.segment][r.row] = r.score
 	})
 	if err != nil {
 		return nil, err
 	}
-	reader := newReader(s)
+	maxBonus := make(map[rowRef]int64, len(promising.rows))
 	for _, r := range promising.rows {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		scores[r.segment][r.row] += reader.bonus(r)
+		maxBonus[rowRef{r.segment, r.row}] = r.maxBonus
 	}
-	return func(segment int, row uint32) float64 { return float64(scores[segment][row]) / scoreScale }, nil
+	return &Scores{base, maxBonus, newReader(s)}, nil
+}
+
+// Bound returns an upper bound of the score of a match, and whether that is known to be its score.
+func (s *Scores) Bound(segment int, row uint32) (bound float64, exact bool) {
+	if s.base == nil {
+		return 0, true
+	}
+	bonus := s.maxBonus[rowRef{segment, row}]
+	return float64(s.base[segment][row]+bonus) / scoreScale, bonus == 0
+}
+
+// Of returns the score of a match.
+func (s *Scores) Of(segment int, row uint32) float64 {
+	if bound, exact := s.Bound(segment, row); exact {
+		return bound
+	}
+	bonus := s.reader.bonus(scoredRow{segment: segment, row: row, maxBonus: s.maxBonus[rowRef{segment, row}]})
+	return float64(s.base[segment][row]+bonus) / scoreScale
 }
 
 // scan calls visit for the matches with their base scores, and returns those that are to be read, in

@@ -399,10 +399,13 @@ func checkPrefix(t *testing.T, q *twinQuery, short, long answer) {
 	if n := len(short.ids); !slices.Equal(short.ids, long.ids[:n]) || !slices.Equal(short.scores, long.scores[:n]) {
 		t.Fatalf("%+v has %+v, and with a higher limit %+v", q, short, long)
 	}
-	score, err := short.search.Scores(t.Context())
+	scores, err := short.search.Scores(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, h := range long.hits {
-		if err != nil || score(h.Segment, h.Row) != h.Score {
-			t.Fatalf("%+v has the hit %+v, but Scores differs: %v", q, h, err)
+		if bound, _ := scores.Bound(h.Segment, h.Row); bound < h.Score || scores.Of(h.Segment, h.Row) != h.Score {
+			t.Fatalf("%+v has the hit %+v, but Scores differs", q, h)
 		}
 	}
 }
