@@ -23,13 +23,14 @@ const BATCH_SIZE = 100;
  * @param {(item: T) => Row} options.row
  * @param {() => Child} options.empty
  * @param {(name: string) => import('./editor.js').Entry} options.entry
- * @param {(name: string, now: import('./editor.js').Stored) => T | false} options.edited returns the item after an edit,
- *   or false if the table must be reloaded
+ * @param {(name: string, now: import('./editor.js').Stored) => T | false} options.edited returns the item after
+ *   an edit, or false if the table must be reloaded
  * @param {false | ((names: string[]) => Promise<any>)} options.remove false = the user may delete nothing
  * @param {Child} [options.actions] for the selected items
  */
 export function browse(page, { param, table: columns, caption, items, row, empty, entry, edited, remove, actions }) {
-  const count = h('output'), detail = h('section', { class: 'detail' });
+  const count = h('output');
+  const detail = h('section', { class: 'detail' });
   const selection = h('div', { class: 'selection' }, count, actions,
     remove && h('button', { class: 'danger quiet', onclick: () => removeSelected(remove) }, t('Delete selected')));
   /** @type {Table} */ const table = new Table({ ...columns, open, selected: () => {
@@ -37,8 +38,12 @@ export function browse(page, { param, table: columns, caption, items, row, empty
     count.textContent = t('Selected: {count}', { count: table.selection.length });
   } });
   table.element.classList.toggle('selectable', !!(remove || actions));
-  let listing = new AbortController(), editing = new AbortController();
-  page.signal.addEventListener('abort', () => { listing.abort(); editing.abort(); });
+  let listing = new AbortController();
+  let editing = new AbortController();
+  page.signal.addEventListener('abort', () => {
+    listing.abort();
+    editing.abort();
+  });
 
   function refresh() {
     if (page.signal.aborted) return;
@@ -54,15 +59,19 @@ export function browse(page, { param, table: columns, caption, items, row, empty
     editing = new AbortController();
     view.classList.toggle('open', name !== null);
     table.mark(name);
-    show(detail, name !== null && new Editor(entry(name), { signal: editing.signal, close: () => open(null), changed: now => {
-      const item = now && edited(name, now);
+    /** @param {import('./editor.js').Stored} [now] */
+    const changed = now => {
+      const item = now && name !== null && edited(name, now);
       if (!item || !table.replace(row(item))) refresh();
-    } }).element);
+    };
+    const owner = { signal: editing.signal, close: () => open(null), changed };
+    show(detail, name !== null && new Editor(entry(name), owner).element);
   }
 
   /** @param {(names: string[]) => Promise<any>} remove */
   async function removeSelected(remove) {
-    const names = table.selection, shown = names.slice(0, 5);
+    const names = table.selection;
+    const shown = names.slice(0, 5);
     let deleted = 0;
     await ask({ title: t('Delete the selection?'), action: t('Delete'), danger: true,
       body: [h('ul', { class: 'names' }, ...shown.map(name => h('li', {}, h('bdi', {}, name)))),
@@ -78,7 +87,11 @@ export function browse(page, { param, table: columns, caption, items, row, empty
   }
 
   const view = h('div', { class: 'browse' }, h('header', {}, caption, selection), table.element, detail);
-  return { view, table, refresh, open, start: () => { refresh(); open(page.params.get(param)); } };
+  const start = () => {
+    refresh();
+    open(page.params.get(param));
+  };
+  return { view, table, refresh, open, start };
 }
 
 /**
@@ -88,7 +101,8 @@ export function browse(page, { param, table: columns, caption, items, row, empty
  * @param {string} current
  */
 export function collectionMenu(page, names, current) {
-  const menu = h('select', { class: 'collection', 'aria-label': t('Collection'), onchange: () => page.go({ collection: menu.value }) },
+  const onchange = () => page.go({ collection: menu.value });
+  const menu = h('select', { class: 'collection', 'aria-label': t('Collection'), onchange },
     ...[...new Set([...names, current])].map(name => h('option', { selected: name === current }, name)));
   return menu;
 }
@@ -99,7 +113,8 @@ export function collectionMenu(page, names, current) {
  * @param {{name: string, drop: () => Promise<any>}} collection
  */
 export function dropButton(page, collection) {
-  const { name } = collection, onclick = async () => {
+  const { name } = collection;
+  const onclick = async () => {
     const title = t('Delete the collection {name}?', { name });
     if (await ask({ title, action: t('Delete'), danger: true, typed: name, run: () => collection.drop() })) page.go({});
   };

@@ -2,23 +2,29 @@ import { h, show } from './dom.js';
 import { brief } from './json.js';
 import { TOKEN } from './script.js';
 
-/** @typedef {{token: RegExp, kind: (token: string, after: string) => string | false}} Syntax `kind` is the class of a token */
+/**
+ * @typedef {object} Syntax
+ * @property {RegExp} token
+ * @property {(token: string, after: string) => string | false} kind returns the class of a token
+ */
 
 /** Longer texts are not colored, so that typing stays fast. */
 const MAX_COLORED = 50_000;
 
-const KEYWORDS = new Set(`ABORT ADD AFTER ALL ALTER ANALYZE AND AS ASC AUTOINCREMENT BEFORE BEGIN BETWEEN BLOB BY CASCADE CASE CAST CHECK
-  COLLATE COLUMN COMMIT CONFLICT CONSTRAINT CREATE CROSS DEFAULT DEFERRED DELETE DESC DISTINCT DO DROP EACH ELSE END ESCAPE EXCEPT EXISTS
-  EXPLAIN FILTER FOR FOREIGN FROM FULL GENERATED GLOB GROUP HAVING IF IGNORE IMMEDIATE IN INDEX INNER INSERT INSTEAD INTEGER INTERSECT INTO
-  IS JOIN KEY LEFT LIKE LIMIT MATCH MATERIALIZED NATURAL NOT NOTHING NULL OFFSET ON OR ORDER OUTER OVER PARTITION PRAGMA PRIMARY REAL
-  RECURSIVE REFERENCES RELEASE RENAME REPLACE RETURNING RIGHT ROLLBACK ROW SAVEPOINT SELECT SET STRICT TABLE TEXT THEN TO TRANSACTION
-  TRIGGER UNION UNIQUE UPDATE USING VALUES VIEW VIRTUAL WHEN WHERE WINDOW WITH WITHOUT`.split(/\s+/));
+const KEYWORDS = new Set(`ABORT ADD AFTER ALL ALTER ANALYZE AND AS ASC AUTOINCREMENT BEFORE BEGIN BETWEEN BLOB BY
+  CASCADE CASE CAST CHECK COLLATE COLUMN COMMIT CONFLICT CONSTRAINT CREATE CROSS DEFAULT DEFERRED DELETE DESC
+  DISTINCT DO DROP EACH ELSE END ESCAPE EXCEPT EXISTS EXPLAIN FILTER FOR FOREIGN FROM FULL GENERATED GLOB GROUP
+  HAVING IF IGNORE IMMEDIATE IN INDEX INNER INSERT INSTEAD INTEGER INTERSECT INTO IS JOIN KEY LEFT LIKE LIMIT MATCH
+  MATERIALIZED NATURAL NOT NOTHING NULL OFFSET ON OR ORDER OUTER OVER PARTITION PRAGMA PRIMARY REAL RECURSIVE
+  REFERENCES RELEASE RENAME REPLACE RETURNING RIGHT ROLLBACK ROW SAVEPOINT SELECT SET STRICT TABLE TEXT THEN TO
+  TRANSACTION TRIGGER UNION UNIQUE UPDATE USING VALUES VIEW VIRTUAL WHEN WHERE WINDOW WITH WITHOUT`.split(/\s+/));
 
 /** @type {Record<'json' | 'sql', Syntax>} */
 const SYNTAXES = {
   json: {
     token: /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|-?\d[\d.eE+-]*|true|false|null/g,
-    kind: (token, after) => (token[0] === '"' ? (/^\s*:/.test(after) ? 'member' : 'string') : /\d/.test(token) ? 'numeral' : 'keyword'),
+    kind: (token, after) =>
+      (token[0] === '"' ? (/^\s*:/.test(after) ? 'member' : 'string') : /\d/.test(token) ? 'numeral' : 'keyword'),
   },
   sql: {
     token: TOKEN,
@@ -33,10 +39,12 @@ const SYNTAXES = {
  * @param {keyof SYNTAXES} [language]
  */
 export function highlight(text, language = 'json') {
-  const { token, kind } = SYNTAXES[language], parts = document.createDocumentFragment();
+  const { token, kind } = SYNTAXES[language];
+  const parts = document.createDocumentFragment();
   let from = 0;
   for (const { 0: found, index = 0 } of text.length > MAX_COLORED ? [] : text.matchAll(token)) {
-    const end = index + found.length, name = kind(found, text.slice(end, end + 8));
+    const end = index + found.length;
+    const name = kind(found, text.slice(end, end + 8));
     if (!name) continue;
     parts.append(text.slice(from, index), h('span', { class: name }, found));
     from = end;

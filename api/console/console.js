@@ -21,8 +21,8 @@ import { vectors } from './views/vectors.js';
  * @property {AbortSignal} signal aborts when another view is opened
  * @property {(values: Record<string, string | null>) => void} set changes parameters; null or '' removes one
  * @property {(values: Record<string, string>) => void} go reopens the view with these parameters
- * @property {(loss: () => string | undefined) => void} guard makes leaving the view ask first, whenever `loss` describes
- *   something that it would end
+ * @property {(loss: () => string | undefined) => void} guard makes leaving the view ask first, whenever `loss`
+ *   describes something that it would end
  */
 
 /** A view is offered if the user may read a resource that begins with `reads`.
@@ -38,20 +38,28 @@ const VIEWS = [
   { id: 'access', title: t('Access'), open: access, reads: '' },
 ];
 
-const main = h('main', { tabindex: -1 }), banner = h('div', { class: 'banner', role: 'alert', hidden: true });
-const summary = h('p', { class: 'summary', role: 'status' }), request = h('footer', { class: 'request' });
+const main = h('main', { tabindex: -1 });
+const banner = h('div', { class: 'banner', role: 'alert', hidden: true });
+const summary = h('p', { class: 'summary', role: 'status' });
+const request = h('footer', { class: 'request' });
 const links = VIEWS.map(({ id, title }, i) => (
-  h('a', { href: `#/${id}`, title: `${title} (${i + 1})`, 'aria-keyshortcuts': `${i + 1}` }, icon(id), h('span', {}, title))
+  h('a', { href: `#/${id}`, title: `${title} (${i + 1})`, 'aria-keyshortcuts': `${i + 1}` }, icon(id),
+    h('span', {}, title))
 ));
-const unsaved = h('nav', { class: 'unsaved', 'aria-label': t('Not saved') }), keyed = 'keyed' in document.documentElement.dataset;
-let closing = new AbortController(), prompting = false;
+const unsaved = h('nav', { class: 'unsaved', 'aria-label': t('Not saved') });
+const keyed = 'keyed' in document.documentElement.dataset;
+let closing = new AbortController();
+let prompting = false;
 /** The URL of the open view, and what leaving it would end.
  *  @type {{hash: string, loss?: () => string | undefined}} */ let current = { hash: '' };
 
 /** Opens the view that the URL names, unless the user chooses to stay. */
 async function navigate() {
-  const { hash, loss } = current, text = loss?.();
-  if (!text || await ask({ title: t('Leave this view?'), body: [h('p', {}, text)], action: t('Leave'), danger: true })) return open();
+  const { hash, loss } = current;
+  const text = loss?.();
+  if (!text) return open();
+  const leave = await ask({ title: t('Leave this view?'), body: [h('p', {}, text)], action: t('Leave'), danger: true });
+  if (leave) return open();
   history.replaceState(null, '', hash);
 }
 
@@ -59,11 +67,15 @@ async function navigate() {
 async function open() {
   const offered = VIEWS.filter(view => session.grants.mayAny('read', view.reads));
   links.forEach((link, i) => { link.hidden = !offered.includes(VIEWS[i]); });
-  const [id, search] = location.hash.slice(2).split('?'), view = VIEWS.find(view => view.id === id) ?? offered.find(view => view.reads) ?? VIEWS[0];
-  const params = new URLSearchParams(search), root = h('div', { class: `view ${view.id}` }), tools = h('div', { class: 'tools' });
+  const [id, search] = location.hash.slice(2).split('?');
+  const view = VIEWS.find(view => view.id === id) ?? offered.find(view => view.reads) ?? VIEWS[0];
+  const params = new URLSearchParams(search);
+  const root = h('div', { class: `view ${view.id}` });
+  const tools = h('div', { class: 'tools' });
   closing.abort();
   closing = new AbortController();
-  const { signal } = closing, url = () => `#/${view.id}?${params}`.replace(/\?$/, '');
+  const { signal } = closing;
+  const url = () => `#/${view.id}?${params}`.replace(/\?$/, '');
   for (const link of links) {
     link.removeAttribute('aria-current');
     if (link.hash !== `#/${view.id}`) continue;
@@ -98,7 +110,9 @@ async function unlock() {
   prompting = true;
   const answer = await ask({ title: t('Key or token'), action: t('Open'), body: [
     h('p', {}, t('This tab keeps it until you close the tab.')),
-    h('input', { name: 'key', type: 'password', required: true, 'aria-label': t('Key or token'), autocomplete: 'off' })],
+    h('input', {
+      name: 'key', type: 'password', required: true, 'aria-label': t('Key or token'), autocomplete: 'off',
+    })],
   run: async ({ key }) => {
     await session.verify(key.trim());
     session.key = key.trim();
@@ -137,7 +151,8 @@ function consoleLink(name, url) {
 /** Shows the failures, and tells if the page has moved to another node.
  *  @param {string[]} failed */
 function showBanner(failed) {
-  const { view, error } = status, content = h('div', {}, ...failed.map(text => h('p', {}, text)));
+  const { view, error } = status;
+  const content = h('div', {}, ...failed.map(text => h('p', {}, text)));
   if (error?.code === 'unreachable') {
     content.firstElementChild?.append(...MEMBERS.map(({ id, urls }) => consoleLink(id, urls[0])));
   } else if (session.url !== HOME && view?.members.some(member => !member.reachable)) {
@@ -151,12 +166,18 @@ function showBanner(failed) {
 
 /** Shows the cluster's status. */
 function showStatus() {
-  const { view, error } = status, leader = view?.leader, unreachable = error?.code === 'unreachable';
-  const down = view?.members.filter(member => !member.reachable) ?? [], failed = failures();
+  const { view, error } = status;
+  const leader = view?.leader;
+  const unreachable = error?.code === 'unreachable';
+  const down = view?.members.filter(member => !member.reachable) ?? [];
+  const failed = failures();
   if (error?.code === 'unauthorized') unlock();
   showBanner(failed);
   summary.className = `summary ${failed.length ? 'bad' : down.length ? 'warn' : error ? '' : 'good'}`;
-  if (unreachable || !view) return show(summary, unreachable ? t('Not connected') : error ? '…' : t('Connected'), !error && h('small', {}, new URL(session.url).host));
+  if (unreachable || !view) {
+    return show(summary, unreachable ? t('Not connected') : error ? '…' : t('Connected'),
+      !error && h('small', {}, new URL(session.url).host));
+  }
   const all = view.members.length;
   const members = all ? t('{up} of {all} nodes', { up: all - down.length, all }) : t('not a member');
   show(summary, h('span', {}, `${view.node} · ${members}`),
@@ -172,7 +193,8 @@ function showDrafts() {
   };
   unsaved.hidden = !drafts.all.size;
   show(unsaved, h('small', {}, t('Not saved')), ...[...drafts.all].map(([name, { href }]) => h('div', {},
-    h('a', { href, title: name }, h('bdi', {}, name)), h('button', { class: 'plain', 'aria-label': t('Discard'), onclick: () => discard(name) }, icon('close')))));
+    h('a', { href, title: name }, h('bdi', {}, name)),
+    h('button', { class: 'plain', 'aria-label': t('Discard'), onclick: () => discard(name) }, icon('close')))));
 }
 
 /** Shows the last request, with a button that copies it as a curl command. */
@@ -181,8 +203,9 @@ function showRequest() {
   request.hidden = !last;
   if (!last) return;
   const { method, path, ms, error } = last;
-  show(request, h('code', { title: path }, h('strong', {}, method), ' ', h('bdi', {}, decodeURIComponent(path))), h('span', { class: error ? 'error' : '' },
-    error ?? (ms !== undefined && `${number(Math.round(ms))} ms`)), h('button', { onclick: () => copy(session.command()).catch(report) }, icon('copy'), t('Copy as curl')));
+  show(request, h('code', { title: path }, h('strong', {}, method), ' ', h('bdi', {}, decodeURIComponent(path))),
+    h('span', { class: error ? 'error' : '' }, error ?? (ms !== undefined && `${number(Math.round(ms))} ms`)),
+    h('button', { onclick: () => copy(session.command()).catch(report) }, icon('copy'), t('Copy as curl')));
 }
 
 /**
@@ -192,7 +215,8 @@ function showRequest() {
  * @param {(value: string) => void} changed
  */
 function choice(label, options, value, changed) {
-  const select = h('select', { onchange: () => changed(select.value) }, ...options.map(([value, text]) => h('option', { value }, text)));
+  const select = h('select', { onchange: () => changed(select.value) },
+    ...options.map(([value, text]) => h('option', { value }, text)));
   select.value = value;
   return h('label', {}, label, select);
 }
@@ -205,23 +229,36 @@ theme(localStorage.getItem('theme') ?? '');
 document.documentElement.lang = language;
 const settings = h('details', { class: 'settings' }, h('summary', {}, t('Settings')),
   choice(t('Reads'), [['', t('see own writes')], ['linearizable', t('linearizable')], ['local', t('local')]], '',
-    value => { session.consistency = /** @type {any} */ (value || undefined); navigate(); }),
-  choice(t('Colors'), [['', t('as the system')], ['light', t('light')], ['dark', t('dark')]], localStorage.getItem('theme') ?? '', theme),
-  choice(t('Language'), [['en', 'English'], ['es', 'Español']], language, value => { localStorage.setItem('language', value); location.reload(); }),
+    value => {
+      session.consistency = /** @type {any} */ (value || undefined);
+      navigate();
+    }),
+  choice(t('Colors'), [['', t('as the system')], ['light', t('light')], ['dark', t('dark')]],
+    localStorage.getItem('theme') ?? '', theme),
+  choice(t('Language'), [['en', 'English'], ['es', 'Español']], language, value => {
+    localStorage.setItem('language', value);
+    location.reload();
+  }),
   h('button', { onclick: unlock }, t('Key or token')), keyed && h('button', { onclick: forget }, t('Forget the key')),
   h('a', { href: 'docs', target: '_blank' }, t('API pages')));
 
 document.body.prepend(h('nav', { id: 'menu', 'aria-label': t('Views') },
-  h('a', { class: 'brand', href: '#/' }, h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 }), 'KissVDB'),
-  h('div', { class: 'links' }, ...links), unsaved, summary, settings), h('div', { id: 'content' }, banner, main, request));
+  h('a', { class: 'brand', href: '#/' }, h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 }),
+    'KissVDB'),
+  h('div', { class: 'links' }, ...links), unsaved, summary, settings),
+  h('div', { id: 'content' }, banner, main, request));
 
 session.addEventListener('request', showRequest);
 session.addEventListener('denied', unlock);
 status.addEventListener('change', showStatus);
 drafts.addEventListener('change', showDrafts);
-addEventListener('hashchange', () => { session.release(); navigate(); });
+addEventListener('hashchange', () => {
+  session.release();
+  navigate();
+});
 for (const type of ['click', 'input']) {
-  addEventListener(type, ({ target }) => { if (!request.contains(/** @type {Node} */ (target))) session.release(); }, { capture: true });
+  addEventListener(type, ({ target }) => { if (!request.contains(/** @type {Node} */ (target))) session.release(); },
+    { capture: true });
 }
 addEventListener('beforeunload', event => { if (drafts.all.size || current.loss?.()) event.preventDefault(); });
 addEventListener('keydown', event => {

@@ -14,8 +14,8 @@ import { t } from './i18n.js';
  * @param {string} [question.typed] text that the user must type to confirm
  * @param {string} [question.wide]
  * @param {string} [question.other] the label of a second button, which sets `other` in the result
- * @param {(answer: Record<string, string>, signal: AbortSignal) => Promise<any>} [question.run] performs the action; on error,
- *   the dialog stays open. The signal aborts when the dialog is closed
+ * @param {(answer: Record<string, string>, signal: AbortSignal) => Promise<any>} [question.run] performs the
+ *   action; on error, the dialog stays open. The signal aborts when the dialog is closed
  * @returns {Promise<Record<string, string> | undefined>}
  */
 export function ask({ title, body = [], action, danger, typed, wide, other, run }) {
@@ -64,7 +64,8 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
  */
 export function notify(message, kind = 'done') {
   const area = /** @type {HTMLElement} */ (document.getElementById('notices'));
-  const close = h('button', { class: 'plain', 'aria-label': t('Close'), onclick: () => notice.remove() }, icon('close'));
+  const close = h('button', { class: 'plain', 'aria-label': t('Close'), onclick: () => notice.remove() },
+    icon('close'));
   const notice = h('div', { class: kind, role: kind === 'error' ? 'alert' : 'status' }, h('span', {}, message), close);
   area.replaceChildren(notice);
   if (kind === 'done') setTimeout(() => notice.remove(), 4_000);

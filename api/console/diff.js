@@ -10,7 +10,8 @@ const MAX_CELLS = 4_000_000;
  * @type {(left: string[], right: string[]) => Pair[]}
  */
 export function align(left, right) {
-  let start = 0, end = 0;
+  let start = 0;
+  let end = 0;
   const shorter = Math.min(left.length, right.length);
   while (start < shorter && left[start] === right[start]) start++;
   while (end < shorter - start && left.at(-1 - end) === right.at(-1 - end)) end++;
@@ -41,7 +42,8 @@ function pair(pairs) {
 /** Aligns by the longest common subsequence.
  *  @type {(a: string[], b: string[]) => Pair[]} */
 function alignByLCS(a, b) {
-  const width = b.length + 1, length = new Uint32Array((a.length + 1) * width);
+  const width = b.length + 1;
+  const length = new Uint32Array((a.length + 1) * width);
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {
       length[i * width + j] = a[i] === b[j] ? length[(i + 1) * width + j + 1] + 1
@@ -50,9 +52,13 @@ function alignByLCS(a, b) {
   }
   /** @type {Pair[]} */ const pairs = [];
   for (let i = 0, j = 0; i < a.length || j < b.length;) {
-    if (i < a.length && j < b.length && a[i] === b[j]) pairs.push([a[i++], b[j++]]);
-    else if (j === b.length || (i < a.length && length[(i + 1) * width + j] >= length[i * width + j + 1])) pairs.push([a[i++], undefined]);
-    else pairs.push([undefined, b[j++]]);
+    if (i < a.length && j < b.length && a[i] === b[j]) {
+      pairs.push([a[i++], b[j++]]);
+    } else if (j === b.length || (i < a.length && length[(i + 1) * width + j] >= length[i * width + j + 1])) {
+      pairs.push([a[i++], undefined]);
+    } else {
+      pairs.push([undefined, b[j++]]);
+    }
   }
   return pairs;
 }
@@ -66,7 +72,8 @@ export function diff(left, right) {
   const side = (/** @type {string | undefined} */ line, /** @type {boolean} */ differs) => (
     h('td', { class: line === undefined ? 'none' : differs ? 'differs' : '' }, line ?? '')
   );
-  const rows = align(left.text.split('\n'), right.text.split('\n')).map(([a, b]) => h('tr', {}, side(a, a !== b), side(b, a !== b)));
+  const rows = align(left.text.split('\n'), right.text.split('\n'))
+    .map(([a, b]) => h('tr', {}, side(a, a !== b), side(b, a !== b)));
   return h('div', { class: 'compare', tabindex: 0 }, h('table', {},
     h('thead', {}, h('tr', {}, h('th', {}, left.title), h('th', {}, right.title))), h('tbody', {}, ...rows)));
 }

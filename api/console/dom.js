@@ -34,14 +34,16 @@ export function show(element, ...children) { element.replaceChildren(...present(
  * @param {string} label
  * @param {Record<string, any>} [props]
  */
-export const input = (label, props) => h('input', { placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...props });
+export const input = (label, props) =>
+  h('input', { placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...props });
 
 /**
  * Creates a text field for names and code, below its label.
  * @param {string} label
  * @param {Record<string, any>} props
  */
-export const field = (label, props) => h('label', {}, label, h('input', { autocomplete: 'off', spellcheck: 'false', ...props }));
+export const field = (label, props) =>
+  h('label', {}, label, h('input', { autocomplete: 'off', spellcheck: 'false', ...props }));
 
 /** @type {(children: Child[]) => (Node | string)[]} */
 const present = children => children.flatMap(child => (

@@ -37,4 +37,5 @@ class Drafts extends EventTarget {
 export const drafts = new Drafts();
 
 /** @param {string} name */
-export const confirmDiscard = name => ask({ title: t('Discard your changes to {name}?', { name }), action: t('Discard'), danger: true });
+export const confirmDiscard = name =>
+  ask({ title: t('Discard your changes to {name}?', { name }), action: t('Discard'), danger: true });

@@ -9,7 +9,9 @@ import { session } from './session.js';
 import { duration, t } from './i18n.js';
 
 /** @typedef {import('../client.js').KissVDB} KissVDB */
-/** @typedef {{value: any, revision: any, expires_at_ms?: number | null}} Stored a revision is compared only for equality */
+/**
+ * @typedef {{value: any, revision: any, expires_at_ms?: number | null}} Stored a revision is compared only for equality
+ */
 
 /**
  * @typedef {object} Entry a key, a document or a vector
@@ -19,7 +21,8 @@ import { duration, t } from './i18n.js';
  * @property {boolean} [derived] it cannot be written
  * @property {any} [template] the value from which a new one starts
  * @property {(db: KissVDB) => Promise<Stored | undefined>} read
- * @property {(value: any, options: {if_revision: any, ttl_ms?: number, keep_ttl?: boolean}) => Promise<Stored | undefined>} write
+ * @property {(value: any, options: {if_revision: any, ttl_ms?: number, keep_ttl?: boolean}) =>
+ *   Promise<Stored | undefined>} write
  * @property {(options: {if_revision: any}) => Promise<any>} remove
  * @property {import('../client.js').Selection} selection a stream that includes its changes
  * @property {(data: any) => boolean} concerns tells whether an event of that stream may have changed it
@@ -42,7 +45,10 @@ export const keyEntry = key => ({
   concerns: data => data.key === key,
 });
 
-/** An editor for a value. It follows concurrent changes, never overwrites one without asking, and keeps edits as a draft. */
+/**
+ * An editor for a value. It follows concurrent changes, never overwrites one without asking, and keeps edits as
+ * a draft.
+ */
 export class Editor {
   #entry;
   #owner;
@@ -54,8 +60,17 @@ export class Editor {
   /** The contents of the fields without edits. */
   #clean = { text: '', ttl: '' };
   /** @type {Promise<void> | undefined} */ #saving;
-  #code = codeEditor('json', { 'aria-label': t('Value in JSON'), placeholder: t('Value in JSON'), readonly: true, oninput: () => this.#update() });
-  #ttl = h('input', { type: 'number', min: 0, step: 'any', placeholder: t('never'), 'aria-label': t('Expires after seconds'), oninput: () => this.#update() });
+  #code = codeEditor('json', {
+    'aria-label': t('Value in JSON'), placeholder: t('Value in JSON'), readonly: true, oninput: () => this.#update(),
+  });
+  #ttl = h('input', {
+    type: 'number',
+    min: 0,
+    step: 'any',
+    placeholder: t('never'),
+    'aria-label': t('Expires after seconds'),
+    oninput: () => this.#update(),
+  });
   #facts = h('p', { class: 'facts' });
   #problem = h('p', { class: 'error', role: 'alert' });
   #conflict = h('div', { class: 'news', role: 'status', hidden: true }, t('Somebody else has changed this.'), ' ',
@@ -94,7 +109,10 @@ export class Editor {
 
   /** Loads the value and its draft, and then shows concurrent changes. */
   async #follow() {
-    const entry = this.#entry, { signal } = this.#owner, before = session.db.offset, stored = await entry.read(session.db);
+    const entry = this.#entry;
+    const { signal } = this.#owner;
+    const before = session.db.offset;
+    const stored = await entry.read(session.db);
     if (signal.aborted) return;
     const draft = drafts.all.get(entry.path);
     this.#accept(stored);
@@ -109,7 +127,8 @@ export class Editor {
       if (offset <= seen || (type !== 'gap' && !entry.concerns(data))) continue;
       await this.#saving;
       seen = db.offset;
-      const base = this.#base, now = await entry.read(db);
+      const base = this.#base;
+      const now = await entry.read(db);
       if (base === this.#base) this.#observe(now); // otherwise a save has overtaken the read
     }
   }
@@ -151,12 +170,19 @@ export class Editor {
 
   /** Stores the draft, and shows the state and the possible actions. */
   #update() {
-    const { path, resource, derived } = this.#entry, stored = this.#stored, edited = this.#edited, { text } = this.#code;
-    const may = (/** @type {import('./grants.js').Action} */ action) => !derived && session.grants.may(action, resource);
-    const writable = may(stored ? 'update' : 'create'), ttl = this.#ttl.value === this.#clean.ttl ? undefined : this.#ttl.value;
+    const { path, resource, derived } = this.#entry;
+    const stored = this.#stored;
+    const edited = this.#edited;
+    const { text } = this.#code;
+    const may = (/** @type {import('./grants.js').Action} */ action) =>
+      !derived && session.grants.may(action, resource);
+    const writable = may(stored ? 'update' : 'create');
+    const ttl = this.#ttl.value === this.#clean.ttl ? undefined : this.#ttl.value;
     drafts.set(path, edited ? { text, ttl, revision: this.#base, href: this.#href } : undefined);
-    this.#facts.textContent = [!stored && t('Does not exist yet'), typeof stored?.revision === 'number' && t('Revision {revision}', { revision: stored.revision }),
-      stored?.expires_at_ms && t('expires in {time}', { time: duration(Math.max(0, stored.expires_at_ms - Date.now())) }),
+    this.#facts.textContent = [!stored && t('Does not exist yet'),
+      typeof stored?.revision === 'number' && t('Revision {revision}', { revision: stored.revision }),
+      stored?.expires_at_ms &&
+        t('expires in {time}', { time: duration(Math.max(0, stored.expires_at_ms - Date.now())) }),
       !writable && t('read-only'), edited && t('not saved')].filter(Boolean).join(' · ');
     this.#problem.textContent = '';
     try {
@@ -166,14 +192,18 @@ export class Editor {
     }
     this.#code.field.readOnly = !writable;
     this.#save.disabled = !!this.#problem.textContent || !text.trim();
-    const controls = [writable && this.#expiry, edited ? this.#discard : !!stored && may('delete') && this.#delete, writable && this.#save].filter(Boolean);
-    if (controls.some((control, i) => control !== this.#footer.children[i]) || controls.length !== this.#footer.childElementCount) {
+    const controls = [writable && this.#expiry, edited ? this.#discard : !!stored && may('delete') && this.#delete,
+      writable && this.#save].filter(Boolean);
+    if (controls.some((control, i) => control !== this.#footer.children[i]) ||
+      controls.length !== this.#footer.childElementCount) {
       show(this.#footer, ...controls);
     }
   }
 
   async #write() {
-    const { text } = this.#code, ttl = this.#ttl.value, kept = ttl === this.#clean.ttl && this.#stored?.expires_at_ms;
+    const { text } = this.#code;
+    const ttl = this.#ttl.value;
+    const kept = ttl === this.#clean.ttl && this.#stored?.expires_at_ms;
     const expiry = kept ? { keep_ttl: true } : ttl ? { ttl_ms: Math.round(Number(ttl) * 1000) } : {};
     try {
       const now = await this.#entry.write(parse(text), { if_revision: this.#base, ...expiry });
@@ -192,8 +222,11 @@ export class Editor {
   /** Lets the user choose between the edited version and the stored one. */
   async #resolve() {
     const theirs = await this.#entry.read(session.background);
-    const body = diff({ title: t('Yours'), text: this.#code.text }, { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
-    const answer = await ask({ title: t('Somebody else has changed {name}', { name: this.#entry.name }), body: [body], wide: 'wide',
+    const body = diff(
+      { title: t('Yours'), text: this.#code.text },
+      { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
+    const title = t('Somebody else has changed {name}', { name: this.#entry.name });
+    const answer = await ask({ title, body: [body], wide: 'wide',
       action: t('Keep mine'), other: t('Take the stored one') });
     if (!answer) return;
     if (answer.other) return this.#accept(theirs);
@@ -206,8 +239,10 @@ export class Editor {
   }
 
   async #remove() {
-    const entry = this.#entry, options = { if_revision: this.#base };
-    if (!await ask({ title: t('Delete {name}?', { name: entry.name }), action: t('Delete'), danger: true, run: () => entry.remove(options) })) return;
+    const entry = this.#entry;
+    const options = { if_revision: this.#base };
+    const title = t('Delete {name}?', { name: entry.name });
+    if (!await ask({ title, action: t('Delete'), danger: true, run: () => entry.remove(options) })) return;
     notify(t('Deleted'));
     this.#owner.close();
     drafts.set(entry.path);

@@ -6,8 +6,8 @@ import { t } from './i18n.js';
 
 /** The API's operators and their labels.
  *  @type {[string, string][]} */
-const OPERATORS = [['$eq', '='], ['$ne', '≠'], ['$gt', '>'], ['$gte', '≥'], ['$lt', '<'], ['$lte', '≤'], ['$in', t('one of')],
-  ['$contains', t('contains')], ['$exists', t('exists')], ['$text', t('has the words')]];
+const OPERATORS = [['$eq', '='], ['$ne', '≠'], ['$gt', '>'], ['$gte', '≥'], ['$lt', '<'], ['$lte', '≤'],
+  ['$in', t('one of')], ['$contains', t('contains')], ['$exists', t('exists')], ['$text', t('has the words')]];
 
 /**
  * Parses a value as JSON, or else as a string, so that quotes are optional.
@@ -43,10 +43,11 @@ function requirement(operator, value, holdsArrays) {
  * @param {Set<string>} arrays the fields that hold arrays
  */
 function toFilter(conditions, arrays) {
-  const parts = conditions.filter(([field, operator]) => field || operator === '$text').map(([field, operator, text]) => {
-    const value = operand(operator, text);
-    return field ? { [field]: requirement(operator, value, arrays.has(field)) } : { [operator]: value };
-  });
+  const parts = conditions.filter(([field, operator]) => field || operator === '$text')
+    .map(([field, operator, text]) => {
+      const value = operand(operator, text);
+      return field ? { [field]: requirement(operator, value, arrays.has(field)) } : { [operator]: value };
+    });
   const fields = parts.flatMap(Object.keys);
   return new Set(fields).size === fields.length ? Object.assign({}, ...parts) : { $and: parts };
 }
@@ -60,7 +61,8 @@ function toFilter(conditions, arrays) {
 export function filterForm(filter, sample, changed) {
   const rows = h('div', { class: 'conditions' });
   const json = h('input', { class: 'code', 'aria-label': t('Filter in JSON'), spellcheck: 'false', autocomplete: 'off',
-    placeholder: '{"age":{"$gte":18}}', value: Object.keys(filter).length ? JSON.stringify(filter) : '', onchange: () => read() });
+    placeholder: '{"age":{"$gte":18}}', value: Object.keys(filter).length ? JSON.stringify(filter) : '',
+    onchange: () => read() });
   const read = () => {
     try {
       changed(parse(json.value || '{}'));
@@ -73,7 +75,8 @@ export function filterForm(filter, sample, changed) {
   const build = async () => {
     const arrays = await sample.arrays();
     const conditions = [...rows.children].map(row => (
-      /** @type {Condition} */ ([...row.querySelectorAll('input, select')].map((/** @type {any} */ field) => field.value))
+      /** @type {Condition} */ ([...row.querySelectorAll('input, select')]
+        .map((/** @type {any} */ field) => field.value))
     ));
     json.value = conditions.length ? JSON.stringify(toFilter(conditions, arrays)) : '';
     read();
@@ -81,9 +84,13 @@ export function filterForm(filter, sample, changed) {
   const add = () => {
     const row = h('div', {},
       input(t('Field'), { onchange: build }),
-      h('select', { 'aria-label': t('Comparison'), onchange: build }, ...OPERATORS.map(([value, text]) => h('option', { value }, text))),
+      h('select', { 'aria-label': t('Comparison'), onchange: build },
+        ...OPERATORS.map(([value, text]) => h('option', { value }, text))),
       input(t('Value'), { onchange: build }),
-      h('button', { type: 'button', class: 'plain', 'aria-label': t('Remove the condition'), onclick: () => { row.remove(); build(); } }, '×'));
+      h('button', { type: 'button', class: 'plain', 'aria-label': t('Remove the condition'), onclick: () => {
+        row.remove();
+        build();
+      } }, '×'));
     rows.append(row);
     row.querySelector('input')?.focus();
   };

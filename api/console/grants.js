@@ -1,13 +1,17 @@
 import { t } from './i18n.js';
 
-/** @typedef {'read' | 'create' | 'update' | 'delete' | 'write'} Action `write` is all of them, and is granted by no rule */
+/**
+ * @typedef {'read' | 'create' | 'update' | 'delete' | 'write'} Action `write` is all of them, and is granted by no rule
+ */
 /** @typedef {{resource: string, allow: string[], where?: any}} Rule */
 /** @typedef {{sub?: string, read?: string[], write?: string[], rules?: Rule[]}} Claims */
 
 /** The names of collections. */
 export const COLLECTION = '[A-Za-z0-9_\\-][A-Za-z0-9_.\\-]*';
 
-/** What a credential allows, so that the page offers only that. The nodes decide: they also apply the `where` of rules. */
+/**
+ * What a credential allows, so that the page offers only that. The nodes decide: they also apply the `where` of rules.
+ */
 export class Grants {
   /** Those of a token; undefined for the API key.
    *  @type {Claims | undefined} */ claims;
@@ -16,7 +20,8 @@ export class Grants {
   constructor(credential) {
     try {
       const [, payload] = /^[^.]+\.([^.]+)\.[^.]+$/.exec(credential) ?? [];
-      const bytes = Uint8Array.from(atob(payload.replaceAll('-', '+').replaceAll('_', '/')), char => char.charCodeAt(0));
+      const bytes = Uint8Array.from(atob(payload.replaceAll('-', '+').replaceAll('_', '/')),
+        char => char.charCodeAt(0));
       const claims = JSON.parse(new TextDecoder().decode(bytes));
       if (claims.exp) this.claims = claims;
     } catch { // not a token
@@ -30,13 +35,16 @@ export class Grants {
 
   /** Returns whether the action is allowed on any resource of a kind, such as `doc/`.
    *  @type {(action: Action, kind: string) => boolean} */
-  mayAny(action, kind) { return this.may(action, kind) || this.#patterns(action).some(({ text }) => text.startsWith(kind)); }
+  mayAny(action, kind) {
+    return this.may(action, kind) || this.#patterns(action).some(({ text }) => text.startsWith(kind));
+  }
 
   /** @param {Action} action */
   #patterns(action) {
     const { read, write, rules } = this.claims ?? { write: ['*'] };
     const ruled = rules?.filter?.(rule => rule?.allow?.includes(action)).map(rule => rule.resource);
-    return [write, action === 'read' && read, ruled].flat().filter(text => typeof text === 'string').map(text => parsePattern(`${text}`));
+    return [write, action === 'read' && read, ruled].flat().filter(text => typeof text === 'string')
+      .map(text => parsePattern(`${text}`));
   }
 }
 
@@ -49,7 +57,8 @@ export function keyResource(key) {
 
 /** @param {string} pattern */
 function parsePattern(pattern) {
-  const open = pattern.endsWith('*'), text = open ? pattern.slice(0, -1) : pattern;
+  const open = pattern.endsWith('*');
+  const text = open ? pattern.slice(0, -1) : pattern;
   try {
     return { text: decodeURIComponent(text), open };
   } catch {
@@ -60,9 +69,13 @@ function parsePattern(pattern) {
 /** Returns a pattern of resources. It throws for one that matches nothing, as `kissvdb token` does.
  *  @type {(pattern: string) => string} */
 export function checkPattern(pattern) {
-  if (pattern.slice(0, -1).includes('*')) throw new Error(t('{pattern} has a * that is not at its end. In a name, write %2A.', { pattern }));
+  if (pattern.slice(0, -1).includes('*')) {
+    throw new Error(t('{pattern} has a * that is not at its end. In a name, write %2A.', { pattern }));
+  }
   const { text, open } = parsePattern(pattern);
   const named = new RegExp(`^(state/(?!doc(idx)?:)[^]+|(doc|vector)/${COLLECTION})$`).test(text);
   if (named || (open ? /^((state|doc|vector)\/?)?$/ : /^(sql|cluster|metrics)$/).test(text)) return pattern;
-  throw new Error(t('{pattern} is not a resource. Use state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster or metrics.', { pattern }));
+  throw new Error(
+    t('{pattern} is not a resource. Use state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster or metrics.',
+      { pattern }));
 }

@@ -7,7 +7,9 @@ import { isObject } from './json.js';
 /** The names of the fields that are taken for a title, the best first. */
 const TITLES = ['title', 'name', 'headline', 'subject', 'label'];
 /** The characters of a snippet before its first match, those whose matches are compared, and all. */
-const LEAD = 40, WINDOW = 120, LENGTH = 400;
+const LEAD = 40;
+const WINDOW = 120;
+const LENGTH = 400;
 
 /**
  * Shows the title of a hit, and the passage of another field that matches best.
@@ -32,11 +34,15 @@ const marked = parts => parts.map(({ text, match }) => (match ? h('mark', {}, te
  */
 function passage(all) {
   const weights = all.map(({ match }, i) => {
-    const words = match ? take(all.slice(i, i + WINDOW), WINDOW).filter(part => part.match).map(part => part.text.toLowerCase()) : [];
+    const words = match
+      ? take(all.slice(i, i + WINDOW), WINDOW).filter(part => part.match).map(part => part.text.toLowerCase())
+      : [];
     return [...new Set(words)].join('').length;
   });
-  const weight = weights.reduce((a, b) => Math.max(a, b), 0), start = weights.indexOf(weight);
-  const before = all.slice(0, start), reverse = (/** @type {Fragment[]} */ parts) => (
+  const weight = weights.reduce((a, b) => Math.max(a, b), 0);
+  const start = weights.indexOf(weight);
+  const before = all.slice(0, start);
+  const reverse = (/** @type {Fragment[]} */ parts) => (
     parts.map(({ text, match }) => ({ text: [...text].reverse().join(''), match })).reverse());
   return { weight, parts: [...reverse(take(reverse(before), LEAD)), ...take(all.slice(start), LENGTH)] };
 }

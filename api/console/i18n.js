@@ -21,7 +21,8 @@ export function t(english, values = {}) {
 }
 
 // Cached, because lists format thousands of values.
-const numbers = new Intl.NumberFormat(language), times = new Intl.DateTimeFormat(language, { timeStyle: 'medium', hourCycle: 'h23' });
+const numbers = new Intl.NumberFormat(language);
+const times = new Intl.DateTimeFormat(language, { timeStyle: 'medium', hourCycle: 'h23' });
 
 /** @type {(value: number) => string} */
 export const number = value => numbers.format(value);
@@ -37,7 +38,9 @@ export function bytes(value) {
 /** Returns a duration in its largest unit, such as "5 min".
  *  @type {(ms: number) => string} */
 export function duration(ms) {
-  /** @type {[number, string][]} */ const units = [[86_400_000, 'day'], [3_600_000, 'hour'], [60_000, 'minute'], [0, 'second']];
+  /** @type {[number, string][]} */ const units = [
+    [86_400_000, 'day'], [3_600_000, 'hour'], [60_000, 'minute'], [0, 'second'],
+  ];
   const [size, unit] = units.find(([size]) => ms >= size) ?? units[3];
   return Math.floor(ms / (size || 1000)).toLocaleString(language, { style: 'unit', unit, unitDisplay: 'short' });
 }
@@ -47,4 +50,5 @@ export const time = ms => times.format(ms);
 
 /** Formats an ISO 8601 timestamp as a local date and time.
  *  @type {(iso: string) => string} */
-export const dateTime = iso => new Date(iso).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+export const dateTime = iso =>
+  new Date(iso).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });

@@ -4,17 +4,20 @@ import { t } from './i18n.js';
 const { rawJSON, isRawJSON } = /** @type {any} */ (JSON);
 
 /**
- * Parses JSON and preserves the text of numbers such as 12345678901234567890 and 1.0. In a browser that cannot, it throws
- * for an integer that may have been rounded.
+ * Parses JSON and preserves the text of numbers such as 12345678901234567890 and 1.0. In a browser that cannot,
+ * it throws for an integer that may have been rounded.
  * @param {string} text
  * @returns {any}
  */
 export function parse(text) {
   /** @type {any} */
-  const exact = (/** @type {string} */ _, /** @type {any} */ value, /** @type {{source: string}} */ { source } = { source: '' }) => {
+  const exact = (/** @type {string} */ _, /** @type {any} */ value,
+    /** @type {{source: string}} */ { source } = { source: '' }) => {
     if (typeof value !== 'number') return value;
     if (source) return `${value}` === source ? value : rawJSON(source);
-    if (Math.abs(value) > Number.MAX_SAFE_INTEGER) throw new Error(t('This browser would round a large number. Use a newer one.'));
+    if (Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+      throw new Error(t('This browser would round a large number. Use a newer one.'));
+    }
     return value;
   };
   return JSON.parse(text, exact);

@@ -13,8 +13,10 @@ const PAGE_SIZE = 100;
  * @param {{signal: AbortSignal, empty: () => void}} options `empty` is called if there are no items
  */
 export function fill(body, items, row, { signal, empty }) {
-  const source = (/** @type {any} */ (items)[Symbol.asyncIterator] ?? /** @type {any} */ (items)[Symbol.iterator]).call(items);
-  const note = h('td', { colspan: 100 }, '…'), end = h('tr', { class: 'end' }, note);
+  /** @type {any} */ const iterable = items;
+  const source = (iterable[Symbol.asyncIterator] ?? iterable[Symbol.iterator]).call(iterable);
+  const note = h('td', { colspan: 100 }, '…');
+  const end = h('tr', { class: 'end' }, note);
   const add = async () => {
     observer.disconnect();
     try {
@@ -33,7 +35,8 @@ export function fill(body, items, row, { signal, empty }) {
       show(note, h('span', { class: 'error', role: 'alert' }, error.message));
     }
   };
-  const observer = new IntersectionObserver(entries => { if (entries.some(entry => entry.isIntersecting)) add(); }, { rootMargin: '800px' });
+  const observer = new IntersectionObserver(entries => { if (entries.some(entry => entry.isIntersecting)) add(); },
+    { rootMargin: '800px' });
   signal.addEventListener('abort', () => {
     observer.disconnect();
     source.return?.();
@@ -50,7 +53,12 @@ export function arrowNavigation(list) {
   list.addEventListener('keydown', event => {
     const row = /** @type {HTMLElement} */ (event.target).closest('li, tr');
     /** @type {Record<string, Element | null | undefined>} */
-    const to = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling, Home: list.firstElementChild, End: list.lastElementChild };
+    const to = {
+      ArrowDown: row?.nextElementSibling,
+      ArrowUp: row?.previousElementSibling,
+      Home: list.firstElementChild,
+      End: list.lastElementChild,
+    };
     const next = to[event.key]?.querySelector('button');
     if (!next) return;
     event.preventDefault();

@@ -4,7 +4,12 @@ import { toNumber } from './json.js';
 const SVG = 'http://www.w3.org/2000/svg';
 
 /** In the units of the picture. Labels have a monospaced font. */
-const HALF_WIDTH = 115, HALF_HEIGHT = 100, RADIUS = 2, LETTER_WIDTH = 4, LINE_HEIGHT = 8, DESCENT = 2;
+const HALF_WIDTH = 115;
+const HALF_HEIGHT = 100;
+const RADIUS = 2;
+const LETTER_WIDTH = 4;
+const LINE_HEIGHT = 8;
+const DESCENT = 2;
 
 /** @typedef {{id: string, vector: number[]}} Point */
 /** @typedef {{left: number, right: number, top: number, bottom: number}} Box */
@@ -16,23 +21,31 @@ const HALF_WIDTH = 115, HALF_HEIGHT = 100, RADIUS = 2, LETTER_WIDTH = 4, LINE_HE
  * @param {string} metric only for `euclidean` does the length of a vector matter
  */
 export function plot(points, target, metric) {
-  const rows = [...points.map(({ vector }) => vector), target].map(vector => vector.map(toNumber)).map(row => (metric === 'euclidean' ? row : unit(row)));
+  const rows = [...points.map(({ vector }) => vector), target].map(vector => vector.map(toNumber))
+    .map(row => (metric === 'euclidean' ? row : unit(row)));
   const mean = rows[0].map((_, i) => rows.reduce((sum, row) => sum + row[i], 0) / rows.length);
   const centered = rows.map(row => row.map((value, i) => value - mean[i]));
-  const first = principalComponent(centered, []), second = principalComponent(centered, [first]);
+  const first = principalComponent(centered, []);
+  const second = principalComponent(centered, [first]);
   const positions = centered.map(row => [dot(row, first), dot(row, second)]);
   const size = Math.max(1e-9, ...positions.flat().map(Math.abs));
-  const svg = element('svg', { viewBox: `${-HALF_WIDTH} ${-HALF_HEIGHT} ${2 * HALF_WIDTH} ${2 * HALF_HEIGHT}`, 'aria-hidden': 'true' });
+  const svg = element('svg', {
+    viewBox: `${-HALF_WIDTH} ${-HALF_HEIGHT} ${2 * HALF_WIDTH} ${2 * HALF_HEIGHT}`, 'aria-hidden': 'true',
+  });
   const centers = positions.map(([x, y]) => [90 * x / size, 90 * y / size]);
   const taken = centers.map(([x, y]) => ({ left: x - RADIUS, right: x + RADIUS, top: y - RADIUS, bottom: y + RADIUS }));
   centers.forEach(([cx, cy], i) => {
-    const circle = svg.appendChild(element('circle', { cx, cy, r: points[i] ? RADIUS : 3.5, class: points[i] ? '' : 'target' }));
+    const circle = svg.appendChild(element('circle', {
+      cx, cy, r: points[i] ? RADIUS : 3.5, class: points[i] ? '' : 'target',
+    }));
     if (!points[i]) return;
     circle.append(element('title', {}, points[i].id));
-    const text = points[i].id.slice(0, 20), box = points.length <= 20 && placeLabel(cx, cy, text, taken);
+    const text = points[i].id.slice(0, 20);
+    const box = points.length <= 20 && placeLabel(cx, cy, text, taken);
     if (!box) return;
     taken.push(box);
-    svg.append(element('text', { x: (box.left + box.right) / 2, y: box.bottom - DESCENT, 'text-anchor': 'middle' }, text));
+    svg.append(element('text', { x: (box.left + box.right) / 2, y: box.bottom - DESCENT, 'text-anchor': 'middle' },
+      text));
   });
   return h('figure', { class: 'picture' }, svg);
 }
@@ -49,12 +62,17 @@ function element(name, attributes, text = '') {
  *  @type {(x: number, y: number, text: string, taken: Box[]) => Box | undefined} */
 function placeLabel(x, y, text, taken) {
   const wide = text.match(/[^\0-\u2e7f]/gu)?.length ?? 0; // such as Chinese characters
-  const width = LETTER_WIDTH * (text.length + wide), gap = RADIUS + 1;
-  const centered = Math.max(-HALF_WIDTH, Math.min(x - width / 2, HALF_WIDTH - width)), middle = y - LINE_HEIGHT / 2;
+  const width = LETTER_WIDTH * (text.length + wide);
+  const gap = RADIUS + 1;
+  const centered = Math.max(-HALF_WIDTH, Math.min(x - width / 2, HALF_WIDTH - width));
+  const middle = y - LINE_HEIGHT / 2;
   return [[centered, y - gap - LINE_HEIGHT], [centered, y + gap], [x + gap, middle], [x - gap - width, middle]]
     .map(([left, top]) => ({ left, top, right: left + width, bottom: top + LINE_HEIGHT }))
-    .filter(box => box.left >= -HALF_WIDTH && box.right <= HALF_WIDTH && box.top >= -HALF_HEIGHT && box.bottom <= HALF_HEIGHT)
-    .find(box => !taken.some(other => box.left < other.right && other.left < box.right && box.top < other.bottom && other.top < box.bottom));
+    .filter(box =>
+      box.left >= -HALF_WIDTH && box.right <= HALF_WIDTH && box.top >= -HALF_HEIGHT && box.bottom <= HALF_HEIGHT)
+    .find(box =>
+      !taken.some(other =>
+        box.left < other.right && other.left < box.right && box.top < other.bottom && other.top < box.bottom));
 }
 
 /** @type {(a: number[], b: number[]) => number} */

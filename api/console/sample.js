@@ -18,9 +18,13 @@ export class Sample {
   async categories() {
     const ranked = [];
     for (const [field, values] of await this.#read()) {
-      const all = values.flat().filter(value => value !== null && value !== ''), distinct = new Set(all).size;
-      const words = all.every(value => typeof value === 'boolean' || (typeof value === 'string' && value.length <= CATEGORY_LENGTH));
-      if (/^[^$]/.test(field) && words && distinct > 1 && distinct <= all.length * 2 / 3) ranked.push({ field, variety: distinct / all.length });
+      const all = values.flat().filter(value => value !== null && value !== '');
+      const distinct = new Set(all).size;
+      const words = all.every(value =>
+        typeof value === 'boolean' || (typeof value === 'string' && value.length <= CATEGORY_LENGTH));
+      if (/^[^$]/.test(field) && words && distinct > 1 && distinct <= all.length * 2 / 3) {
+        ranked.push({ field, variety: distinct / all.length });
+      }
     }
     return ranked.sort((a, b) => a.variety - b.variety).map(({ field }) => field);
   }

@@ -15,7 +15,8 @@ const LANGUAGES = { arabic: 'ar', danish: 'da', dutch: 'nl', english: 'en', finn
 const DEBOUNCE = 80;
 const PAGE_SIZE = 100;
 /** How many facets are suggested, and how many values of each are shown at first. */
-const FACETS = 3, FACET_VALUES = 6;
+const FACETS = 3;
+const FACET_VALUES = 6;
 
 /**
  * Creates the search box of a collection of documents, and its facets. Their state is in the URL.
@@ -27,17 +28,26 @@ const FACETS = 3, FACET_VALUES = 6;
  */
 export function searchBox(page, collection, sample, count, changed) {
   /** @type {Choice[]} */ let chosen = parse(page.params.get('chosen') ?? '[]');
-  let timer = 0, latest = 0;
+  let timer = 0;
+  let latest = 0;
   const update = () => {
     clearTimeout(timer);
-    page.set({ text: text.value, language: select.value, facets: fields.value, chosen: chosen.length ? JSON.stringify(chosen) : null });
+    page.set({
+      text: text.value,
+      language: select.value,
+      facets: fields.value,
+      chosen: chosen.length ? JSON.stringify(chosen) : null,
+    });
     if (!page.signal.aborted) changed();
   };
-  const text = input(t('Search: words, "a phrase", -without'), { name: 'text', value: page.params.get('text') ?? '', type: 'search', oninput: () => {
-    clearTimeout(timer);
-    timer = setTimeout(update, DEBOUNCE);
-  } });
-  const fields = input(t('Facets: brand, tags'), { name: 'facets', value: page.params.get('facets') ?? '', onchange: update });
+  const text = input(t('Search: words, "a phrase", -without'),
+    { name: 'text', value: page.params.get('text') ?? '', type: 'search', oninput: () => {
+      clearTimeout(timer);
+      timer = setTimeout(update, DEBOUNCE);
+    } });
+  const fields = input(t('Facets: brand, tags'), {
+    name: 'facets', value: page.params.get('facets') ?? '', onchange: update,
+  });
   const names = new Intl.DisplayNames(language, { type: 'language' });
   const options = Object.entries(LANGUAGES).map(([value, code]) => h('option', { value }, names.of(code)));
   const select = h('select', { name: 'language', 'aria-label': t('Language'), onchange: update },
@@ -67,18 +77,31 @@ export function searchBox(page, collection, sample, count, changed) {
     return undefined;
   }
 
-  /** @type {(filter: Record<string, any>, sort: string[] | undefined, current: () => boolean) => AsyncGenerator<DocumentHit, void>} */
+  /**
+   * @type {(filter: Record<string, any>, sort: string[] | undefined, current: () => boolean) =>
+   *   AsyncGenerator<DocumentHit, void>}
+   */
   async function* hits(filter, sort, current) {
-    const conditions = chosen.map(([field, value]) => ({ $or: [{ [field]: { $eq: value } }, { [field]: { $contains: value } }] }));
+    const conditions = chosen.map(([field, value]) =>
+      ({ $or: [{ [field]: { $eq: value } }, { [field]: { $contains: value } }] }));
     if (Object.keys(filter).length) conditions.push(/** @type {any} */ (filter));
     const query = { text: text.value, prefix: true, language: select.value || undefined, sort,
       filter: conditions.length ? { $and: conditions } : undefined };
-    const documents = session.db.documents(collection), seen = new Set();
+    const documents = session.db.documents(collection);
+    const seen = new Set();
     try {
       const named = fields.value.split(',').map(field => field.trim()).filter(Boolean);
-      const counted = new Set([...named.length ? named : (await sample.categories()).slice(0, FACETS), ...chosen.map(([field]) => field)]);
+      const counted = new Set([
+        ...named.length ? named : (await sample.categories()).slice(0, FACETS), ...chosen.map(([field]) => field),
+      ]);
       for (let offset = 0, total = 1; offset < total;) {
-        const found = await documents.search({ ...query, limit: PAGE_SIZE, offset, highlight: true, facets: !offset && counted.size ? [...counted] : undefined });
+        const found = await documents.search({
+          ...query,
+          limit: PAGE_SIZE,
+          offset,
+          highlight: true,
+          facets: !offset && counted.size ? [...counted] : undefined,
+        });
         if (!offset && current()) {
           show(facets, ...facetList(found.facets ?? {}, chosen, toggle));
           show(count, t('Matches: {count}', { count: found.count }));
@@ -93,7 +116,8 @@ export function searchBox(page, collection, sample, count, changed) {
     }
   }
 
-  const form = h('form', { class: 'filter search', role: 'search', onsubmit: (/** @type {Event} */ event) => event.preventDefault() }, text, select, fields);
+  const onsubmit = (/** @type {Event} */ event) => event.preventDefault();
+  const form = h('form', { class: 'filter search', role: 'search', onsubmit }, text, select, fields);
   return { form, facets, active, search, hasText: () => !!text.value.trim() };
 }
 
@@ -109,15 +133,21 @@ const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 function facetList(facets, chosen, toggle) {
   const byField = new Map(Object.entries(facets));
   for (const [field, value] of chosen) {
-    const values = byField.get(field) ?? [], found = values.find(other => same([field, other.value], [field, value]));
+    const values = byField.get(field) ?? [];
+    const found = values.find(other => same([field, other.value], [field, value]));
     byField.set(field, [found ?? { value, count: 0 }, ...values.filter(other => other !== found)]);
   }
   return [...byField].filter(([, values]) => values.length).map(([field, values]) => {
     const buttons = values.map(({ value, count }) => h('button', {
       'aria-pressed': `${chosen.some(choice => same(choice, [field, value]))}`, onclick: () => toggle([field, value]),
-    }, h('bdi', { class: 'name' }, value && typeof value === 'string' ? value : brief(value)), h('small', {}, number(count))));
+    }, h('bdi', { class: 'name' }, value && typeof value === 'string' ? value : brief(value)),
+      h('small', {}, number(count))));
     const rest = buttons.splice(FACET_VALUES);
-    const more = h('button', { class: 'more', onclick: () => { more.replaceWith(...rest); rest[0].focus(); } }, t('{count} more', { count: rest.length }));
-    return h('div', { role: 'group', 'aria-label': field }, h('bdi', { class: 'facts' }, field), h('div', {}, ...buttons, rest.length > 0 && more));
+    const more = h('button', { class: 'more', onclick: () => {
+      more.replaceWith(...rest);
+      rest[0].focus();
+    } }, t('{count} more', { count: rest.length }));
+    return h('div', { role: 'group', 'aria-label': field }, h('bdi', { class: 'facts' }, field),
+      h('div', {}, ...buttons, rest.length > 0 && more));
   });
 }

@@ -34,10 +34,14 @@ function confine(db) {
  * @returns {KissVDB}
  */
 function observe(db, record) {
-  const send = db.call.bind(db), sendLines = db.lines.bind(db);
+  const send = db.call.bind(db);
+  const sendLines = db.lines.bind(db);
   db.call = async (method, path, call = {}) => {
     const done = record({ method, path, call });
-    const result = await send(method, path, call).catch(error => { done(error.code); throw error; });
+    const result = await send(method, path, call).catch(error => {
+      done(error.code);
+      throw error;
+    });
     done();
     return result;
   };
@@ -85,7 +89,8 @@ class Session extends EventTarget {
 
   #connect() {
     const key = this.#key;
-    this.db = observe(this.#root.with({ key, consistency: this.#consistency, retry_ms: 8_000 }), request => this.record(request));
+    this.db = observe(this.#root.with({ key, consistency: this.#consistency, retry_ms: 8_000 }),
+      request => this.record(request));
     this.background = this.#root.with({ key });
     this.grants = new Grants('keyed' in dataset ? key : '');
   }
@@ -101,7 +106,8 @@ class Session extends EventTarget {
    *  @param {string} key */
   async verify(key) {
     const db = this.#root.with({ key });
-    if (new Grants(key).may('read', 'cluster')) await db.call('GET', '/v1/cluster'); // even a node that waits answers it
+    // Even a node that waits answers /v1/cluster.
+    if (new Grants(key).may('read', 'cluster')) await db.call('GET', '/v1/cluster');
     else await db.call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid one
   }
 
@@ -113,12 +119,13 @@ class Session extends EventTarget {
   }
 
   /**
-   * Records a request as the last one, and returns a function to call when it completes. A write remains the last request
-   * until `release`, so that the reads which refresh the view do not replace it.
+   * Records a request as the last one, and returns a function to call when it completes. A write remains the
+   * last request until `release`, so that the reads which refresh the view do not replace it.
    * @param {Request} request
    */
   record(request) {
-    const start = performance.now(), reads = request.call.reads ?? request.method === 'GET';
+    const start = performance.now();
+    const reads = request.call.reads ?? request.method === 'GET';
     if (!reads || !this.#held) {
       [this.last, this.#held] = [request, !reads];
       this.dispatchEvent(new Event('request'));
@@ -153,7 +160,8 @@ class Session extends EventTarget {
    */
   beacon(path, body) {
     const headers = { 'Content-Type': 'application/json', ...(this.#key && { Authorization: `Bearer ${this.#key}` }) };
-    const init = { method: 'POST', headers, body: JSON.stringify(body), keepalive: true }, db = this.background;
+    const init = { method: 'POST', headers, body: JSON.stringify(body), keepalive: true };
+    const db = this.background;
     return () => { fetch(this.url + path, init).catch(() => db.call('POST', path, { body })).catch(() => {}); };
   }
 
@@ -163,7 +171,9 @@ class Session extends EventTarget {
     const { method, path, call: { query = {}, body, accept, reads = method === 'GET' } } = this.last;
     const search = new URLSearchParams();
     for (const [name, value] of Object.entries({ ...(reads && { consistency: this.#consistency }), ...query })) {
-      if (value !== undefined) search.set(name, typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : `${value}`);
+      if (value !== undefined) {
+        search.set(name, typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : `${value}`);
+      }
     }
     const url = this.url + path + `?${search}`.replace(/\?$/, '');
     return ['curl', method !== 'GET' && (method !== 'POST' || body === undefined) && `-X ${method}`, quote(url),

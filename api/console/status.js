@@ -58,17 +58,21 @@ class Status extends EventTarget {
     document.addEventListener('visibilitychange', () => { if (!document.hidden) this.poll(); });
     // The client does not tell which node it uses, but the browser reports the URL of each poll.
     new PerformanceObserver(list => {
-      for (const { name } of list.getEntries()) session.url = /^([^?]*)\/v1\/(cluster|health)\?/.exec(name)?.[1] ?? session.url;
+      for (const { name } of list.getEntries()) {
+        session.url = /^([^?]*)\/v1\/(cluster|health)\?/.exec(name)?.[1] ?? session.url;
+      }
     }).observe({ type: 'resource' });
   }
 
   /** Polls now, and schedules the next poll. */
   async poll() {
-    const poll = ++this.#polls, start = performance.now();
+    const poll = ++this.#polls;
+    const start = performance.now();
     clearTimeout(this.#timer);
     /** @type {any} */ let error;
     const allowed = session.grants.may('read', 'cluster');
-    const answer = await session.background.call('GET', allowed ? '/v1/cluster' : '/v1/health').catch(reason => { error = reason; });
+    const answer = await session.background.call('GET', allowed ? '/v1/cluster' : '/v1/health')
+      .catch(reason => { error = reason; });
     const ms = performance.now() - start;
     const why = answer?.leader === null ? await askWhyLeaderless(answer.node).catch(() => undefined) : undefined;
     if (poll !== this.#polls) return; // superseded by a later poll
@@ -79,16 +83,22 @@ class Status extends EventTarget {
     } else if (answer) {
       this.#add(answer, ms);
     } else if (this.view && error.code === 'unreachable') {
-      const members = this.view.members.map(member => ({ ...member, reachable: false, memory_parts: {}, warnings: [] }));
+      const members = this.view.members.map(member => ({
+        ...member, reachable: false, memory_parts: {}, warnings: [],
+      }));
       this.view = { ...this.view, leader: null, members };
     }
     this.dispatchEvent(new Event('change'));
-    if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) this.#timer = setTimeout(() => this.poll(), POLL_INTERVAL);
+    if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) {
+      this.#timer = setTimeout(() => this.poll(), POLL_INTERVAL);
+    }
   }
 
   /** @type {(view: View, ms: number) => void} */
   #add(view, ms) {
-    const { members, leader, term } = this.view = view, at = Date.now();
+    this.view = view;
+    const { members, leader, term } = view;
+    const at = Date.now();
     const offset = Math.max(0, ...members.map(member => member.applied_offset));
     const lag = Math.max(0, ...members.map(member => member.lag));
     this.samples.push({ at, offset, lag, ms });

@@ -25,12 +25,15 @@ import { t } from './i18n.js';
  */
 
 /** The maximum number of columns for fields, and of characters in a cell. */
-const MAX_FIELDS = 40, MAX_TEXT = 300;
+const MAX_FIELDS = 40;
+const MAX_TEXT = 300;
 
 /** Returns the fields of a row for a value. A value that is not an object has one field without a name.
  *  @type {(value: any) => [string, Child][]} */
 export const fieldsOf = value => (isObject(value) ? Object.entries(value).slice(0, MAX_FIELDS) : [['', value]])
-  .map(([name, value]) => [name, value && typeof value === 'string' ? h('bdi', {}, value.slice(0, MAX_TEXT)) : inline(value)]);
+  .map(([name, value]) => [
+    name, value && typeof value === 'string' ? h('bdi', {}, value.slice(0, MAX_TEXT)) : inline(value),
+  ]);
 
 /** A table of named items that can be opened and selected. It loads rows as the user scrolls. */
 export class Table {
@@ -40,7 +43,9 @@ export class Table {
   /** @type {Map<string, HTMLTableRowElement>} */ #rows = new Map();
   /** @type {string | null} */ #current = null;
   #order = '';
-  #all = h('input', { type: 'checkbox', 'aria-label': t('Select all loaded rows'), onchange: () => this.#selectAll(this.#all.checked) });
+  #all = h('input', {
+    type: 'checkbox', 'aria-label': t('Select all loaded rows'), onchange: () => this.#selectAll(this.#all.checked),
+  });
   #head = h('tr', {}, h('th', { class: 'select' }, this.#all));
   #body = arrowNavigation(h('tbody'));
   #empty = h('div');
@@ -54,7 +59,9 @@ export class Table {
   }
 
   /** The names of the selected rows. */
-  get selection() { return [...this.#rows].filter(([, row]) => row.querySelector('input')?.checked).map(([name]) => name); }
+  get selection() {
+    return [...this.#rows].filter(([, row]) => row.querySelector('input')?.checked).map(([name]) => name);
+  }
 
   /**
    * Replaces all rows. The columns stay, so that sorting does not move them.
@@ -94,17 +101,21 @@ export class Table {
 
   /** @param {HTMLElement} heading */
   #showOrder(heading) {
-    const button = heading.querySelector('button'), order = this.#order;
+    const button = heading.querySelector('button');
+    const order = this.#order;
     if (!button) return;
-    heading.setAttribute('aria-sort', order === button.value ? 'ascending' : order === `-${button.value}` ? 'descending' : 'none');
+    heading.setAttribute('aria-sort',
+      order === button.value ? 'ascending' : order === `-${button.value}` ? 'descending' : 'none');
   }
 
   /** @type {(field: string, label: string) => HTMLElement} */
   #heading(field, label) {
-    const { sort } = this.#options, text = h('bdi', {}, label);
+    const { sort } = this.#options;
+    const text = h('bdi', {}, label);
     // The API has no way to name the other fields in a sort.
     const sortable = field === '$id' || /^[^\s$,-]([^,]*[^\s,])?$/.test(field);
-    const heading = h('th', {}, sort && sortable ? h('button', { value: field, onclick: () => sort(field) }, text) : text);
+    const heading = h('th', {},
+      sort && sortable ? h('button', { value: field, onclick: () => sort(field) }, text) : text);
     this.#showOrder(heading);
     return heading;
   }
@@ -116,14 +127,17 @@ export class Table {
       this.#fields.set(field, this.#head.appendChild(this.#heading(field, field || t('Value'))));
       for (const row of this.#rows.values()) row.insertCell();
     }
-    const contents = new Map(fields), box = !enter && h('input', { type: 'checkbox', 'aria-label': name, checked, onchange: () => this.#selected() });
+    const contents = new Map(fields);
+    const box = !enter &&
+      h('input', { type: 'checkbox', 'aria-label': name, checked, onchange: () => this.#selected() });
     const onclick = (/** @type {any} */ { target }) => {
       if (target.closest('.select, .action')) return;
       if (enter) enter();
       else this.#options.open(name);
     };
     const row = h('tr', { 'aria-current': `${!enter && name === this.#current}`, onclick },
-      h('td', { class: 'select' }, box), h('td', {}, h('button', { class: 'name', title: name }, typeof label === 'string' ? h('bdi', {}, label) : label)),
+      h('td', { class: 'select' }, box),
+      h('td', {}, h('button', { class: 'name', title: name }, typeof label === 'string' ? h('bdi', {}, label) : label)),
       ...Object.keys(this.#options.columns ?? {}).map((name, i) => h('td', { class: name }, cells[i])),
       ...[...this.#fields.keys()].map(field => h('td', {}, contents.get(field))));
     if (!enter) this.#rows.set(name, row);
@@ -139,7 +153,9 @@ export class Table {
 
   #selected() {
     const { length } = this.selection;
-    Object.assign(this.#all, { checked: length > 0 && length === this.#rows.size, indeterminate: length > 0 && length < this.#rows.size });
+    Object.assign(this.#all, {
+      checked: length > 0 && length === this.#rows.size, indeterminate: length > 0 && length < this.#rows.size,
+    });
     this.#options.selected();
   }
 }

@@ -7,7 +7,8 @@ import { session } from './session.js';
 /** @typedef {import('./views/sql.js').Result} Result */
 
 /** How long a transaction may be idle, and how long it may last, in ms. Both are the most that nodes allow. */
-const TIMEOUT = 60_000, LIFETIME = 300_000;
+const TIMEOUT = 60_000;
+const LIFETIME = 300_000;
 
 /**
  * The SQL transaction of a view, if there is one, and the notice that shows its state.
@@ -68,7 +69,8 @@ export class Transaction {
 
   /** @type {<T>(work: () => Promise<T>) => Promise<T>} */
   #enqueue(work) {
-    const result = Promise.resolve(this.#pending).then(work), pending = result.catch(() => {}).then(() => {
+    const result = Promise.resolve(this.#pending).then(work);
+    const pending = result.catch(() => {}).then(() => {
       if (this.#pending === pending) this.#pending = undefined;
     });
     this.#pending = pending;
@@ -89,7 +91,8 @@ export class Transaction {
       return await send(transaction);
     } catch (/** @type {any} */ error) {
       // The error does not tell whether the transaction has survived it.
-      const probe = () => session.background.call('POST', '/v1/sql/query', { body: { sql: 'SELECT 1', transaction }, reads: true });
+      const probe = () =>
+        session.background.call('POST', '/v1/sql/query', { body: { sql: 'SELECT 1', transaction }, reads: true });
       const unknown = error.code === 'unknown_outcome' || error.code === 'idempotency_expired';
       if (unknown || await probe().then(() => false, ({ code }) => code === 'transaction_ended')) this.#abandon();
       throw error;
@@ -122,7 +125,8 @@ export class Transaction {
   /** @param {string} [mode] */
   async #begin(mode) {
     if (this.#open) throw new Error(t('A transaction is open already. SAVEPOINT nests one.'));
-    const began = Date.now(), body = { mode, timeout_ms: TIMEOUT };
+    const began = Date.now();
+    const body = { mode, timeout_ms: TIMEOUT };
     const { transaction } = await session.db.call('POST', '/v1/sql/begin', { body }).catch(error => {
       this.#end(t('The transaction could not begin.'), true); // its statements may be waiting already
       throw error;
@@ -157,7 +161,8 @@ export class Transaction {
     clearTimeout(this.#timer);
     this.#open = undefined;
     this.#lost = lost;
-    this.#show(lost ? 'lost' : '', h('p', {}, h('strong', {}, message)), h('button', { onclick: () => this.#close() }, t('Close')));
+    this.#show(lost ? 'lost' : '', h('p', {}, h('strong', {}, message)),
+      h('button', { onclick: () => this.#close() }, t('Close')));
   }
 
   #close() {

@@ -9,14 +9,16 @@ import { t } from './i18n.js';
 /** @typedef {Document & {place: string}} Imported `place` names its line or element */
 
 /** The documents in a request, and the characters after which it gets no more. */
-const BATCH_SIZE = 100, BATCH_LENGTH = 1_000_000;
+const BATCH_SIZE = 100;
+const BATCH_LENGTH = 1_000_000;
 
 const useCommand = () => t('The console cannot read this kind of file. Use the command kissvdb import doc/NAME FILE.');
 
 /** Returns a UUIDv7, which sorts by time. */
 export function newID() {
   const random = [...crypto.getRandomValues(new Uint8Array(18))].map(byte => (byte % 16).toString(16)).join('');
-  return `${Date.now().toString(16).padStart(12, '0')}7${random.slice(0, 3)}8${random.slice(3)}`.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  const digits = `${Date.now().toString(16).padStart(12, '0')}7${random.slice(0, 3)}8${random.slice(3)}`;
+  return digits.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
 /**
@@ -44,20 +46,26 @@ export async function importDocuments(collection = '') {
   /** Read once, so that a second attempt gives rows the same new ids.
    *  @type {Imported[] | undefined} */ let documents;
   /** @type {string | undefined} */ let target;
-  const file = h('input', { type: 'file', required: true, accept: '.jsonl,.ndjson,.json', onchange: () => { documents = undefined; } });
+  const file = h('input', {
+    type: 'file', required: true, accept: '.jsonl,.ndjson,.json', onchange: () => { documents = undefined; },
+  });
   await ask({ title: t('Import documents'), action: t('Import'), body: [
-    h('p', {}, t('JSON Lines or a JSON array. The id is in _id or id; a row without one gets a new id. For CSV, use kissvdb import.')),
+    h('p', {},
+      t('JSON Lines or a JSON array. The id is in _id or id; a row without one gets a new id. For CSV, use kissvdb import.')),
     h('label', {}, t('File'), file), name,
-    h('label', { class: 'check' }, h('input', { name: 'replace', type: 'checkbox' }), t('Replace documents that exist')), progress],
+    h('label', { class: 'check' }, h('input', { name: 'replace', type: 'checkbox' }),
+      t('Replace documents that exist')), progress],
   run: async ({ collection, replace }, signal) => {
     documents ??= await read(/** @type {FileList} */ (file.files)[0]);
     Object.assign(progress, { hidden: false, max: documents.length, value: 0 });
     target = collection;
-    const counts = { written: 0, skipped: 0 }, refused = [];
+    const counts = { written: 0, skipped: 0 };
+    const refused = [];
     for (const batch of batches(documents)) {
       if (signal.aborted) break;
       const results = await write(collection, batch, !!replace).catch(error => {
-        throw new Error(`${t('Imported: {written} · skipped: {skipped}', counts)}. ${batch[0].place}: ${error.message}`);
+        throw new Error(
+          `${t('Imported: {written} · skipped: {skipped}', counts)}. ${batch[0].place}: ${error.message}`);
       });
       for (const { place, error } of results) {
         if (!error) counts.written++;
@@ -67,7 +75,10 @@ export async function importDocuments(collection = '') {
       progress.value += batch.length;
     }
     const summary = t('Imported: {written} · skipped: {skipped}', counts);
-    if (refused.length) throw new Error([`${summary} · ${t('refused: {count}', { count: refused.length })}`, ...refused.slice(0, 5)].join('\n'));
+    if (refused.length) {
+      throw new Error([`${summary} · ${t('refused: {count}', { count: refused.length })}`,
+        ...refused.slice(0, 5)].join('\n'));
+    }
     notify(summary);
   } });
   return target;
@@ -84,7 +95,8 @@ async function read(file) {
   if (isOneObjectOfRecords(text)) throw new Error(useCommand());
   /** @type {[place: string, row: any][]} */
   const rows = text.trimStart().startsWith('[')
-    ? at(file.name, () => parse(text)).map((/** @type {any} */ row, /** @type {number} */ i) => [t('Element {number}', { number: i + 1 }), row])
+    ? at(file.name, () => parse(text))
+      .map((/** @type {any} */ row, /** @type {number} */ i) => [t('Element {number}', { number: i + 1 }), row])
     : text.split('\n').flatMap((line, i) => {
       const place = t('Line {number}', { number: i + 1 });
       return line.trim() ? [[place, at(place, () => parse(line))]] : [];
@@ -120,10 +132,15 @@ function at(place, work) {
 function toDocument(row) {
   if (!isObject(row)) throw new Error(t('It is not an object.'));
   if (isObject(row._id)) throw new Error(useCommand()); // mongoexport
-  const { _id, _doc, _expires_at_ms, ...fields } = row, given = _id ?? fields.id ?? newID();
+  const { _id, _doc, _expires_at_ms, ...fields } = row;
+  const given = _id ?? fields.id ?? newID();
   const id = typeof given === 'string' ? given : JSON.stringify(given);
-  if (!id || (typeof given !== 'string' && !/^-?\d/.test(id))) throw new Error(t('The id must be a number or a text that is not empty.'));
-  if (_doc !== undefined && Object.keys(fields).length) throw new Error(t('It has other members beside _doc, which is the whole document.'));
+  if (!id || (typeof given !== 'string' && !/^-?\d/.test(id))) {
+    throw new Error(t('The id must be a number or a text that is not empty.'));
+  }
+  if (_doc !== undefined && Object.keys(fields).length) {
+    throw new Error(t('It has other members beside _doc, which is the whole document.'));
+  }
   const expires_at_ms = _expires_at_ms === undefined || _expires_at_ms === null ? undefined : toNumber(_expires_at_ms);
   if (Number.isNaN(expires_at_ms)) throw new Error(t('_expires_at_ms must be a number.'));
   return { id, doc: _doc === undefined ? fields : _doc, expires_at_ms };
@@ -149,9 +166,16 @@ function* batches(documents) {
  * @param {boolean} replace
  */
 async function write(collection, batch, replace) {
-  const now = Date.now(), live = batch.filter(({ expires_at_ms = Infinity }) => expires_at_ms > now);
-  const results = !live.length ? [] : await session.db.write(live.map(({ id, doc, expires_at_ms }) => (
-    { key: `doc:${collection}:${id}`, value: doc, ttl_ms: expires_at_ms && Math.ceil(expires_at_ms - now), if_revision: replace ? undefined : 0 })));
-  return batch.map(document => (
-    { place: document.place, error: live.includes(document) ? results[live.indexOf(document)].error : { error: 'expired', message: '' } }));
+  const now = Date.now();
+  const live = batch.filter(({ expires_at_ms = Infinity }) => expires_at_ms > now);
+  const results = !live.length ? [] : await session.db.write(live.map(({ id, doc, expires_at_ms }) => ({
+    key: `doc:${collection}:${id}`,
+    value: doc,
+    ttl_ms: expires_at_ms && Math.ceil(expires_at_ms - now),
+    if_revision: replace ? undefined : 0,
+  })));
+  return batch.map(document => ({
+    place: document.place,
+    error: live.includes(document) ? results[live.indexOf(document)].error : { error: 'expired', message: '' },
+  }));
 }

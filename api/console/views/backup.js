@@ -10,7 +10,9 @@ const POLL_INTERVAL = 5_000;
 
 /** @param {import('../console.js').Page} page */
 export async function backup(page) {
-  const age = h('dl', { class: 'figures' }), hint = h('div'), saved = h('div');
+  const age = h('dl', { class: 'figures' });
+  const hint = h('div');
+  const saved = h('div');
   const start = h('button', { onclick: () => add(start, saved, page.signal) }, t('Back up now'));
   const save = h('button', { class: 'primary', onclick: () => saveBackup(save, page.signal) }, t('Download a backup'));
   show(page.root,
@@ -18,17 +20,26 @@ export async function backup(page) {
     h('section', { class: 'panel' }, h('h2', {}, t('One file')),
       h('p', {}, t('All data as it is at one moment. The cluster continues to work meanwhile.')), h('div', {}, save)),
     h('section', { class: 'panel' }, h('h2', {}, t('On the command line')),
-      command(t('Keep many backups in a folder or bucket:'), 'kissvdb backup backups/'), command(t('List them:'), 'kissvdb backup list backups/'),
+      command(t('Keep many backups in a folder or bucket:'), 'kissvdb backup backups/'),
+      command(t('List them:'), 'kissvdb backup list backups/'),
       command(t('Restore one in an empty folder:'), 'kissvdb restore backups/ --data-dir DIR')));
   const poll = async () => {
     const metric = await session.metrics();
-    const offset = metric('kissvdb_backup_offset'), seconds = metric('kissvdb_backup_age_seconds') ?? 0, head = metric('kissvdb_applied_offset') ?? 0;
+    const offset = metric('kissvdb_backup_offset');
+    const seconds = metric('kissvdb_backup_age_seconds') ?? 0;
+    const head = metric('kissvdb_applied_offset') ?? 0;
     if (offset === undefined) {
-      return show(hint, command(t('There is none. To have every change saved within seconds, start all nodes with:'), 'BACKUP_TO=s3://my-bucket/kissvdb'));
+      return show(hint,
+        command(t('There is none. To have every change saved within seconds, start all nodes with:'),
+          'BACKUP_TO=s3://my-bucket/kissvdb'));
     }
-    /** @type {[string, string][]} */ const facts = [[t('Behind'), seconds ? duration(seconds * 1000) : t('up to date')],
-      [t('Saved up to offset'), number(offset)], [t('Changes since then'), number(Math.max(0, head - offset))]];
-    show(age, ...facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { class: seconds > 60 ? 'error' : '' }, value))));
+    /** @type {[string, string][]} */ const facts = [
+      [t('Behind'), seconds ? duration(seconds * 1000) : t('up to date')],
+      [t('Saved up to offset'), number(offset)],
+      [t('Changes since then'), number(Math.max(0, head - offset))],
+    ];
+    show(age, ...facts.map(([name, value]) =>
+      h('div', {}, h('dt', {}, name), h('dd', { class: seconds > 60 ? 'error' : '' }, value))));
   };
   const timer = setInterval(() => poll().catch(() => {}), POLL_INTERVAL);
   page.signal.addEventListener('abort', () => clearInterval(timer));
@@ -65,11 +76,14 @@ async function add(button, saved, signal) {
 async function list(saved) {
   const { target, running, error, backups } = await session.db.call('GET', '/v1/backups');
   /** @type {(backup: Saved) => Element} */ const row = backup => h('tr', {},
-    h('td', {}, dateTime(backup.time)), h('td', { class: 'number' }, number(backup.offset)), h('td', { class: 'number' }, bytes(backup.bytes)), h('td', {}, backup.log_until && dateTime(backup.log_until)));
-  show(saved, running && h('p', { role: 'status' }, t('A backup is being made.')), error && h('p', { class: 'error', role: 'alert' }, error),
+    h('td', {}, dateTime(backup.time)), h('td', { class: 'number' }, number(backup.offset)),
+    h('td', { class: 'number' }, bytes(backup.bytes)), h('td', {}, backup.log_until && dateTime(backup.log_until)));
+  show(saved, running && h('p', { role: 'status' }, t('A backup is being made.')),
+    error && h('p', { class: 'error', role: 'alert' }, error),
     h('p', {}, t('Backups in {target}:', { target })),
     backups.length > 0 ? h('div', { class: 'table', tabindex: 0 }, h('table', {},
-      h('thead', {}, h('tr', {}, ...[t('Time'), t('Offset'), t('Size'), t('Every change until')].map(name => h('th', {}, name)))),
+      h('thead', {},
+        h('tr', {}, ...[t('Time'), t('Offset'), t('Size'), t('Every change until')].map(name => h('th', {}, name)))),
       h('tbody', {}, ...backups.reverse().map(row)))) : h('p', { class: 'empty' }, t('None yet')));
   return running;
 }
@@ -86,7 +100,8 @@ const command = (text, code) => h('div', {}, h('p', {}, text), copyable(code));
  * @param {AbortSignal} signal
  */
 async function saveBackup(button, signal) {
-  const name = `kissvdb-${new Date().toISOString().slice(0, 16).replace(/[:T]/g, '-')}.backup`, label = button.textContent ?? '';
+  const name = `kissvdb-${new Date().toISOString().slice(0, 16).replace(/[:T]/g, '-')}.backup`;
+  const label = button.textContent ?? '';
   try {
     const file = await /** @type {any} */ (window).showSaveFilePicker?.({ suggestedName: name });
     button.disabled = true;

@@ -40,11 +40,13 @@ export function cluster(page) {
   const writes = chart(t('Changes per second'), value => number(Math.round(value)));
   const lag = chart(t('Largest lag'), number);
   const latency = chart(t('Time to answer'), value => `${number(Math.round(value))} ms`);
-  const cards = h('div', { class: 'cards' }), leaders = h('ol', { class: 'leaders' });
+  const cards = h('div', { class: 'cards' });
+  const leaders = h('ol', { class: 'leaders' });
   /** @type {Map<string, ReturnType<typeof card>>} */ const shown = new Map();
   show(page.tools, session.grants.may('write', 'cluster') && h('button', { onclick: verify }, t('Compare data')),
     session.grants.may('write', '*') && h('button', { class: 'primary', onclick: add }, t('Add a node')));
-  show(page.root, cards, session.grants.may('read', 'metrics') && dataSize(page.signal), h('div', { class: 'charts' }, writes.element, lag.element, latency.element),
+  show(page.root, cards, session.grants.may('read', 'metrics') && dataSize(page.signal),
+    h('div', { class: 'charts' }, writes.element, lag.element, latency.element),
     h('section', {}, h('h2', {}, t('Leaders')), leaders));
 
   const update = () => {
@@ -66,11 +68,13 @@ export function cluster(page) {
       element.remove();
       shown.delete(id);
     }
-    writes.update(samples.slice(1).map(({ at, offset }, i) => Math.max(0, offset - samples[i].offset) * 1000 / (at - samples[i].at)));
+    writes.update(samples.slice(1)
+      .map(({ at, offset }, i) => Math.max(0, offset - samples[i].offset) * 1000 / (at - samples[i].at)));
     lag.update(samples.map(sample => sample.lag));
     latency.update(samples.map(sample => sample.ms));
     show(leaders, ...status.leaders.map(({ at, leader, term }) => (
-      h('li', {}, h('time', {}, time(at)), leader ? t('{name} leads, term {term}', { name: leader, term }) : t('Nobody leads'))
+      h('li', {}, h('time', {}, time(at)),
+        leader ? t('{name} leads, term {term}', { name: leader, term }) : t('Nobody leads'))
     )).reverse());
   };
   status.addEventListener('change', update, { signal: page.signal });
@@ -83,7 +87,9 @@ export function cluster(page) {
  * @param {AbortSignal} signal
  */
 function dataSize(signal) {
-  const total = h('strong'), bar = h('div', { class: 'parts', 'aria-hidden': 'true' }), legend = h('dl');
+  const total = h('strong');
+  const bar = h('div', { class: 'parts', 'aria-hidden': 'true' });
+  const legend = h('dl');
   const update = async () => {
     const metric = await session.metrics();
     const sizes = PARTS.map(([, , ...names]) => names.reduce((sum, name) => sum + (metric(name) ?? 0), 0));
@@ -94,7 +100,9 @@ function dataSize(signal) {
       part.style.flexGrow = `${size}`;
       return part;
     }));
-    show(legend, ...PARTS.map(([label, where], i) => h('div', {}, h('dt', {}, label), h('dd', {}, bytes(sizes[i])), h('dd', { class: 'facts' }, where))));
+    show(legend,
+      ...PARTS.map(([label, where], i) =>
+        h('div', {}, h('dt', {}, label), h('dd', {}, bytes(sizes[i])), h('dd', { class: 'facts' }, where))));
   };
   const poll = () => update().catch(() => { total.textContent = '–'; });
   const timer = setInterval(() => document.hidden || poll(), SIZE_INTERVAL);
@@ -108,8 +116,11 @@ function dataSize(signal) {
  * @param {string} id
  */
 function card(id) {
-  const role = h('span', { class: 'role' }), link = h('a', { target: '_blank', rel: 'noreferrer' });
-  const facts = h('dl'), warnings = h('ul', { class: 'warnings' }), parts = memoryParts();
+  const role = h('span', { class: 'role' });
+  const link = h('a', { target: '_blank', rel: 'noreferrer' });
+  const facts = h('dl');
+  const warnings = h('ul', { class: 'warnings' });
+  const parts = memoryParts();
   const lead = h('button', { onclick: () => transferLeadership(id) }, t('Make leader'));
   const remove = h('button', { class: 'danger quiet', onclick: () => removeMember(id) }, t('Remove'));
   const element = h('article', { class: 'card', 'aria-label': id }, h('header', {}, h('h2', {}, id), role), link,
@@ -120,16 +131,24 @@ function card(id) {
     const { reachable, url, applied_offset, version, disk_free, memory, memory_limit } = member;
     const leads = member.role === 'leader';
     element.classList.toggle('down', !reachable);
-    role.textContent = !reachable ? t('not reachable') : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
+    role.textContent = !reachable ? t('not reachable')
+      : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
     role.className = `role ${!reachable ? 'bad' : leads ? 'leader' : ''}`;
     if (url) link.textContent = url.replace(/^https?:\/\//, ''); // only a reachable node reports it
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
     /** @type {[string, string | number | undefined][]} */
-    const rows = [[t('Free disk'), disk_free && bytes(disk_free)], [t('Version'), version], [t('Offset'), number(applied_offset)], [t('Behind'), number(member.lag)]];
-    const used = reachable && memory ? bytes(memory) : '–', limit = reachable && memory_limit;
+    const rows = [
+      [t('Free disk'), disk_free && bytes(disk_free)], [t('Version'), version], [t('Offset'), number(applied_offset)],
+      [t('Behind'), number(member.lag)],
+    ];
+    const used = reachable && memory ? bytes(memory) : '–';
+    const limit = reachable && memory_limit;
     show(facts, h('div', { class: 'memory' }, h('dt', {}, t('Memory')),
       h('dd', {}, used, limit ? h('small', {}, ` ${t('of {limit}', { limit: bytes(limit) })}`) : ''),
-      h('dd', {}, h('meter', { max: limit || 1, high: 0.6 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory') }))),
+      h('dd', {},
+        h('meter', {
+          max: limit || 1, high: 0.6 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory'),
+        }))),
     ...rows.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, (reachable && value) || '–'))));
     parts.update(member.memory_parts ?? {});
     const inBanner = id === status.view?.node && status.whyLeaderless ? 'leader' : undefined;
@@ -166,8 +185,10 @@ async function transferLeadership(id) {
 
 /** @param {string} id */
 async function removeMember(id) {
-  const answer = await ask({ title: t('Remove {name} from the cluster?', { name: id }), action: t('Remove'), danger: true, typed: id,
-    body: [h('p', {}, t('The node refuses all requests from then on, and a restart does not bring it back. Its data stays on its disk.'))],
+  const answer = await ask({ title: t('Remove {name} from the cluster?', { name: id }), action: t('Remove'),
+    danger: true, typed: id,
+    body: [h('p', {},
+      t('The node refuses all requests from then on, and a restart does not bring it back. Its data stays on its disk.'))],
     run: () => session.db.call('DELETE', `/v1/cluster/members/${encodeURIComponent(id)}`) });
   if (answer) await status.poll();
 }
@@ -180,9 +201,11 @@ async function add() {
     copyable(command),
     h('p', {}, t('A node that was removed must be added here before it is started:')),
     h('label', {}, t('Name'), h('input', { name: 'id', required: true, autocomplete: 'off' })),
-    h('label', {}, t('Address for the other nodes'), h('input', { name: 'address', required: true, placeholder: 'db4:9918', autocomplete: 'off' })),
+    h('label', {}, t('Address for the other nodes'),
+      h('input', { name: 'address', required: true, placeholder: 'db4:9918', autocomplete: 'off' })),
     h('label', { class: 'check' }, h('input', { name: 'voter', type: 'checkbox', checked: true }), t('It votes'))],
-  run: ({ id, address, voter }) => session.db.call('POST', '/v1/cluster/members', { body: { id, address, voter: !!voter } }) });
+  run: ({ id, address, voter }) =>
+    session.db.call('POST', '/v1/cluster/members', { body: { id, address, voter: !!voter } }) });
   if (answer) await status.poll();
 }
 
@@ -196,7 +219,9 @@ async function verify() {
       const sums = members.map(({ checksum }) => (checksum && checksum.index >= index ? checksum : undefined));
       if (members.length && sums.every(sum => sum && sum.index === sums[0]?.index)) {
         const equal = sums.every(sum => sum?.hash === sums[0]?.hash);
-        return notify(equal ? t('All {count} nodes hold the same data', { count: sums.length }) : t('The data of the nodes differs'), equal ? 'done' : 'error');
+        return notify(equal
+          ? t('All {count} nodes hold the same data', { count: sums.length })
+          : t('The data of the nodes differs'), equal ? 'done' : 'error');
       }
       await new Promise(resolve => setTimeout(resolve, 300));
     }

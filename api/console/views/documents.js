@@ -21,31 +21,42 @@ const PAGE_SIZE = 100;
 /** @param {Page} page */
 export async function documents(page) {
   /** @type {{collections: {collection: string}[]}} */ const { collections } = await session.db.call('GET', '/v1/doc');
-  const names = collections.map(({ collection }) => collection), name = page.params.get('collection') ?? names[0];
+  const names = collections.map(({ collection }) => collection);
+  const name = page.params.get('collection') ?? names[0];
   if (page.signal.aborted) return;
   if (name === undefined) return show(page.root, introduction(page));
   page.set({ collection: name });
 
-  const count = h('p', { class: 'facts count', role: 'status' }), { grants } = session;
-  const sort = input(t('Sort: -age, name'), { name: 'sort', value: page.params.get('sort') ?? '', onchange: () => order(sort.value) });
-  const sample = new Sample(name), box = searchBox(page, name, sample, count, () => refresh());
+  const count = h('p', { class: 'facts count', role: 'status' });
+  const { grants } = session;
+  const sort = input(t('Sort: -age, name'), {
+    name: 'sort', value: page.params.get('sort') ?? '', onchange: () => order(sort.value),
+  });
+  const sample = new Sample(name);
+  const box = searchBox(page, name, sample, count, () => refresh());
   let filter = parse(page.params.get('filter') ?? '{}');
   const filtered = () => Object.keys(filter).length > 0;
   const sortFields = () => (sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined);
-  const matches = () => box.search(filter, sortFields()) ?? find(name, filtered() ? filter : undefined, sortFields(), count);
+  const matches = () =>
+    box.search(filter, sortFields()) ?? find(name, filtered() ? filter : undefined, sortFields(), count);
   const order = (/** @type {string} */ fields) => {
     page.set({ sort: sort.value = fields });
     refresh();
   };
-  const exporter = (/** @type {string} */ label, /** @type {() => AsyncIterable<Document>} */ source) => h('button', { onclick: async (/** @type {any} */ { target }) => {
-    target.disabled = true;
-    await exportDocuments(name, source()).catch(report);
-    target.disabled = false;
-  } }, label);
+  const exporter = (/** @type {string} */ label, /** @type {() => AsyncIterable<Document>} */ source) =>
+    h('button', { onclick: async (/** @type {any} */ { target }) => {
+      target.disabled = true;
+      await exportDocuments(name, source()).catch(report);
+      target.disabled = false;
+    } }, label);
   const selected = /** @returns {AsyncIterable<Document>} */ () => among(matches(), new Set(table.selection));
   const { view, table, refresh, start } = browse(page, {
     param: 'id',
-    table: { heading: t('Id'), columns: { hit: t('Match') }, sort: field => order(sort.value === field ? `-${field}` : sort.value === `-${field}` ? '' : field) },
+    table: {
+      heading: t('Id'),
+      columns: { hit: t('Match') },
+      sort: field => order(sort.value === field ? `-${field}` : sort.value === `-${field}` ? '' : field),
+    },
     caption: count,
     items: /** @returns {AsyncIterable<Document>} */ () => {
       view.classList.toggle('hits', box.hasText());
@@ -53,11 +64,14 @@ export async function documents(page) {
       show(count);
       return matches();
     },
-    row: (/** @type {any} */ hit) => ({ name: hit.id, cells: [box.hasText() && summary(hit)], fields: fieldsOf(hit.doc) }),
+    row: (/** @type {any} */ hit) => ({
+      name: hit.id, cells: [box.hasText() && summary(hit)], fields: fieldsOf(hit.doc),
+    }),
     empty: () => (filtered() || box.active() ? noMatch(name, filter) : introduction(page, name)),
     entry: id => documentEntry(name, id),
     edited: (id, { value }) => ({ id, doc: value }),
-    remove: grants.may('delete', `doc/${name}`) && (ids => session.db.commit(ids.map(id => ({ op: 'doc.delete', collection: name, id })))),
+    remove: grants.may('delete', `doc/${name}`) &&
+      (ids => session.db.commit(ids.map(id => ({ op: 'doc.delete', collection: name, id })))),
     actions: exporter(t('Export selected'), selected),
   });
   const conditions = filterForm(filter, sample, changed => {
@@ -66,7 +80,8 @@ export async function documents(page) {
     refresh();
   });
   conditions.append(sort);
-  show(page.tools, collectionMenu(page, names, name), grants.may('write', `doc/${name}`) && dropButton(page, session.db.documents(name)),
+  show(page.tools, collectionMenu(page, names, name),
+    grants.may('write', `doc/${name}`) && dropButton(page, session.db.documents(name)),
     exporter(t('Export'), matches), ...creators(page, name));
   show(page.root, box.form, conditions, box.facets, view);
   start();
@@ -80,17 +95,22 @@ export async function documents(page) {
 function noMatch(collection, filter) {
   const message = h('p', { class: 'empty' }, t('No documents match'));
   for (const [field, condition] of Object.entries(filter)) {
-    const value = isObject(condition) ? condition.$eq : condition, contains = { [field]: { $contains: value } };
+    const value = isObject(condition) ? condition.$eq : condition;
+    const contains = { [field]: { $contains: value } };
     if (value === undefined || field.startsWith('$')) continue;
-    const hint = t('{field} holds arrays. This filter looks into them: {filter}', { field, filter: JSON.stringify(contains) });
-    session.background.documents(collection).count(contains).then(found => found && message.append(h('br'), hint), () => {});
+    const hint = t('{field} holds arrays. This filter looks into them: {filter}', {
+      field, filter: JSON.stringify(contains),
+    });
+    session.background.documents(collection).count(contains).then(found => found && message.append(h('br'), hint),
+      () => {});
   }
   return message;
 }
 
 /** @type {(page: Page, collection?: string) => HTMLElement} */
 const introduction = (page, collection) => firstStep('documents', t('No documents yet'),
-  t('A document is JSON with an id. The first one creates its collection, and there is no schema.'), ...creators(page, collection));
+  t('A document is JSON with an id. The first one creates its collection, and there is no schema.'),
+  ...creators(page, collection));
 
 /**
  * Returns the buttons that add documents, if the user may.
@@ -100,7 +120,9 @@ const introduction = (page, collection) => firstStep('documents', t('No document
 function creators(page, collection = '') {
   const create = async () => {
     const answer = await ask({ title: t('New document'), action: t('Continue'), body: [
-      field(t('Collection'), { name: 'collection', required: true, pattern: COLLECTION, value: collection, autofocus: !collection }),
+      field(t('Collection'), {
+        name: 'collection', required: true, pattern: COLLECTION, value: collection, autofocus: !collection,
+      }),
       field(t('Id'), { name: 'id', placeholder: t('a new one that sorts by time'), autofocus: !!collection })] });
     if (answer) page.go({ collection: answer.collection, id: answer.id || newID() });
   };
@@ -108,8 +130,11 @@ function creators(page, collection = '') {
     const target = await importDocuments(collection);
     if (target) page.go({ collection: target });
   };
-  return !session.grants.mayAny('create', 'doc/') ? []
-    : [h('button', { onclick: load }, t('Import')), h('button', { class: 'primary', onclick: create }, t('New document'))];
+  if (!session.grants.mayAny('create', 'doc/')) return [];
+  return [
+    h('button', { onclick: load }, t('Import')),
+    h('button', { class: 'primary', onclick: create }, t('New document')),
+  ];
 }
 
 /** @type {(collection: string, id: string) => import('../editor.js').Entry} */

@@ -13,19 +13,24 @@ const MAX_EVENTS = 300;
 /** How long changes are collected before they are shown, in ms. */
 const DRAW_INTERVAL = 100;
 
-const TYPES = ['state_updated', 'state_touched', 'state_deleted', 'vector_collection_created', 'vector_collection_deleted', 'vector_added',
-  'vector_upserted', 'vector_updated', 'vector_deleted', 'sql_executed'];
+const TYPES = ['state_updated', 'state_touched', 'state_deleted', 'vector_collection_created',
+  'vector_collection_deleted', 'vector_added', 'vector_upserted', 'vector_updated', 'vector_deleted', 'sql_executed'];
 
 /** @param {import('../console.js').Page} page */
 export function live(page) {
-  const field = (/** @type {string} */ name, /** @type {string} */ label) => input(label, { name, value: page.params.get(name) ?? '' });
-  const form = h('form', { class: 'filter', onchange: restart, onsubmit: (/** @type {SubmitEvent} */ event) => event.preventDefault() },
+  const field = (/** @type {string} */ name, /** @type {string} */ label) =>
+    input(label, { name, value: page.params.get(name) ?? '' });
+  const onsubmit = (/** @type {SubmitEvent} */ event) => event.preventDefault();
+  const form = h('form', { class: 'filter', onchange: restart, onsubmit },
     h('select', { name: 'since', 'aria-label': t('Start') }, h('option', { value: 'last' }, t('Last 100 changes')),
       h('option', { value: 'now' }, t('From now on')), h('option', { value: 'oldest' }, t('From the oldest'))),
-    h('select', { name: 'types', 'aria-label': t('Type') }, h('option', { value: '' }, t('All types')), ...TYPES.map(type => h('option', { selected: type === page.params.get('types') }, type))),
-    field('key_prefix', t('Key begins with')), field('collection', t('Collection')), field('filter', t('Filter, such as {example}', { example: '{"city":"Lima"}' })),
+    h('select', { name: 'types', 'aria-label': t('Type') }, h('option', { value: '' }, t('All types')),
+      ...TYPES.map(type => h('option', { selected: type === page.params.get('types') }, type))),
+    field('key_prefix', t('Key begins with')), field('collection', t('Collection')),
+    field('filter', t('Filter, such as {example}', { example: '{"city":"Lima"}' })),
     field('tables', t('SQL tables')));
-  const list = arrowNavigation(h('ul', { class: 'events' })), count = h('output', { class: 'facts' });
+  const list = arrowNavigation(h('ul', { class: 'events' }));
+  const count = h('output', { class: 'facts' });
   const problem = h('p', { class: 'error', role: 'alert' });
   const pause = h('button', { 'aria-pressed': 'false', onclick: () => {
     paused = !paused;
@@ -33,13 +38,25 @@ export function live(page) {
     pause.textContent = paused ? t('Continue') : t('Pause');
     draw();
   } }, t('Pause'));
-  show(page.tools, count, pause, h('button', { onclick: () => { show(list); total = 0; } }, t('Clear')));
-  show(page.root, form, problem, list, firstStep('live', t('Waiting for changes'), t('Every write on any node appears here at once.'),
-    copyable(`kissvdb put hello '"world"'`)));
+  show(page.tools, count, pause, h('button', { onclick: () => {
+    show(list);
+    total = 0;
+  } }, t('Clear')));
+  show(page.root, form, problem, list,
+    firstStep('live', t('Waiting for changes'), t('Every write on any node appears here at once.'),
+      copyable(`kissvdb put hello '"world"'`)));
 
   /** @type {Event[]} */ let waiting = [];
-  let paused = false, total = 0, recent = 0, drawing = 0, reading = new AbortController();
-  page.signal.addEventListener('abort', () => { reading.abort(); clearInterval(clock); clearTimeout(drawing); });
+  let paused = false;
+  let total = 0;
+  let recent = 0;
+  let drawing = 0;
+  let reading = new AbortController();
+  page.signal.addEventListener('abort', () => {
+    reading.abort();
+    clearInterval(clock);
+    clearTimeout(drawing);
+  });
   const clock = setInterval(() => {
     const backlog = paused && waiting.length ? ` · ${t('{count} waiting', { count: waiting.length })}` : '';
     count.textContent = `${t('Changes: {count} · {rate} per second', { count: total, rate: recent })}${backlog}`;
@@ -58,16 +75,19 @@ export function live(page) {
   async function restart() {
     reading.abort();
     reading = new AbortController();
-    const { signal } = reading, { since, ...selection } = Object.fromEntries(Object.entries(formValues()).filter(([, value]) => value));
+    const { signal } = reading;
+    const { since, ...selection } = Object.fromEntries(Object.entries(formValues()).filter(([, value]) => value));
     show(list);
     problem.textContent = '';
     [waiting, total] = [[], 0];
     try {
       const { filter, types, tables } = selection;
-      const options = { ...selection, ...(filter && { filter: parse(filter) }), ...(types && { types: [types] }), ...(tables && { tables: tables.split(',') }),
+      const options = { ...selection, ...(filter && { filter: parse(filter) }), ...(types && { types: [types] }),
+        ...(tables && { tables: tables.split(',') }),
         since: since === 'last' ? Math.max(0, await head() - 100) : since };
       session.record({ method: 'GET', path: '/v1/stream', call: { query: options } });
-      for await (const event of session.background.with({ signal, retry_ms: 60_000 }).stream(/** @type {any} */ (options))) {
+      const db = session.background.with({ signal, retry_ms: 60_000 });
+      for await (const event of db.stream(/** @type {any} */ (options))) {
         total++;
         recent++;
         waiting.push(event);
@@ -80,7 +100,10 @@ export function live(page) {
   }
 
   const formValues = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-  form.addEventListener('change', () => { const { since, ...rest } = formValues(); page.set(rest); });
+  form.addEventListener('change', () => {
+    const { since, ...rest } = formValues();
+    page.set(rest);
+  });
   restart();
 }
 
@@ -94,17 +117,23 @@ async function head() {
 function row(event) {
   const { type, offset, ts_ms, data } = event;
   const gap = type === 'gap';
-  const name = gap ? t('{count} changes are no longer kept', { count: data.dropped }) : data.key ?? [data.collection, data.id].filter(Boolean).join('/') ?? '';
+  const name = gap
+    ? t('{count} changes are no longer kept', { count: data.dropped })
+    : data.key ?? [data.collection, data.id].filter(Boolean).join('/') ?? '';
   const kind = gap ? 'gap' : type.endsWith('deleted') ? 'deleted' : type.split('_')[0];
-  const content = data.value ?? data.meta ?? (type === 'sql_executed' ? data.tables : type === 'state_touched' ? { expires_at_ms: data.expires_at_ms } : data.reason);
+  const content = data.value ?? data.meta ??
+    (type === 'sql_executed' ? data.tables
+      : type === 'state_touched' ? { expires_at_ms: data.expires_at_ms } : data.reason);
   const toggle = () => {
     const open = item.querySelector('pre');
     if (open) open.remove();
     else item.append(h('pre', {}, highlight(pretty(event))));
     button.setAttribute('aria-expanded', `${!open}`);
   };
-  const button = h('button', { 'aria-expanded': 'false', onclick: toggle }, h('time', {}, ts_ms ? time(ts_ms) : ''), h('small', {}, number(offset)),
-    h('span', { class: `type ${kind}` }, type), h('bdi', { class: 'name' }, name), h('bdi', { class: 'value' }, content !== undefined && inline(content)));
+  const button = h('button', { 'aria-expanded': 'false', onclick: toggle }, h('time', {}, ts_ms ? time(ts_ms) : ''),
+    h('small', {}, number(offset)),
+    h('span', { class: `type ${kind}` }, type), h('bdi', { class: 'name' }, name),
+    h('bdi', { class: 'value' }, content !== undefined && inline(content)));
   const item = h('li', { class: gap ? 'gap' : '' }, button);
   return item;
 }

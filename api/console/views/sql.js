@@ -14,8 +14,10 @@ import { Transaction } from '../transaction.js';
 const MAX_ROWS = 10_000;
 
 const SCHEMA = `WITH found AS MATERIALIZED (SELECT name, type FROM sqlite_schema
-  WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE '\\_kissvdb%' ESCAPE '\\')
-SELECT found.name, found.type, info.name, info.type, info.pk FROM found JOIN pragma_table_info(found.name) info ORDER BY found.name, info.cid`;
+  WHERE type IN ('table', 'view')
+    AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE '\\_kissvdb%' ESCAPE '\\')
+SELECT found.name, found.type, info.name, info.type, info.pk
+FROM found JOIN pragma_table_info(found.name) info ORDER BY found.name, info.cid`;
 
 const EXAMPLE = `CREATE TABLE books (id INTEGER PRIMARY KEY, title TEXT NOT NULL, year INTEGER);
 INSERT INTO books (title, year) VALUES ('Rayuela', 1963), ('Ficciones', 1944);
@@ -25,8 +27,8 @@ SELECT * FROM books ORDER BY year;`;
 const MAX_HISTORY = 30;
 
 /**
- * Creates the editor and its history. The editor starts with text that has not been run, or else with the last statement
- * if that was a query. A statement that may write returns only when the user picks it from the history.
+ * Creates the editor and its history. The editor starts with text that has not been run, or else with the last
+ * statement if that was a query. A statement that may write returns only when the user picks it from the history.
  * @param {() => void} run
  */
 function statementEditor(run) {
@@ -39,7 +41,8 @@ function statementEditor(run) {
       event.preventDefault();
       run();
     } });
-  const showHistory = () => show(history, ...past.map(old => h('li', {}, h('button', { title: old, onclick: () => replace(old) }, highlight(old.slice(0, 100), 'sql')))));
+  const showHistory = () => show(history, ...past.map(old =>
+    h('li', {}, h('button', { title: old, onclick: () => replace(old) }, highlight(old.slice(0, 100), 'sql')))));
 
   /** Moves the text to the history. */
   function archive() {
@@ -72,8 +75,10 @@ function store(name, text) {
 
 /** @param {import('../console.js').Page} page */
 export function sql(page) {
-  const schema = h('nav', { 'aria-label': t('Tables') }), { code, history, archive, replace } = statementEditor(() => run());
-  const result = h('div', { class: 'result' }), facts = h('output', { class: 'facts' });
+  const schema = h('nav', { 'aria-label': t('Tables') });
+  const { code, history, archive, replace } = statementEditor(() => run());
+  const result = h('div', { class: 'result' });
+  const facts = h('output', { class: 'facts' });
   let showing = new AbortController();
   page.signal.addEventListener('abort', () => showing.abort());
   const transaction = new Transaction(page.signal, () => refreshSchema());
@@ -86,11 +91,14 @@ export function sql(page) {
     if (!statement) return;
     showing.abort();
     showing = new AbortController();
-    const { signal } = showing, start = performance.now();
+    const { signal } = showing;
+    const start = performance.now();
     facts.textContent = t('Running …');
     if (how === execute) archive();
     try {
-      const outcome = await (how === execute ? transaction.run(statement, how) : transaction.within(id => how(statement, id)));
+      const outcome = await (how === execute
+        ? transaction.run(statement, how)
+        : transaction.within(id => how(statement, id)));
       if (signal.aborted) return;
       const ms = Math.round(performance.now() - start);
       if (!outcome) { // only BEGIN and the like
@@ -98,7 +106,9 @@ export function sql(page) {
         return show(result);
       }
       facts.textContent = outcome.changed === undefined
-        ? t(outcome.more ? 'The first {count} rows · {ms} ms' : 'Rows: {count} · {ms} ms', { count: outcome.rows.length, ms })
+        ? t(outcome.more ? 'The first {count} rows · {ms} ms' : 'Rows: {count} · {ms} ms', {
+          count: outcome.rows.length, ms,
+        })
         : t('Rows changed: {count} · {ms} ms', { count: outcome.changed, ms });
       show(result, outcome.columns.length > 0 && table(outcome, signal));
       if (outcome.changed !== undefined) refreshSchema();
@@ -114,24 +124,35 @@ export function sql(page) {
 
   /** Shows the committed tables. */
   async function readSchema() {
-    const { rows } = await session.background.call('POST', '/v1/sql/query', { body: { sql: SCHEMA, rows: 'arrays' }, reads: true });
+    const { rows } = await session.background.call('POST', '/v1/sql/query', {
+      body: { sql: SCHEMA, rows: 'arrays' }, reads: true,
+    });
     /** @type {Map<string, any[][]>} */ const tables = new Map();
     for (const row of rows) tables.set(row[0], [...tables.get(row[0]) ?? [], row]);
-    const open = new Set([...schema.querySelectorAll('details[open]')].map(details => details.getAttribute('data-name')));
+    const open = new Set([...schema.querySelectorAll('details[open]')].map(details =>
+      details.getAttribute('data-name')));
     show(schema, ...[...tables].map(([name, columns]) => h('details', { 'data-name': name, open: open.has(name) },
       h('summary', {}, h('bdi', {}, name), columns[0][1] === 'view' && h('small', {}, t('view'))),
-      h('ul', {}, ...columns.map(([, , column, type, pk]) => h('li', {}, h('bdi', {}, column), h('small', {}, pk ? `${type} ${t('key')}` : type)))),
-      h('button', { onclick: () => { replace(`SELECT * FROM "${name.replaceAll('"', '""')}"`); run(); } }, t('Show rows')))),
+      h('ul', {},
+        ...columns.map(([, , column, type, pk]) =>
+          h('li', {}, h('bdi', {}, column), h('small', {}, pk ? `${type} ${t('key')}` : type)))),
+      h('button', { onclick: () => {
+        replace(`SELECT * FROM "${name.replaceAll('"', '""')}"`);
+        run();
+      } }, t('Show rows')))),
     !tables.size && h('p', { class: 'facts' }, t('None yet')));
     if (tables.size || result.firstChild || facts.textContent) return;
     show(result, firstStep('sql', t('No tables yet'), t('All nodes hold the same SQLite database.'),
-      session.grants.may('write', 'sql') && h('button', { onclick: () => replace(EXAMPLE) }, t('Start with an example'))));
+      session.grants.may('write', 'sql') &&
+        h('button', { onclick: () => replace(EXAMPLE) }, t('Start with an example'))));
   }
 
   show(page.root, h('div', { class: 'sql' },
-    h('aside', {}, h('h2', {}, t('Tables')), schema, h('details', { open: true }, h('summary', {}, t('History')), history)),
-    h('section', {}, transaction.element, code.element, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
-      h('button', { class: 'primary', title: 'Ctrl+Enter', onclick: () => run() }, t('Run'))), result)));
+    h('aside', {}, h('h2', {}, t('Tables')), schema,
+      h('details', { open: true }, h('summary', {}, t('History')), history)),
+    h('section', {}, transaction.element, code.element,
+      h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
+        h('button', { class: 'primary', title: 'Ctrl+Enter', onclick: () => run() }, t('Run'))), result)));
   refreshSchema();
   code.field.focus();
 }
@@ -164,7 +185,8 @@ async function execute(statement, transaction) {
  */
 async function query(statement, transaction) {
   /** @type {Result} */ const result = { columns: [], rows: [] };
-  for await (const line of session.db.lines('POST', '/v1/sql/query', { body: { sql: statement, rows: 'arrays', transaction }, reads: true })) {
+  const body = { sql: statement, rows: 'arrays', transaction };
+  for await (const line of session.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
     if (line.error) throw new Error(line.message);
     if (!Array.isArray(line)) result.columns = line.columns;
     else if (result.rows.push(line) === MAX_ROWS) return { ...result, more: true };
@@ -175,7 +197,8 @@ async function query(statement, transaction) {
 /** Returns the query plan of a statement, as an indented list.
  *  @type {(statement: string, transaction?: string) => Promise<Result>} */
 async function explain(statement, transaction) {
-  const { rows } = await query(`EXPLAIN QUERY PLAN ${statement}`, transaction), depth = new Map([[0, 0]]);
+  const { rows } = await query(`EXPLAIN QUERY PLAN ${statement}`, transaction);
+  const depth = new Map([[0, 0]]);
   return { columns: [t('Plan')], rows: rows.map(([id, parent, , detail]) => {
     const level = depth.get(parent) ?? 0;
     depth.set(id, level + 1);
@@ -188,14 +211,22 @@ async function explain(statement, transaction) {
  * @param {AbortSignal} signal
  */
 function table({ columns, rows }, signal) {
-  const body = h('tbody'), none = h('p', { class: 'empty', hidden: true }, t('No rows'));
-  const cell = (/** @type {any} */ value) => h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number numeral', dir: 'auto' },
-    value === null ? 'NULL' : typeof value === 'string' ? value : value.blob !== undefined ? `x'…' ${value.blob}` : JSON.stringify(value));
+  const body = h('tbody');
+  const none = h('p', { class: 'empty', hidden: true }, t('No rows'));
+  const cell = (/** @type {any} */ value) =>
+    h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number numeral', dir: 'auto' },
+      value === null ? 'NULL'
+        : typeof value === 'string' ? value : value.blob !== undefined ? `x'…' ${value.blob}` : JSON.stringify(value));
   fill(body, rows, row => h('tr', {}, ...row.map(cell)), { signal, empty: () => { none.hidden = false; } });
   // As in an export, an apostrophe keeps a spreadsheet from running text as a formula.
   const quoteFormula = (/** @type {string} */ text) => text.replace(/^(?='*[=+\-@\t\r])/, "'");
   const csv = () => [columns, ...rows].map(row => row.map((/** @type {any} */ value) => (
-    value === null ? '' : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`)).join(',')).join('\r\n');
-  return h('div', {}, h('div', { class: 'table', tabindex: 0 }, h('table', {}, h('thead', {}, h('tr', {}, ...columns.map(name => h('th', { dir: 'auto' }, name)))), body), none),
+    value === null
+      ? ''
+      : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`))
+    .join(',')).join('\r\n');
+  return h('div', {},
+    h('div', { class: 'table', tabindex: 0 },
+      h('table', {}, h('thead', {}, h('tr', {}, ...columns.map(name => h('th', { dir: 'auto' }, name)))), body), none),
     h('button', { onclick: () => copy(csv()).catch(report) }, t('Copy as CSV')));
 }

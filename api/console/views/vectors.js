@@ -20,20 +20,29 @@ const METRICS = { cosine: t('cosine'), dot: t('inner product'), euclidean: t('Eu
 export async function vectors(page) {
   /** @type {{collections: any[]}} */ const { collections } = await session.db.call('GET', '/v1/vector');
   if (page.signal.aborted) return;
-  const names = collections.map(({ collection }) => collection), name = page.params.get('collection') ?? names[0], { grants } = session;
+  const names = collections.map(({ collection }) => collection);
+  const name = page.params.get('collection') ?? names[0];
+  const { grants } = session;
   const about = collections.find(({ collection }) => collection === name);
-  const create = (/** @type {string} */ kind) => grants.mayAny('write', 'vector/') && h('button', { class: kind, onclick: () => createCollection(page) }, t('New collection'));
+  const create = (/** @type {string} */ kind) =>
+    grants.mayAny('write', 'vector/') &&
+      h('button', { class: kind, onclick: () => createCollection(page) }, t('New collection'));
   if (!about) {
     show(page.tools, names.length > 0 && collectionMenu(page, names, name));
-    return show(page.root, firstStep('vectors', name ? t('There is no collection {name}', { name }) : t('No collections yet'),
-      t('A collection stores vectors of one dimension, with metadata, and finds the most similar ones.'), create('primary')));
+    return show(page.root,
+      firstStep('vectors', name ? t('There is no collection {name}', { name }) : t('No collections yet'),
+        t('A collection stores vectors of one dimension, with metadata, and finds the most similar ones.'),
+        create('primary')));
   }
   page.set({ collection: name });
 
-  const caption = h('p', { class: 'facts count', role: 'status' }), picture = h('aside', { class: 'neighbors' });
+  const caption = h('p', { class: 'facts count', role: 'status' });
+  const picture = h('aside', { class: 'neighbors' });
   const { form, current, like } = searchForm(page, () => refresh());
   const add = () => grants.may('create', `vector/${name}`) && h('button', { class: 'primary', onclick: async () => {
-    const answer = await ask({ title: t('New vector'), action: t('Continue'), body: [field(t('Id'), { name: 'id', required: true })] });
+    const answer = await ask({
+      title: t('New vector'), action: t('Continue'), body: [field(t('Id'), { name: 'id', required: true })],
+    });
     if (answer) open(answer.id);
   } }, t('New vector'));
   const { view, refresh, open, start } = browse(page, {
@@ -46,19 +55,26 @@ export async function vectors(page) {
       show(caption);
       return current().what ? search(about, current(), { caption, picture, signal }) : list(name, caption, signal);
     },
-    row: (/** @type {Point} */ { id, meta, score }) => (
-      { name: id, cells: [score, h('button', { onclick: () => like(id) }, t('Similar'))], fields: meta === null ? [] : fieldsOf(meta) }),
-    empty: () => (current().what ? h('p', { class: 'empty' }, t('Nothing found')) : firstStep('vectors', t('No vectors yet'),
-      t('Add one here, or import a JSON Lines or NumPy file.'), add(), copyable(`kissvdb import vector/${name} FILE`))),
+    row: (/** @type {Point} */ { id, meta, score }) => ({
+      name: id,
+      cells: [score, h('button', { onclick: () => like(id) }, t('Similar'))],
+      fields: meta === null ? [] : fieldsOf(meta),
+    }),
+    empty: () =>
+      (current().what ? h('p', { class: 'empty' }, t('Nothing found')) : firstStep('vectors', t('No vectors yet'),
+        t('Add one here, or import a JSON Lines or NumPy file.'), add(),
+        copyable(`kissvdb import vector/${name} FILE`))),
     entry: id => vectorEntry(name, id),
     edited: (id, { value }) => !current().what && { id, meta: value.meta },
     remove: grants.may('delete', `vector/${name}`) && (async ids => {
-      const refused = (await session.db.vectors(name).deleteBatch(ids)).find(({ error }) => error && error.error !== 'not_found');
+      const results = await session.db.vectors(name).deleteBatch(ids);
+      const refused = results.find(({ error }) => error && error.error !== 'not_found');
       if (refused) throw new Error(`${refused.id}: ${refused.error?.message}`);
     }),
   });
   view.append(picture);
-  show(page.tools, collectionMenu(page, names, name), grants.may('write', `vector/${name}`) && dropButton(page, session.db.vectors(name)), create(''), add());
+  show(page.tools, collectionMenu(page, names, name),
+    grants.may('write', `vector/${name}`) && dropButton(page, session.db.vectors(name)), create(''), add());
   show(page.root, form, view);
   start();
 }
@@ -66,24 +82,31 @@ export async function vectors(page) {
 /** @param {Page} page */
 async function createCollection(page) {
   const answer = await ask({ title: t('New collection'), action: t('Create'), body: [
-    field(t('Name'), { name: 'name', required: true, pattern: COLLECTION }), field(t('Dimensions'), { name: 'dim', type: 'number', min: 1, required: true }),
-    h('label', {}, t('Similarity'), h('select', { name: 'metric' }, ...Object.entries(METRICS).map(([value, text]) => h('option', { value }, text))))],
+    field(t('Name'), { name: 'name', required: true, pattern: COLLECTION }),
+    field(t('Dimensions'), { name: 'dim', type: 'number', min: 1, required: true }),
+    h('label', {}, t('Similarity'),
+      h('select', { name: 'metric' },
+        ...Object.entries(METRICS).map(([value, text]) => h('option', { value }, text))))],
   run: ({ name, dim, metric }) => session.db.vectors(name).create(Number(dim), /** @type {any} */ (metric)) });
   if (answer) page.go({ collection: answer.name });
 }
 
 /**
- * Returns the entry of a vector. Vectors have no revisions, so its JSON serves as one, and is compared just before a write.
+ * Returns the entry of a vector. Vectors have no revisions, so its JSON serves as one, and is compared just
+ * before a write.
  * @type {(collection: string, id: string) => import('../editor.js').Entry}
  */
 function vectorEntry(collection, id) {
   const read = async (/** @type {import('../../client.js').KissVDB} */ db) => {
-    /** @type {any} */ const point = await db.vectors(collection).get(id), value = point && { meta: point.meta, vector: point.vector };
+    /** @type {any} */ const point = await db.vectors(collection).get(id);
+    const value = point && { meta: point.meta, vector: point.vector };
     return point && { value, revision: JSON.stringify(value), expires_at_ms: point.expires_at_ms };
   };
   const unchanged = async (/** @type {any} */ revision) => {
     const stored = await read(session.background);
-    if ((stored?.revision ?? 0) !== revision) throw new KissVDBError({ error: 'revision_mismatch', message: t('Somebody else has changed this.') });
+    if ((stored?.revision ?? 0) !== revision) {
+      throw new KissVDBError({ error: 'revision_mismatch', message: t('Somebody else has changed this.') });
+    }
     return stored;
   };
   return {
@@ -94,15 +117,27 @@ function vectorEntry(collection, id) {
     read,
     write: async (value, { if_revision, keep_ttl, ttl_ms }) => {
       const { vector, meta = null, ...others } = isObject(value) ? value : /** @type {any} */ ({});
-      if (!vector || Object.keys(others).length) throw new Error(t('Write an object with "vector" and "meta", and no other members.'));
-      const stored = await unchanged(if_revision), points = session.db.vectors(collection);
-      if (!stored) await points.add({ id, vector, meta, ttl_ms });
-      else if (keep_ttl && meta !== null) await points.update({ id, vector, meta }); // it cannot remove the metadata
-      else await points.upsert({ id, vector, meta, ttl_ms: keep_ttl ? Math.max(1, stored.expires_at_ms - Date.now()) : ttl_ms });
+      if (!vector || Object.keys(others).length) {
+        throw new Error(t('Write an object with "vector" and "meta", and no other members.'));
+      }
+      const stored = await unchanged(if_revision);
+      const points = session.db.vectors(collection);
+      if (!stored) {
+        await points.add({ id, vector, meta, ttl_ms });
+      } else if (keep_ttl && meta !== null) {
+        await points.update({ id, vector, meta });
+      } else {
+        await points.upsert({
+          id, vector, meta, ttl_ms: keep_ttl ? Math.max(1, stored.expires_at_ms - Date.now()) : ttl_ms,
+        });
+      }
       return read(session.background);
     },
     remove: ({ if_revision }) => unchanged(if_revision).then(() => session.db.vectors(collection).delete(id)),
-    selection: { collection, types: ['vector_added', 'vector_upserted', 'vector_updated', 'vector_deleted', 'vector_collection_deleted'] },
+    selection: {
+      collection,
+      types: ['vector_added', 'vector_upserted', 'vector_updated', 'vector_deleted', 'vector_collection_deleted'],
+    },
     concerns: data => (data.id ?? id) === id,
   };
 }
@@ -113,18 +148,33 @@ function vectorEntry(collection, id) {
  * @param {() => void} changed
  */
 function searchForm(page, changed) {
-  const current = () => /** @type {Search} */ ({ by: 'id', what: '', filter: '', k: '10', ...Object.fromEntries(page.params) });
+  const current = () => /** @type {Search} */ ({
+    by: 'id', what: '', filter: '', k: '10', ...Object.fromEntries(page.params),
+  });
   const submit = () => {
     page.set(/** @type {Search} */ (Object.fromEntries(new FormData(form))));
     changed();
   };
-  const by = h('select', { name: 'by', 'aria-label': t('Search by') }, h('option', { value: 'id' }, t('Similar to the id')),
+  const by = h('select', { name: 'by', 'aria-label': t('Search by') },
+    h('option', { value: 'id' }, t('Similar to the id')),
     h('option', { value: 'vector' }, t('Similar to the vector')), h('option', { value: 'words' }, t('With the words')));
   by.value = current().by;
-  const what = input(t('What to search for'), { name: 'what', type: 'search', required: true, value: current().what, oninput: () => { if (!what.value) submit(); } });
-  const form = h('form', { class: 'filter search', role: 'search', onsubmit: (/** @type {Event} */ event) => { event.preventDefault(); submit(); } },
-    by, what, input(t('Filter, such as {example}', { example: '{"lang":"es"}' }), { name: 'filter', value: current().filter }),
-    h('label', { class: 'check' }, t('Hits'), h('input', { name: 'k', type: 'number', min: 1, required: true, value: current().k })), h('button', {}, t('Search')));
+  const what = input(t('What to search for'), {
+    name: 'what',
+    type: 'search',
+    required: true,
+    value: current().what,
+    oninput: () => { if (!what.value) submit(); },
+  });
+  const onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    submit();
+  };
+  const form = h('form', { class: 'filter search', role: 'search', onsubmit }, by, what,
+    input(t('Filter, such as {example}', { example: '{"lang":"es"}' }), { name: 'filter', value: current().filter }),
+    h('label', { class: 'check' }, t('Hits'),
+      h('input', { name: 'k', type: 'number', min: 1, required: true, value: current().k })),
+    h('button', {}, t('Search')));
   const like = (/** @type {string} */ id) => {
     [by.value, what.value] = ['id', id];
     submit();
@@ -150,18 +200,31 @@ async function* list(name, caption, signal) {
  * @returns {AsyncGenerator<Point, void>}
  */
 async function* search({ collection, dim, metric }, { by, what, filter, k }, { caption, picture, signal }) {
-  const vector = by === 'words' ? Array(dim).fill(0) : by === 'vector' ? parse(what.trim().startsWith('[') ? what : `[${what}]`)
-    : (await session.db.vectors(collection).get(what))?.vector;
+  const vector = by === 'words' ? Array(dim).fill(0)
+    : by === 'vector' ? parse(what.trim().startsWith('[') ? what : `[${what}]`)
+      : (await session.db.vectors(collection).get(what))?.vector;
   if (!vector) throw new Error(t('There is no vector with the id {id}', { id: what }));
   // A search needs a vector. No score of the zero vector reaches min_score, so only the words rank.
-  const options = { vector, ...(by === 'words' && { text: what, min_score: 1 }), k: Number(k), filter: filter ? parse(filter) : undefined };
+  const options = {
+    vector,
+    ...(by === 'words' && { text: what, min_score: 1 }),
+    k: Number(k),
+    filter: filter ? parse(filter) : undefined,
+  };
   const hits = await session.db.vectors(collection).search({ ...options, include_meta: true, include_vector: true });
-  const exact = by === 'words' ? undefined : await session.background.vectors(collection).search({ ...options, exact: true });
+  const exact = by === 'words'
+    ? undefined
+    : await session.background.vectors(collection).search({ ...options, exact: true });
   if (signal.aborted) return;
-  const found = exact?.filter(({ id }) => hits.some(hit => hit.id === id)).length ?? 0, scores = hits.map(({ score }) => toNumber(score));
-  show(caption, t('Matches: {count}', { count: hits.length }), exact && ` · ${t('The index found {found} of the {all} best', { found, all: exact.length })}`);
+  const found = exact?.filter(({ id }) => hits.some(hit => hit.id === id)).length ?? 0;
+  const scores = hits.map(({ score }) => toNumber(score));
+  show(caption, t('Matches: {count}', { count: hits.length }),
+    exact && ` · ${t('The index found {found} of the {all} best', { found, all: exact.length })}`);
   show(picture, hits.length > 2 && plot(/** @type {any[]} */ (hits.slice(0, 50)), vector, metric));
   // Negative distances have no lower bound, so the meter ends a little beyond the last hit.
-  const [min, max] = !exact ? [0, scores[0]] : metric === 'euclidean' ? [1.25 * scores[hits.length - 1] || -1, 0] : [0, Math.max(1, scores[0])];
-  yield* hits.map(({ id, meta }, i) => ({ id, meta, score: h('span', {}, h('meter', { min, max, value: scores[i] }), scores[i].toFixed(4)) }));
+  const [min, max] = !exact ? [0, scores[0]]
+    : metric === 'euclidean' ? [1.25 * scores[hits.length - 1] || -1, 0] : [0, Math.max(1, scores[0])];
+  yield* hits.map(({ id, meta }, i) => ({
+    id, meta, score: h('span', {}, h('meter', { min, max, value: scores[i] }), scores[i].toFixed(4)),
+  }));
 }
