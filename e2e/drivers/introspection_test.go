@@ -15,8 +15,9 @@ const librarySchema = `
 	CREATE VIEW shelf AS SELECT name, title FROM authors JOIN books ON author = id`
 
 // schemaQueries have the forms by which drizzle-kit and Kysely read a schema: they join each row of the schema
-// table with pragmas.
+// table with pragmas. Atlas, by which ent migrates, first lists the databases.
 var schemaQueries = []string{
+	`SELECT name FROM pragma_database_list() WHERE name <> 'temp'`,
 	`SELECT m.name, p.name, p.type, p."notnull", p.dflt_value, p.pk, p.hidden, m.sql, m.type
 		FROM sqlite_master AS m JOIN pragma_table_xinfo(m.name) AS p
 		WHERE (m.type = 'table' OR m.type = 'view') AND m.tbl_name != 'sqlite_sequence'`,
