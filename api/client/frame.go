@@ -12,7 +12,7 @@ import (
 // maxFrame is the size limit of an event.
 const maxFrame = 1 << 30
 
-var errFrame = errors.New("client: the stream is no event stream")
+var errFrame = errors.New("client: the response is not an event stream")
 
 // A frame is one server-sent event.
 type frame struct {

@@ -45,9 +45,10 @@ func (d Documents) Update(
 		}
 		return change(Document{ID: id, Revision: old.Revision, Doc: old.Value, Expires: old.Expires})
 	}
-	return update(d.client, read, changeItem, options, func(c *Client, doc any, options ...PutOption) (Document, error) {
+	put := func(c *Client, doc any, options ...PutOption) (Document, error) {
 		return c.Documents(d.name).Put(ctx, id, doc, options...)
-	})
+	}
+	return update(d.client, read, changeItem, options, put)
 }
 
 // A writer writes the result of an update through c.

@@ -129,7 +129,8 @@ func (b *batchRun) step(ctx context.Context, i int) error {
 func (b *batchRun) writesBeforeEnd(ctx context.Context, i int) bool {
 	for _, next := range b.steps[i+1:] {
 		switch _, class, err := b.s.classify(ctx, next.Stmt.text); {
-		case err != nil, class.Verb == syntax.VerbBegin, class.Verb == syntax.VerbCommit, class.Verb == syntax.VerbRollback:
+		case err != nil,
+			class.Verb == syntax.VerbBegin, class.Verb == syntax.VerbCommit, class.Verb == syntax.VerbRollback:
 			return false
 		case class.Verb == syntax.VerbWrite:
 			return true

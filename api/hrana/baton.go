@@ -65,7 +65,8 @@ func (st *state) decode(baton string) error {
 	if err == nil {
 		err = json.Unmarshal(encoded, st, json.RejectUnknownMembers(true))
 	}
-	if err == nil && (st.Requests == 0 || len(st.Stored) > maxStored || !st.Tx.After.IsZero() && !st.Tx.After.IsValid()) {
+	badPosition := !st.Tx.After.IsZero() && !st.Tx.After.IsValid()
+	if err == nil && (st.Requests == 0 || len(st.Stored) > maxStored || badPosition) {
 		return errBaton
 	}
 	return err

@@ -212,8 +212,8 @@ var mutations = []mutation{
 		name:   "count-entries",
 		breaks: "the log is bounded in bytes",
 		file:   "replication/storage/compaction.go",
-		old:    "	last := max(s.segments.excess(small-room, min(older, newest-1, wanted-1)), s.segments.excess(logBytes-room, newest-1))\n",
-		new:    "	last := min(older, newest-1, max(s.Log.Last(), 32768)-32768)\n",
+		old:    "	last = max(last, s.segments.excess(logBytes-room, newest-1))\n",
+		new:    "	last = min(older, newest-1, max(s.Log.Last(), 32768)-32768)\n",
 		by:     chaos("kill,pause"), says: large,
 	},
 	{
@@ -480,6 +480,14 @@ var mutations = []mutation{
 		old:    "ctx.ResultInt64(max(int64(h.random()), -math.MaxInt64))",
 		new:    "ctx.ResultInt64(max(time.Now().UnixNano(), -math.MaxInt64))",
 		by:     chaos("kill,pause"), says: rows + "|" + differs,
+	},
+	{
+		name:   "query-sets-pragma",
+		breaks: "a query in a transaction leaves no trace on its node",
+		file:   "fsm/sqlite/query.go",
+		old:    "isReadable(name) && !a.sets(name, value)",
+		new:    `isReadable(name) && value == ""`,
+		by:     test("fsm/sqlite", "TestLaneQuerySetsNoPragma"), says: "want a refusal",
 	},
 	{
 		name:   "no-deletes",

@@ -19,7 +19,7 @@ func (l *Log) Append(events []record.Event) error {
 	size := 0
 	for i := range events {
 		if events[i].Offset != l.head+1+uint64(i) {
-			return fmt.Errorf("event: append of offset %d behind %d", events[i].Offset, l.head+uint64(i))
+			return fmt.Errorf("event: append of offset %d after %d", events[i].Offset, l.head+uint64(i))
 		}
 		size += frameHeader + fixedSize + payload(&events[i])
 	}

@@ -49,7 +49,7 @@ func checkBatch(operations int) error {
 func checkVector(b []byte) error {
 	switch n := len(b) / 4; {
 	case len(b)%4 != 0:
-		return fault.New(fault.InvalidArgument, "vector has %d bytes, which is no multiple of 4", len(b))
+		return fault.New(fault.InvalidArgument, "vector has %d bytes, which is not a multiple of 4", len(b))
 	case n == 0:
 		return fault.New(fault.DimMismatch, "vector has 0 values, every collection needs at least 1")
 	case n > MaxDim:

@@ -68,7 +68,8 @@ func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uin
 	}
 	ranks := make(map[uint32]int)
 	for _, hit := range slices.Concat(hits, best) {
-		if better := sort.Search(len(best), func(i int) bool { return best[i].Score <= hit.Score }); better < len(best) {
+		better := sort.Search(len(best), func(i int) bool { return best[i].Score <= hit.Score })
+		if better < len(best) {
 			ranks[hit.Row] = better + 1
 		}
 	}

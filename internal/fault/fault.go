@@ -43,7 +43,7 @@ const (
 	WrongType                        // the stored value has another type than the operation needs
 	RateLimited                      // nothing was written: the rate of the token is exceeded
 	DocumentsMismatch                // an update would change another number of documents than expected
-	DraftsMissing                    // nothing was written: the client must send the drafts of its SQL transaction again
+	DraftsMissing                    // nothing was written: the client must send its SQL drafts again
 	numCodes
 )
 

@@ -165,7 +165,8 @@ func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	if err != nil || newest == 0 {
 		return err
 	}
-	last := max(s.segments.excess(small-room, min(older, newest-1, wanted-1)), s.segments.excess(logBytes-room, newest-1))
+	last := s.segments.excess(small-room, min(older, newest-1, wanted-1))
+	last = max(last, s.segments.excess(logBytes-room, newest-1))
 	return s.Log.compact(min(last, needed-1))
 }
 

@@ -143,7 +143,8 @@ func (q *queue) setWakeThreshold(n int) bool {
 func (q *queue) due() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return slices.ContainsFunc(q.items, func(p *proposal) bool { return p.linger == 0 || time.Since(p.arrived) >= p.linger })
+	isDue := func(p *proposal) bool { return p.linger == 0 || time.Since(p.arrived) >= p.linger }
+	return slices.ContainsFunc(q.items, isDue)
 }
 
 // take removes proposals from the front up to the limits of one entry, at

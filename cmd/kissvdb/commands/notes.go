@@ -17,7 +17,8 @@ import (
 // reports whether the collection is empty.
 func (s *Session) explainNoMatch(ctx context.Context, collection string, filter client.Filter) (empty bool) {
 	if found, err := s.anyMatch(ctx, collection, nil); !found && err == nil { // a token may write what it cannot read
-		fmt.Fprintf(s.Stderr, "note: the collection %s has no documents; kissvdb doc list shows the others\n", collection)
+		fmt.Fprintf(s.Stderr,
+			"note: the collection %s has no documents; kissvdb doc list shows the others\n", collection)
 		return true
 	}
 	s.noteArrays(ctx, collection, filter)

@@ -37,8 +37,8 @@ func (in *extendedRows) next() (row, error) {
 			m.value = plain
 		default:
 			in.warned = true
-			fmt.Fprintf(in.notes, "warning: line %d: %s is kept as it is, though it looks like MongoDB's Extended JSON: "+
-				"--extended-json converts such values\n", r.line, m.name)
+			fmt.Fprintf(in.notes, "warning: line %d: %s is kept as it is, though it looks like "+
+				"MongoDB's Extended JSON: --extended-json converts such values\n", r.line, m.name)
 		}
 	}
 	return r, nil
