@@ -25,6 +25,7 @@ func TestCatalogHidesTheReplayLog(t *testing.T) {
 		"PRAGMA table_list(t)":                                                      "main|t|table|2|0|0",
 		"pragma database_list;":                                                     "0|main|",
 		"SELECT name, file FROM pragma_database_list() WHERE name <> 'temp'":        "main|",
+		"PRAGMA main.database_list":                                                 "0|main|",
 		"PRAGMA integrity_check":                                                    "ok",
 		"SELECT count(*) FROM temp.sqlite_master":                                   "0",
 		"SELECT sqlite_master.name FROM sqlite_schema WHERE sqlite_schema.name='t'": "t",

@@ -74,12 +74,14 @@ func isIgnored(name, value string) bool {
 // IsDatabaseList reports whether a text is PRAGMA database_list, and nothing else.
 func IsDatabaseList(sql string) bool {
 	l := lexer{text: sql}
-	if !l.accept("PRAGMA", "DATABASE_LIST") {
+	if !l.accept("PRAGMA") {
 		return false
 	}
+	l.accept("MAIN", ".")
+	named := l.accept("DATABASE_LIST")
 	l.accept(";")
 	kind, _ := l.next()
-	return kind == tokenEnd
+	return named && kind == tokenEnd
 }
 
 // isOn parses a boolean value like SQLite.
