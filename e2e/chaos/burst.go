@@ -32,6 +32,7 @@ func (c *coordinator) burst(ctx context.Context) error {
 // has even an acknowledged write as Unknown, and checks only that it takes effect at most once.
 func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 	op := check.Op{Client: c.id, Call: c.history.Now(), Outcome: check.Unknown, Writes: []check.Write{w}}
+	restores := c.restores.Load()
 	written, err := c.client.Put(ctx, w.Name, json.RawMessage(w.Value))
 	if err != nil {
 		op.Outcome, err = c.commits.outcome(err)
@@ -42,6 +43,9 @@ func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 	read, err := c.client.Get(ctx, w.Name)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return c.tolerate(err)
+	}
+	if c.restores.Load() != restores {
+		return nil // a backup may lack the last writes
 	}
 	if read.Revision < written.Revision || read.Revision == written.Revision && string(read.Value) != w.Value {
 		return fmt.Errorf("%s was written as %s at revision %d, but is read as %s at revision %d",

@@ -63,6 +63,7 @@ type cluster struct {
 
 	skewed     sync.Mutex                // held while the clock of one node is wrong
 	lastSkewed *member                   // that node, or the last one; guarded by skewed
+	restores   atomic.Int32              // counted while all nodes are down
 	rebooted   atomic.Pointer[time.Time] // when a restore or a reboot last interrupted monotonic clocks
 }
 

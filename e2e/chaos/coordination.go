@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -53,8 +54,9 @@ func (d goClient) add(ctx context.Context, a *check.Add) (uint64, error) {
 // coordinator is a client of the lock, of the queue or of combined calls, through the Go client.
 type coordinator struct {
 	worker
-	client  *client.Client
-	commits goClient // in a session of its own, whose offset is that of its last write
+	client   *client.Client
+	commits  goClient      // in a session of its own, whose offset is that of its last write
+	restores *atomic.Int32 // of the cluster
 }
 
 func (r *run) coordinator(id int) (*coordinator, error) {
@@ -63,7 +65,7 @@ func (r *run) coordinator(id int) (*coordinator, error) {
 		return nil, err
 	}
 	commits := goClient{c.Session(prepared)}
-	return &coordinator{client: c, commits: commits, worker: worker{
+	return &coordinator{client: c, commits: commits, restores: &r.cluster.restores, worker: worker{
 		id: id, api: commits, history: r.history,
 		random: rand.New(rand.NewPCG(r.Seed, uint64(id))), workload: r.Workload,
 	}}, nil

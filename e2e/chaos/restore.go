@@ -162,6 +162,7 @@ func (c *cluster) restore(first *member, source archive.Target, least uint64, r 
 	}
 	c.epochs = append(c.epochs, epoch{c.origin, stream})
 	c.id, c.origin = restored.Cluster, restored.Next
+	c.restores.Add(1)
 	c.platform.restored()
 	if err := os.CopyFS(first.config.Dir, os.DirFS(made)); err != nil {
 		return err
