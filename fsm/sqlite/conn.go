@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/ext/fts5"
@@ -22,6 +23,9 @@ const (
 	maxCachedLen = 16 << 10
 	// maxBound is how many bytes of bound parameters a cached statement may retain.
 	maxBound = 64 << 10
+	// busyTimeout is how long a connection waits for the lock of another program, or of a connection that
+	// recovers the index of the WAL. The first one does that, also when the writer was alone and reconnects.
+	busyTimeout = 10 * time.Second
 )
 
 // conn is a connection to the database. The rest of the package uses the engine only
@@ -86,6 +90,9 @@ func fileURI(path string, query url.Values) string {
 }
 
 func (c *conn) configure() error {
+	if err := c.db.BusyTimeout(busyTimeout); err != nil {
+		return err
+	}
 	for limit, value := range map[sqlite3.LimitCategory]int{
 		sqlite3.LIMIT_LENGTH:              maxLength,
 		sqlite3.LIMIT_SQL_LENGTH:          maxLength,

@@ -114,6 +114,31 @@ func TestLaneQuerySetsNoPragma(t *testing.T) {
 	}
 }
 
+// TestReconnectBesideAnotherConnection: when the writer has closed the only connection, the next one
+// recovers the index of the WAL under a lock. The others must wait for that.
+func TestReconnectBesideAnotherConnection(t *testing.T) {
+	t.Parallel()
+	s, _ := testLane(t, nil, "CREATE TABLE t AS SELECT zeroblob(4000) FROM generate_series(1, 5000)")
+	wantCommitted(t, s, 5000)
+	if err := s.w.commit(); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		if err := s.w.c.abandon(); err != nil {
+			t.Fatal(err)
+		}
+		connected := make(chan error)
+		go func() { connected <- s.w.connect() }()
+		reader, err := openPooledReader(s.location)
+		if err := errors.Join(err, <-connected); err != nil {
+			t.Fatal(err)
+		}
+		if err := reader.abandon(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestLanesRestartWAL: the WAL is bounded even if all writes belong to transactions, small or large.
 func TestLanesRestartWAL(t *testing.T) {
 	t.Parallel()

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -27,9 +26,6 @@ const sqlReplayTable = `CREATE TABLE IF NOT EXISTS ` + replayTable + ` (
 
 // maxPruned is how many rows of the replay log an entry removes at most.
 const maxPruned = 16
-
-// busyTimeout is how long the store waits while another program locks the database.
-const busyTimeout = 10 * time.Second
 
 // sqlPageSize sets the same page size on all nodes. SQLite would choose it by the
 // machine, but copies must have the size of the original.
@@ -61,9 +57,6 @@ func prepareDatabase(c *conn) error {
 	}
 	// Commits need no fsync, because the Raft log is durable. After a power failure the file
 	// is intact, but may lack the latest entries.
-	if err := c.db.BusyTimeout(busyTimeout); err != nil {
-		return err
-	}
 	for _, sql := range []string{
 		"PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA wal_autocheckpoint=0",
 		"PRAGMA cache_size=-65536", sqlReplayTable,
