@@ -19,6 +19,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -136,9 +137,19 @@ func TestRulesAgainstTwins(t *testing.T) {
 			}
 		}
 	}
-	if seen["gap"] == 0 || seen["snapshot"] < 3 || seen["state_deleted"] == 0 {
-		t.Errorf("the streams had only %v", seen)
-	}
+	// A node keeps the values that events have replaced for a while, so all those streams may have had them.
+	testenv.WaitFor(t, func() error {
+		for _, live := range []bool{false, true} {
+			users[0].lastID[live] = "3"
+			for _, name := range users[0].follow(t, c.Running()[0], live, offset) {
+				seen[name]++
+			}
+		}
+		if seen["gap"] == 0 || seen["snapshot"] < 3 || seen["state_deleted"] == 0 {
+			return fmt.Errorf("the streams had only %v", seen)
+		}
+		return nil
+	})
 }
 
 func newRuledUser(t *testing.T, name, word string) *ruledUser {
