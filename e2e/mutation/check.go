@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -47,6 +48,8 @@ type failure struct{ output string }
 
 func (f *failure) Error() string {
 	lines := strings.Split(strings.TrimSpace(f.output), "\n")
+	isLog := func(line string) bool { return strings.Contains(line, " level=") } // it would hide the cause
+	lines = slices.DeleteFunc(lines, isLog)
 	return strings.Join(lines[max(len(lines)-30, 0):], "\n")
 }
 

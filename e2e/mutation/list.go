@@ -10,15 +10,13 @@ const (
 	lost    = "acknowledged writes are in the stream"
 	twice   = "unknown ones at most once"
 	stale   = "are behind all that was answered before"
-	wanted  = "is older than the client wants"
+	wanted  = "is older than the client wants|but is read as"
 	untrue  = "tell the store as it was at their offset"
 	differs = "nodes differ"
 	rows    = "rows of SQL are there once"
 	serial  = "FAIL  SQL transactions are serializable"
-	clock   = "the store's time is near that of its clients"
 	ended   = "has exited unexpectedly"
 	stuck   = "for writes to resume"
-	large   = "to be within its bound"
 )
 
 // mutations are all of them.
@@ -214,7 +212,7 @@ var mutations = []mutation{
 		file:   "replication/storage/compaction.go",
 		old:    "	last = max(last, s.segments.excess(logBytes-room, newest-1))\n",
 		new:    "	last = min(older, newest-1, max(s.Log.Last(), 32768)-32768)\n",
-		by:     chaos("kill,pause"), says: large,
+		by:     test("replication", "TestLogStaysWithinItsLimit"), says: "the log is within its limit",
 	},
 	{
 		name:   "fast-heartbeats",
@@ -270,7 +268,7 @@ var mutations = []mutation{
 		file:   "replication/session/table.go",
 		old:    "	i, ok := s.search(t.Session)\n	if !ok {",
 		new:    "	i, ok := s.search(t.Session)\n	if ok || !ok {",
-		by:     chaos("kill,pause"), says: twice,
+		by:     simulation, says: twice,
 	},
 	{
 		name:   "no-keys",
@@ -302,7 +300,7 @@ var mutations = []mutation{
 		file:   "fsm/sqltx/table.go",
 		old:    "	case t.outdated:\n		return sqlite.ErrOutdated\n",
 		new:    "	case t.outdated && tb.holder == nil:\n		t.outdated = false\n		tb.lock(t, index)\n",
-		by:     chaos("kill,pause"), says: "did not read the state before its commit",
+		by:     simulation, says: serial,
 	},
 	{
 		name:   "drafts-lost",
@@ -411,10 +409,10 @@ var mutations = []mutation{
 	},
 	{
 		name:   "stream-again",
-		breaks: "a stream goes on behind the last event that its reader has seen",
-		file:   "fsm/event/cursor.go",
-		old:    "return &Cursor{shared: l.readers, pos: after}",
-		new:    "return &Cursor{shared: l.readers, pos: max(after, 1) - 1}",
+		breaks: "a stream goes on after the last event that its reader has seen",
+		file:   "api/stream.go",
+		old:    "	s.events.Seek(after)\n",
+		new:    "	s.events.Seek(max(after, 1) - 1)\n",
 		by:     chaos("kill,pause"), says: "got offset",
 	},
 	{
@@ -431,7 +429,7 @@ var mutations = []mutation{
 		file:   "fsm/clock.go",
 		old:    "	if c.floor == 0 { // the store is new\n",
 		new:    "	if c.floor == 0 || c.medianWall()-c.read > stepAhead.Microseconds() {\n",
-		by:     chaos("clocks"), says: clock,
+		by:     test("fsm", "TestClockModel"), says: "early",
 	},
 	{
 		name:   "late-entry",

@@ -40,6 +40,9 @@ func (m *mutation) run(ctx context.Context, root, dir string) (matched string, t
 		return "", took, err
 	}
 	for line := range strings.Lines(v.output) {
+		if strings.HasPrefix(line, "ok ") {
+			continue // the report also names the checkers that have passed
+		}
 		for reason := range strings.SplitSeq(m.says, "|") {
 			if strings.Contains(line, reason) {
 				return fmt.Sprintf("%.120s", strings.TrimSpace(line)), took, nil
