@@ -23,11 +23,8 @@ const maxCompared = 512 << 10
 // maxDepth is the limit of plain SQLite for an expression. A deeper one can overflow its stack.
 const maxDepth = 200
 
-// The driver of plain SQLite has a smaller stack than the node.
-var (
-	errTooDeep  = errors.New("the expression is too deep")
-	errOverflow = errors.New("the stack has overflowed")
-)
+// errTooDeep ends a comparison. The driver of plain SQLite has a smaller stack than the node.
+var errTooDeep = errors.New("the expression is too deep")
 
 // lastRowid is the rowid after which SQLite chooses new ones at random.
 const lastRowid = "9223372036854775807"
@@ -53,9 +50,8 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 		return nil, err
 	}
 	return func(res *response) error {
-		overflowed := false // the engine cannot be called again
 		defer func() {
-			if !overflowed {
+			if recover() == nil { // else its stack has overflowed, and it cannot be called again
 				plain.Close()
 			}
 		}()
@@ -64,7 +60,7 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 			return nil
 		}
 		err := execPlain(plain, sql, refused)
-		if overflowed = errors.Is(err, errOverflow); overflowed || errors.Is(err, errTooDeep) {
+		if errors.Is(err, errTooDeep) {
 			return nil
 		}
 		if refused != (err != nil) {
@@ -81,9 +77,7 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 // it, so a script that must fail may also fail by a timeout.
 func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
 	defer func() {
-		if recover() != nil {
-			err = errOverflow
-		} else if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
+		if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
 			err = errTooDeep
 		}
 	}()

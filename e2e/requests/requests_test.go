@@ -58,7 +58,12 @@ func TestPlainSQLiteAgrees(t *testing.T) {
 		"a shadow table":       {"CREATE VIRTUAL TABLE f USING fts5(a)", "CREATE TABLE IF NOT EXISTS f_config(a)"},
 		"COMMIT without BEGIN": {"CREATE TABLE t(a)", "INSERT INTO t VALUES(1); /* ; */ COMMIT"},
 		"a deep expression":    {"SELECT «499:1+»1", "SELECT «1000:1+»1"},
-		"many terms":           {"«499:SELECT § UNION ALL »SELECT 0", "«500:SELECT § UNION ALL »SELECT 0"},
+		"a deep column":        {"CREATE TABLE u(a, d AS («499:1+»1))", "DROP TABLE missing"},
+		"a function at the limit": {
+			"CREATE TABLE u(a, d AS (CAST('«158 ann*»' AS BLOB) GLOB CAST('«316 ann*»' AS BLOB)) STORED NOT NULL)",
+			"«186;INSERT INTO u(a) VALUES(0)»",
+		},
+		"many terms": {"«499:SELECT § UNION ALL »SELECT 0", "«500:SELECT § UNION ALL »SELECT 0"},
 	} {
 		steps := grammar.Steps(script + strings.Join(scripts, "\n"+script))
 		if done, err := run(t.TempDir(), steps, io.Discard); err != nil || done.Accepted != 1 {

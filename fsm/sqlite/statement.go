@@ -15,6 +15,10 @@ const formatPlainExplain = 8
 // a shadow table only then. A rollback unloads the schema, and a query on one node loads it.
 const formatLoadedSchema = 8
 
+// formatMeterFirst is the format from which the limit of steps is reported even if the function that it has
+// interrupted violates a constraint by its NULL.
+const formatMeterFirst = 8
+
 // statement runs the statement at index of a record.
 func (w *writer) statement(op *operation, index int, left *budget) (record.SQLResult, error) {
 	x := &op.x.Statements[index]
@@ -122,6 +126,9 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	}
 	if left.growthErr != nil {
 		return left.growthErr
+	}
+	if meter.steps > left.steps && w.format >= formatMeterFirst {
+		return errSteps
 	}
 	if err != nil {
 		return err
