@@ -19,8 +19,8 @@ const resultBytes = 24
 // together, with their events and the store's time.
 //
 // An error is an *ApplyError, and means that this node cannot continue: the entry cannot be
-// decoded, a newer version wrote it, the disk fails, or apply has a bug. The node must stop. All
-// later calls return the same error.
+// decoded, a newer version wrote it, the disk fails, apply has a bug, or there is a *Disagreement.
+// The node must stop. All later calls return the same error.
 //
 // Readers wait neither for the work nor for the disk. Changes are staged, then the
 // events are written, and only then the staged changes are put in place under the lock.
@@ -56,6 +56,10 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	stamped, err := f.agreement.check(e.Stamp)
+	if err != nil {
+		return nil, err
+	}
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
 	f.idempotency.Expire(f.change.Time)
@@ -76,6 +80,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 			return nil, fmt.Errorf("record %d: %w", i, err)
 		}
 		results.add(&res)
+		f.change.AddResult(&res)
 		wantChecksum = wantChecksum || res.Kind == record.KindChecksum
 	}
 	if err := f.sql.Resume(&f.change, index, more); err != nil {
@@ -90,7 +95,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err := f.flush(index); err != nil {
 		return nil, err
 	}
-	if err := f.publish(index); err != nil {
+	if err := f.publish(index, stamped && isNoop(&e)); err != nil {
 		return nil, err
 	}
 	f.queries.Commit(&f.change, f.format)
@@ -152,8 +157,9 @@ func (f *FSM) startStores() error {
 	return nil
 }
 
-// publish makes the staged changes and their events visible, and wakes waiting readers.
-func (f *FSM) publish(index uint64) error {
+// publish makes the staged changes and their events visible, and wakes waiting readers. closing is set
+// if the entry has done nothing but confirm the entries before it.
+func (f *FSM) publish(index uint64, closing bool) error {
 	f.mu.Lock()
 	if err := f.view.SQL.Commit(index); err != nil {
 		f.mu.Unlock()
@@ -171,6 +177,10 @@ func (f *FSM) publish(index uint64) error {
 	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()
+	f.view.Unstamped = !closing
+	if f.format >= record.FormatStamps {
+		f.agreement.extend(index, &f.change, f.events.Chain())
+	}
 	f.mu.Unlock()
 	f.notify()
 	return f.view.SQL.Next()

@@ -141,6 +141,9 @@ func (s *staging) dispatch(rec []byte) (record.Result, error) {
 		return f.sql.Advance(c, index, rec)
 	case record.KindBounds:
 		return stage(f, c, rec, record.DecodeBounds, setBounds)
+	case record.KindNoop:
+		_, err := record.DecodeNoop(rec)
+		return record.Result{Kind: record.KindNoop, Offset: c.Offset}, err
 	case record.KindChecksum:
 		return f.checksums.request(c, index, rec)
 	}

@@ -58,6 +58,7 @@ func kindSamples() [][]byte {
 		&record.SQLAdvance{},
 		&record.Bounds{Tombstones: 1 << 20},
 		record.Checksum{},
+		record.Noop{},
 		&record.Tx{Operations: [][]byte{record.Encode(&put), insert}},
 		&record.Idempotent{Key: key, Record: record.Encode(&put)},
 		&record.Versioned{Format: record.FormatVersioned, Record: insert},

@@ -27,6 +27,7 @@ func (f *FSM) StartEpoch(offset uint64) error {
 		return f.failed
 	}
 	f.view.Offset = offset
+	f.agreement.stamp.Offset, f.agreement.verified = offset, offset
 	f.setEpoch(offset)
 	f.notify()
 	return nil

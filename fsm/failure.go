@@ -10,7 +10,7 @@ import (
 type ApplyError struct {
 	Index uint64 // of the entry
 	// Offset is that of the last event before the entry. This node has given no result of the entry,
-	// nor of any later one.
+	// nor of any later one. After a Disagreement, it is the last verified offset instead.
 	Offset uint64
 	Cause  error
 }
@@ -34,6 +34,9 @@ func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]
 			err = fmt.Errorf("%w: %v", errPanic, reason)
 		}
 		if err != nil {
+			if disagreement, ok := errors.AsType[*Disagreement](err); ok {
+				before = disagreement.Verified
+			}
 			f.failed = &ApplyError{Index: index, Offset: before, Cause: err}
 			err = f.failed
 		}
@@ -47,3 +50,9 @@ func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]
 // panicked reports whether apply was cut short by a panic, which may have left the locks of the
 // stores held.
 func (f *FSM) panicked() bool { return errors.Is(f.failed, errPanic) }
+
+// intact reports whether the stores are as they were after a whole entry.
+func (f *FSM) intact() bool {
+	var disagreement *Disagreement
+	return f.failed == nil || errors.As(f.failed, &disagreement)
+}

@@ -10,6 +10,7 @@
 //	fsm.go                         the stores, and reading them
 //	apply.go, dispatch.go, tx.go   applying an entry, a request, a transaction
 //	failure.go                     an entry that cannot be applied
+//	stamp.go                       comparing the results with the leader's at every entry
 //	guard.go                       the rules that restrict a record
 //	meters.go                      the bytes that a record stores, for the node that proposed it
 //	bounds.go                      the bounds of the tables that are not data
@@ -99,6 +100,9 @@ type View struct {
 	Format  uint64        // the newest record format in the log so far
 	Epoch   uint64        // the offset at which the newest restored backup began; 0 = none
 
+	// Unstamped is set while the log may have results that no later stamp covers.
+	Unstamped bool
+
 	Idempotency idempotency.Stats
 	Bounds      record.Bounds // that are in effect; Keys is 0 before the first such record
 	Examined    uint64        // how many items apply has compared with a filter since Open
@@ -133,6 +137,7 @@ type FSM struct {
 	change         record.Change
 	requestOffsets []uint64 // see RequestOffsets
 	format         uint64   // View.Format after the current entry
+	agreement      agreement
 	idempotency    *idempotency.Table
 	repacker       *state.Repacker // of view.State
 	queries        plan.Executor
@@ -265,6 +270,7 @@ func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records
 		due = math.MaxInt64
 	}
 	e := record.Entry{Records: records}
+	f.View(func(*View) { e.Stamp = f.agreement.stamp })
 	e.Time, e.Lag = f.clock.stampWaiting(term, waited, due)
 	return e.Append(dst)
 }

@@ -30,13 +30,16 @@ const (
 	versionEpoch      = 3 // the header has the epoch
 	versionRuns       = 4 // the header has a list of runs; also the version of run files
 	versionSQLPatches = 5 // the files of the SQL database may have patches
+	versionStamp      = 6 // the header has the stamp and the last verified offset
 
-	newestVersion = versionSQLPatches
+	newestVersion = versionStamp
 )
 
 // version returns the oldest version that can express s.
 func (s *snapshot) version() byte {
 	switch {
+	case s.stores.format >= record.FormatStamps:
+		return versionStamp
 	case s.stores.sql.Patch:
 		return versionSQLPatches
 	case len(s.files) > 0:
@@ -66,6 +69,10 @@ func (s *snapshot) appendHeader(dst []byte) []byte {
 	if s.version() >= versionRuns {
 		dst = appendRuns(dst, s.files)
 	}
+	if s.version() >= versionStamp {
+		dst = s.stores.agreement.stamp.Append(dst)
+		dst = record.AppendUint(dst, s.stores.agreement.verified)
+	}
 	return dst
 }
 
@@ -90,6 +97,9 @@ func (s *restored) parseHeader(block []byte, version byte) error {
 	}
 	if version >= versionRuns {
 		s.runs = readRuns(r)
+	}
+	if version >= versionStamp {
+		s.agreement = agreement{stamp: r.Stamp(), verified: r.Uint("verified offset")}
 	}
 	if err := r.Done("snapshot header"); err != nil || s.format <= record.Format {
 		return err

@@ -28,6 +28,7 @@ type restored struct {
 	chain       uint64
 	format      uint64
 	epoch       uint64
+	agreement   agreement
 	checksums   []Checksum
 	runs        []run   // of the keys; none if the snapshot is whole
 	ratio       float64 // compressed to uncompressed size
@@ -175,6 +176,7 @@ func (f *FSM) swap(s *restored) error {
 	f.idempotency, f.repacker = s.idempotency, state.NewRepacker(s.state)
 	f.publishTables()
 	f.format, f.view.Format = s.format, s.format
+	f.agreement, f.view.Unstamped = s.agreement, true
 	f.runs = restoredRuns(f.runs, s.runs, s.ratio)
 	f.setEpoch(s.epoch)
 	f.started, f.queries = true, s.queries.Restore(s.state, s.offset)

@@ -28,6 +28,7 @@ type frozen struct {
 	chain       uint64 // hash chain of the events up to offset
 	format      uint64 // the newest record format so far
 	epoch       uint64
+	agreement   agreement
 	state       *state.Frozen
 	idempotency *idempotency.Frozen
 	vectors     *vector.Frozen
@@ -50,7 +51,7 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	defer f.mu.Unlock()
 	return &frozen{
 		index: index, offset: f.view.Offset, time: f.view.Time,
-		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch,
+		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch, agreement: f.agreement,
 		state: f.view.State.Freeze(), idempotency: f.idempotency.Freeze(),
 		vectors: f.view.Vectors.Freeze(f.view.Offset, files), sql: sql, sqlTx: f.sql.Freeze(),
 		queries: f.queries.Freeze(f.view.State, f.format),
@@ -96,7 +97,7 @@ func (f *FSM) BeginBackup() (end func()) {
 func (f *FSM) Snapshot(whole bool) (
 	persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 ) {
-	if f.failed != nil {
+	if !f.intact() {
 		return nil, nil, f.failed
 	}
 	if err := f.startStores(); err != nil {

@@ -20,8 +20,9 @@ import (
 // until all members are updated. Once the log contains a record of a format, nodes that
 // do not understand it cannot join.
 
-// previousFormat is the record format of the last release.
-const previousFormat = 7
+// oldestChosen is the oldest format that a write is wrapped in while members are outdated. Beside even older
+// members, legacyCheck decides whether a write can do without a format.
+const oldestChosen = 7
 
 // formatPollInterval is how often the members are asked, until all of them support the format
 // of this node.
@@ -77,11 +78,11 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		return 0, err
 	}
 	needed := record.NeedsVersion(p.encoded)
-	if (needed || guarded) && f.allSupport(ctx, record.FormatVersioned) {
-		return record.FormatVersioned, nil
-	}
-	if !needed {
+	if !needed && !guarded {
 		return 0, nil
+	}
+	if f.allSupport(ctx, record.FormatVersioned) {
+		return record.FormatVersioned, nil
 	}
 	// After a start, only the log tells the format of a member that is down.
 	select {
@@ -89,17 +90,19 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	case <-ctx.Done():
 		return 0, errStarting
 	}
-	if used := f.used(); used >= previousFormat {
-		return used, nil
+	for format := uint64(record.FormatVersioned - 1); format >= oldestChosen; format-- {
+		if f.allSupport(ctx, format) {
+			return max(format, f.used()), nil
+		}
 	}
-	if f.allSupport(ctx, previousFormat) {
-		return previousFormat, nil
+	if !needed {
+		return 0, nil
 	}
 	switch differs, err := f.legacy.differs(ctx, p.operations); {
 	case err != nil:
 		return 0, fault.From(err)
 	case differs:
-		return previousFormat, f.require(ctx, previousFormat)
+		return oldestChosen, f.require(ctx, oldestChosen)
 	case record.HasSQL(p.encoded) && f.allSupport(ctx, record.FormatCaptureRowChanges):
 		return record.FormatCaptureRowChanges, nil
 	}

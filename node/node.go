@@ -27,6 +27,7 @@
 //	clock.go, skew.go              the sources of the store's time, and their skew
 //	indexer.go                     which indexes updates have
 //	expire.go                      deletes expired items
+//	stamp.go                       adds the stamp of the last write to the log
 //	sqlqueue.go                    waits for the SQL write lock; ends idle transactions
 //
 // Package cluster observes the other members, integrity repairs damage, reserve refuses writes before
@@ -71,6 +72,7 @@ type Node struct {
 	formats  *formats
 	bounds   *bounder
 	sqlQueue *sqlQueue
+	stamper  *stamper
 	indexer  *indexer
 	failure  *failure
 
@@ -115,6 +117,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 		n.loops.Cancel()
 		n.loops.Wait()
 		if n.failure.err() == nil {
+			n.stamper.stamp(ctx, stampInterval)
 			n.Backups.Flush(ctx)
 		}
 		err = errors.Join(n.replica.Close(ctx), closeStore(n.fsm, n.dir))

@@ -251,6 +251,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
 	}
 	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
+	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
 	n.indexer = &indexer{
 		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate,
 		builds: make(chan *wish, maxQueuedBuilds), wishes: map[uint64]*wish{},
@@ -294,6 +295,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 		},
 		expirer.run,
 		n.sqlQueue.run,
+		n.stamper.run,
 		n.indexer.run,
 		n.indexer.trim,
 		n.Reserves.Run,

@@ -21,11 +21,16 @@ type Change struct {
 
 	// Bytes that patches have written in the entry, and in its current record.
 	entryPatched, recordPatched int
+
+	outcomes []byte // the input of Digest
 }
 
 // maxEventsKept limits the memory that is kept for the events of the next entry. It suffices
 // for a delete by filter, of which a large collection takes many.
 const maxEventsKept = MaxDocDelete * 5 / 4
+
+// maxOutcomesKept limits the bytes that are kept for the results of the next entry.
+const maxOutcomesKept = 1 << 20
 
 // Reset starts the next entry after the event with this offset.
 func (c *Change) Reset(timeMS int64, offset uint64) {
@@ -33,7 +38,25 @@ func (c *Change) Reset(timeMS int64, offset uint64) {
 		c.Events = nil
 	}
 	clear(c.Events) // they refer to the memory of the last entry
-	*c = Change{Time: timeMS, Offset: offset, Epoch: c.Epoch, Events: c.Events[:0]}
+	if cap(c.outcomes) > maxOutcomesKept {
+		c.outcomes = nil
+	}
+	*c = Change{Time: timeMS, Offset: offset, Epoch: c.Epoch, Events: c.Events[:0], outcomes: c.outcomes[:0]}
+}
+
+// AddResult includes a result in the Digest of the entry.
+func (c *Change) AddResult(res *Result) { c.outcomes = res.AppendOutcome(c.outcomes) }
+
+// Digest returns a hash of what the encoded events of the entry do not show: its results, and the values of the
+// SQL rows that it has written.
+func (c *Change) Digest() uint64 {
+	var rows uint64
+	for i := range c.Events {
+		if changes := c.Events[i].Changes; changes != nil {
+			rows += changes.Digest
+		}
+	}
+	return Chain(rows, c.outcomes)
 }
 
 // BeginRecord is called before each record of an entry, but not within a transaction.

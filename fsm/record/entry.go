@@ -2,8 +2,9 @@ package record
 
 // The first byte of an entry.
 const (
-	entryVersion    = 1
-	entryVersionLag = 2
+	entryVersion      = 1
+	entryVersionLag   = 2
+	entryVersionStamp = 3
 )
 
 // FormatLag is the format from which an entry may have a Lag.
@@ -13,11 +14,14 @@ const FormatLag = 7
 // are applied in order and become visible together.
 //
 // Layout, version 1: version byte, time (ms), number of records, then each record as a
-// byte string. Version 2 has the lag, which is not 0, after the time.
+// byte string. Version 2 has the lag, which is not 0, after the time. Version 3 has the lag, the
+// stamp and the schedule after the time.
 type Entry struct {
-	Time    int64 // Unix ms, set by the leader; the store's time once it is applied
-	Lag     int64 // ms from Time to when the entry was written; TTLs count from then
-	Records [][]byte
+	Time     int64    // Unix ms, set by the leader; the store's time once it is applied
+	Lag      int64    // ms from Time to when the entry was written; TTLs count from then
+	Stamp    Stamp    // the stamp of the leader's last applied entry; zero before FormatStamps
+	Schedule Schedule // empty unless there is a Stamp
+	Records  [][]byte
 }
 
 // AppendEntry appends an encoded entry without a lag to dst.
@@ -27,9 +31,15 @@ func AppendEntry(dst []byte, timeMS int64, records [][]byte) []byte {
 
 // Append appends the encoded entry to dst.
 func (e *Entry) Append(dst []byte) []byte {
-	if e.Lag == 0 {
+	switch {
+	case e.Stamp.Index != 0:
+		dst = AppendUint(append(dst, entryVersionStamp), uint64(e.Time))
+		dst = AppendUint(dst, uint64(e.Lag))
+		dst = e.Stamp.Append(dst)
+		dst = e.Schedule.append(dst)
+	case e.Lag == 0:
 		dst = AppendUint(append(dst, entryVersion), uint64(e.Time))
-	} else {
+	default:
 		dst = AppendUint(AppendUint(append(dst, entryVersionLag), uint64(e.Time)), uint64(e.Lag))
 	}
 	dst = AppendUint(dst, uint64(len(e.Records)))
@@ -43,11 +53,18 @@ func (e *Entry) Append(dst []byte) []byte {
 func DecodeEntry(b []byte) (Entry, error) {
 	r := Reader{b: b}
 	version := r.Byte("entry version")
-	if r.err == nil && version != entryVersion && version != entryVersionLag {
+	if r.err == nil && (version < entryVersion || version > entryVersionStamp) {
 		return Entry{}, corrupt("unknown entry version")
 	}
 	e := Entry{Time: r.Time("entry time")}
-	if version == entryVersionLag {
+	switch version {
+	case entryVersionStamp:
+		e.Lag = r.Time("entry lag")
+		if e.Stamp = r.Stamp(); e.Stamp.Index == 0 {
+			r.fail("entry stamp")
+		}
+		e.Schedule = r.schedule()
+	case entryVersionLag:
 		if e.Lag = r.Time("entry lag"); r.err == nil && e.Lag == 0 {
 			r.fail("entry lag")
 		}

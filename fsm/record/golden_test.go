@@ -161,6 +161,7 @@ func goldenSamples() map[string][]sample {
 		"sql-tx-v1.golden":        sqlTxSamples(),
 		"selection-v1.golden":     selectionSamples(),
 		"plan-v1.golden":          planSamples(),
+		"stamp-v1.golden":         stampSamples(),
 		"bounds-v1.golden":        boundsSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
@@ -237,7 +238,7 @@ func TestEveryKindIsGolden(t *testing.T) {
 // TestFormatOfEveryKind checks that no kind claims a format whose programs do not have it.
 func TestFormatOfEveryKind(t *testing.T) {
 	// The highest kind of each released format. All others belong to the next one.
-	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36}
+	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {
 		kind, format := record.KindOf(s.bytes), record.FormatOf(s.bytes)

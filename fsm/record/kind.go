@@ -49,6 +49,7 @@ const (
 	KindGuarded              Kind = 36
 	KindBounds               Kind = 37
 	KindDocIndex             Kind = 38
+	KindNoop                 Kind = 39
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -66,7 +67,8 @@ const (
 //	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
 //	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
 //	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
-const Format = 8
+//	9: KindNoop, Entry.Stamp, Entry.Schedule
+const Format = 9
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3
@@ -131,6 +133,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 
 	KindChecksum:  {name: "Checksum", format: formatOfChecksum, result: withIndex, frees: always},
 	KindBounds:    {name: "Bounds", format: since(FormatBounds), result: withMore, frees: always},
+	KindNoop:      {name: "Noop", format: since(FormatStamps), result: headerOnly, frees: always},
 	KindSelection: {name: "Selection", format: since(7), result: headerOnly, frees: always},
 
 	KindTx:                {name: "Tx", format: since(0), result: withOperations, split: splitTx},

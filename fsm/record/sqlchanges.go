@@ -40,6 +40,9 @@ type SQLChanges struct {
 	Rows   []SQLChange // see AddRow
 	More   bool        // Rows has only the first ones
 
+	// Digest is a hash of the values of all written rows, from FormatStamps on. It is not part of the layout.
+	Digest uint64
+
 	keyBytes int // of Rows
 }
 
@@ -61,6 +64,9 @@ const (
 
 // SQLKey is the encoded primary key of a row. Layout: name and value of each column.
 type SQLKey string
+
+// AppendSQLValue appends an encoded value to dst.
+func AppendSQLValue(dst []byte, v SQLValue) []byte { return v.append(dst) }
 
 // AppendSQLKey appends a column to an encoded key.
 func AppendSQLKey(key []byte, column string, v SQLValue) []byte {
@@ -121,6 +127,7 @@ func (s *SQLChanges) Add(later *SQLChanges) {
 		s.AddRow(later.Rows[i])
 	}
 	s.More = s.More || later.More
+	s.Digest += later.Digest
 }
 
 // Append appends the encoded changes to dst.

@@ -23,7 +23,7 @@ const (
 const FormatQueued = 7
 
 // FormatVersioned is the newest format with such a rule, which nodes write into a Versioned.
-const FormatVersioned = 8
+const FormatVersioned = 9
 
 // firstVersioned is the format that introduced KindVersioned.
 const firstVersioned = 6

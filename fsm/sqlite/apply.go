@@ -35,9 +35,8 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	e := &s.entry
 	e.at = position{entry: index, chain: e.at.extend(index, c.Time, rec)}
 	e.records++
-	capture := c.Format >= record.FormatCaptureRowChanges
 	if index <= s.replayUntil {
-		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(capture, q) }
+		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(c.Format, q) }
 	}
 	res, changes, err := run(Seed(index, e.records))
 	if err != nil {
@@ -54,8 +53,11 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 		e.results = record.AppendUint(e.results, uint64(min(q.used, quickSteps+1)))
 	}
 	e.results = record.AppendBytes(e.results, res.Append(nil))
-	if res.Fault == nil && capture {
+	if res.Fault == nil && c.Format >= record.FormatCaptureRowChanges {
 		e.results = changes.Append(e.results)
+	}
+	if res.Fault == nil && c.Format >= record.FormatStamps {
+		e.results = record.AppendUint(e.results, changes.Digest)
 	}
 	return res, nil
 }

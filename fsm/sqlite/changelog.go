@@ -27,6 +27,9 @@ type changeLog struct {
 	drops     map[string]int // see lastDrops
 	temporary []string       // folded names of the tables that exist only within the record
 
+	digests    bool   // the values of written rows are hashed; see rowdigest.go
+	encodedRow []byte // a buffer for that
+
 	rowsCounted bool // the record may have written a table with fullText.countsRows
 
 	// State of the current statement.
@@ -50,6 +53,7 @@ type changeLog struct {
 func (l *changeLog) begin(op operation) {
 	l.all = record.SQLChanges{}
 	l.keyed = op.format >= record.FormatSQLKeys
+	l.digests = op.format >= record.FormatStamps
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
@@ -84,8 +88,15 @@ func (l *changeLog) changes() *record.SQLChanges {
 
 // row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
-	if u.Schema == tempSchema || !slices.Contains(l.mayWrite, u.Table) {
-		return // a temporary or shadow table, or one of SQLite's own
+	if u.Schema == tempSchema {
+		return
+	}
+	listed := slices.Contains(l.mayWrite, u.Table)
+	if l.digests && (listed || storesFullText(u.Table)) {
+		l.digestChange(&u)
+	}
+	if !listed {
+		return // a shadow table, or one of SQLite's own
 	}
 	l.all.AddTable(u.Table)
 	if l.reported++; l.all.More {
@@ -213,6 +224,11 @@ func (l *changeLog) finish(s *statement) error {
 	}
 	if s.schema {
 		l.invalidate()
+	}
+	if l.digests && slices.Contains(l.alters, s.creates) && syntax.FirstWord(s.SQL()) == "CREATE" {
+		if err := l.digestTable(s.creates); err != nil {
+			return err
+		}
 	}
 	if l.err != nil || l.c.db.TotalChanges() == l.before {
 		return l.err

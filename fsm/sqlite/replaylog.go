@@ -163,9 +163,9 @@ func (w *writer) loadResults(entry uint64) (savedResults, error) {
 	return savedResults{chain: uint64(chain), reader: record.NewReader(results)}, nil
 }
 
-// next returns the result of the next record and, if capture is set, its row changes. A record
+// next returns the result of the next record and, if its format has them, its row changes. A record
 // with a quota is preceded by the steps that its request had used.
-func (a *savedResults) next(capture bool, q *quota) (record.Result, *record.SQLChanges, error) {
+func (a *savedResults) next(format uint64, q *quota) (record.Result, *record.SQLChanges, error) {
 	if q != nil {
 		q.used = int(min(a.reader.Uint("steps"), quickSteps+1))
 	}
@@ -174,10 +174,13 @@ func (a *savedResults) next(capture bool, q *quota) (record.Result, *record.SQLC
 		return record.Result{}, nil, errDiverged
 	}
 	res, err := record.DecodeResult(encoded)
-	if err != nil || res.Fault != nil || !capture {
+	if err != nil || res.Fault != nil || format < record.FormatCaptureRowChanges {
 		return res, nil, err
 	}
 	changes := a.reader.SQLChanges()
+	if format >= record.FormatStamps {
+		changes.Digest = a.reader.Uint("digest")
+	}
 	if a.reader.Failed() {
 		return res, nil, errDiverged
 	}

@@ -59,6 +59,9 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if err = w.account(s, left, err); err == nil && w.captures() {
 		err = w.log.finish(s)
 	}
+	if err == nil && s.schema && op.format >= formatFreshViews {
+		err = w.forgetViewColumns()
+	}
 	if w.detached && len(res.Columns) > 0 {
 		_, res.Types = s.columns()
 	}

@@ -68,7 +68,7 @@ func (t *transaction) draft(op record.SQLStepOp, data []byte, now int64) (_ reco
 	if full || committing || !tip.hasRoom(data) {
 		return record.SQLPosition{}, false
 	}
-	next, refused := tip.next(op, data, record.FormatVersioned, max(now, t.active, tip.Time))
+	next, refused := tip.next(op, data, t.stepFormat(record.FormatDrafts), max(now, t.active, tip.Time))
 	if refused != nil || !t.livesAt(next.step.Time) {
 		return record.SQLPosition{}, false
 	}
@@ -123,7 +123,7 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 		if d.Step != t.Step+1 || !t.hasRoom(d.Data) || !t.livesAt(d.Time) {
 			continue
 		}
-		next, refused := t.next(d.Op, bytes.Clone(d.Data), r.Format, d.Time)
+		next, refused := t.next(d.Op, bytes.Clone(d.Data), t.stepFormat(r.Format), d.Time)
 		if refused != nil || next.head.SQLPosition != d.SQLPosition {
 			return nil
 		}

@@ -14,7 +14,7 @@ import (
 // and a slow request also by its request. The waiting requests come last.
 //
 //	transaction: id, owner, mode, timeout, began, active, activity, readAt, outdated, lockedAt,
-//	             number of savepoints, their names
+//	             number of savepoints, their names, format unless it is 0
 //	steps:       of each: op, depth, format, time, record
 //	request:     deadline, number of waiters, the waiters, record
 const (
@@ -84,6 +84,9 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 	}
 	for _, name := range t.savepoints {
 		b = record.AppendBytes(b, name)
+	}
+	if t.format != 0 {
+		b = record.AppendUint(b, t.format)
 	}
 	err := emit(b)
 	for steps := t.steps; len(steps) > 0 && err == nil; err = emit(b) {
@@ -157,6 +160,9 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 	}
 	for n := r.Count("savepoints"); n > 0 && !r.Failed(); n-- {
 		t.savepoints = append(t.savepoints, string(r.Bytes("savepoint")))
+	}
+	if r.Len() > 0 {
+		t.format = r.Uint("format")
 	}
 	if t.lockedAt != 0 {
 		if x.holder != nil {

@@ -161,7 +161,7 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 	for i := 0; i < len(a.Ends) && err == nil; i++ {
 		end := a.Ends[i]
 		if t := s.Table.holder; t != nil && t.id == end.Transaction && t.request != nil {
-			err = s.complete(index, t)
+			err = s.complete(c, index, t)
 		} else if t := s.Table.open[end.Transaction]; t != nil && t.activity == end.Activity {
 			err = s.Table.rollback(t)
 		}
@@ -171,7 +171,7 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 
 // complete stages a slow request with the results that its SQL had in the background. Its other
 // operations, and its idempotency key, are decided here.
-func (s *Scheduler) complete(index uint64, t *transaction) error {
+func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) error {
 	if t.lockedAt == index {
 		return nil // its lane has not started
 	}
@@ -182,7 +182,7 @@ func (s *Scheduler) complete(index uint64, t *transaction) error {
 		return err == nil && res.Fault == nil && !res.Replayed
 	})
 	s.Table.remove(t)
-	s.Waiters.stage(t.request.waiters, res)
+	s.Waiters.stage(c, t.request.waiters, res)
 	return errors.Join(err, failed)
 }
 
@@ -194,7 +194,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 		return nil
 	}
 	for _, r := range s.queue.expire(c.Time) {
-		s.Waiters.stage(r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
+		s.Waiters.stage(c, r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
 	}
 	for r := s.next(); r != nil && more(); r = s.next() {
 		s.queue.remove(r)
@@ -203,7 +203,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 			return err
 		}
 		if complete {
-			s.Waiters.stage(r.waiters, res)
+			s.Waiters.stage(c, r.waiters, res)
 		}
 	}
 	return nil

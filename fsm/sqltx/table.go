@@ -39,6 +39,7 @@ var (
 type transaction struct {
 	owner     []byte
 	mode      record.SQLMode
+	format    uint64 // the format of all its steps; 0 if it began before record.FormatScheduled
 	timeoutMS int64
 	began     int64  // in the store's time
 	active    int64  // time of its last step
@@ -104,6 +105,9 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 	t := &transaction{
 		history: newHistory(tb.newID(c, index)), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
 		began: c.Time, active: c.Time,
+	}
+	if c.Format >= record.FormatScheduled {
+		t.format = c.Format
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -204,7 +208,7 @@ func (tb *Table) proceed(
 			return 0, refused, nil
 		}
 	}
-	next, refused := t.next(step.Op, bytes.Clone(step.Data), c.Format, c.Time)
+	next, refused := t.next(step.Op, bytes.Clone(step.Data), t.stepFormat(c.Format), c.Time)
 	switch {
 	case refused != nil:
 		return 0, refused, nil
@@ -213,6 +217,15 @@ func (tb *Table) proceed(
 		return 0, nil, nil
 	}
 	return next.head.Step, nil, tb.add(t, next)
+}
+
+// stepFormat returns the format of a step whose request has the given format. An upgrade does not raise it,
+// because a draft must have the same format when it reaches the log.
+func (t *transaction) stepFormat(request uint64) uint64 {
+	if t.format != 0 {
+		return t.format
+	}
+	return min(request, record.FormatDrafts)
 }
 
 // touch restarts the timeout. It is called with Table.mu held.
@@ -247,6 +260,7 @@ func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused
 	if err := tb.endDrafting(t); err != nil {
 		return nil, err
 	}
+	c.Format = t.stepFormat(c.Format)
 	return tb.db.CommitLane(c, index)
 }
 

@@ -38,7 +38,8 @@ func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 }
 
 // stage notes the result of a request. All waiters but the first are those of retries.
-func (ws *Waiters) stage(waiters []uint64, res record.Result) {
+func (ws *Waiters) stage(c *record.Change, waiters []uint64, res record.Result) {
+	c.AddResult(&res)
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, waiter := range waiters {

@@ -127,7 +127,7 @@ func (w *Writer) write(term uint64, batches []session.Batch, all []*proposal) ou
 
 // entryCapacity is the size of an entry, or a little more.
 func entryCapacity(batches []session.Batch, all []*proposal) int {
-	const perRecord, perBatch, perEntry = 5, 24, 32
+	const perRecord, perBatch, perEntry = 5, 24, 64
 	n := perEntry + perBatch*len(batches)
 	for _, p := range all {
 		n += p.bytes + perRecord*len(p.records)

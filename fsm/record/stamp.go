@@ -1,0 +1,56 @@
+package record
+
+// FormatStamps is the format from which an entry has a Stamp.
+const FormatStamps = 9
+
+// Stamp summarizes everything that a node has computed up to an entry. The leader writes the stamp of its
+// last applied entry into the next entry, and every node that applies the log compares it with its own.
+// Layout: index, offset, hash.
+type Stamp struct {
+	Index  uint64 // the index of the entry; 0 means that there is no stamp
+	Offset uint64 // the offset of the newest event after the entry
+	Hash   uint64 // a running hash of all results, events and written SQL rows
+}
+
+// Append appends the encoded stamp to dst.
+func (s Stamp) Append(dst []byte) []byte {
+	dst = AppendUint(dst, s.Index)
+	dst = AppendUint(dst, s.Offset)
+	return AppendUint(dst, s.Hash)
+}
+
+// Stamp reads an encoded stamp.
+func (r *Reader) Stamp() Stamp {
+	return Stamp{Index: r.Uint("stamp index"), Offset: r.Uint("stamp offset"), Hash: r.Uint("stamp hash")}
+}
+
+// Noop is a record that changes no data. An idle leader proposes it to get the stamp of the last write into
+// the log. Layout: kind.
+type Noop struct{}
+
+// Append appends the encoded record to dst.
+func (Noop) Append(dst []byte) []byte { return append(dst, byte(KindNoop)) }
+
+// DecodeNoop parses a record of KindNoop.
+func DecodeNoop(rec []byte) (Noop, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindNoop)
+	return Noop{}, r.Done("noop")
+}
+
+// AppendOutcome appends the part of a result that a Stamp covers. That is everything except the texts of
+// errors, which a release may reword.
+func (res *Result) AppendOutcome(dst []byte) []byte {
+	if res.Fault != nil {
+		dst = append(dst, byte(res.Kind), flagFault, byte(res.Fault.Code))
+		return AppendUint(dst, uint64(res.Fault.Operation))
+	}
+	if len(res.Batch) == 0 {
+		return res.append(dst)
+	}
+	dst = res.appendHeader(dst)
+	for i := range res.Batch {
+		dst = res.Batch[i].AppendOutcome(dst)
+	}
+	return dst
+}

@@ -1,0 +1,57 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// Disagreement is the cause of an ApplyError if this node has computed other results than the leader that wrote
+// the entry. It does not tell which of them is right. The entry is not applied, so the stores can still be read
+// and written to a snapshot.
+type Disagreement struct {
+	Leader   record.Stamp // the stamp in the entry
+	Own      record.Stamp // the stamp of this node at the same index
+	Verified uint64       // the offset of the last stamp that matched, or 0 if none has
+}
+
+// Error implements error.
+func (d *Disagreement) Error() string {
+	return fmt.Sprintf("the data differs from the leader's after entry %d: "+
+		"the leader had offset %d and hash %016x, and this copy has offset %d and hash %016x",
+		d.Own.Index, d.Leader.Offset, d.Leader.Hash, d.Own.Offset, d.Own.Hash)
+}
+
+// agreement computes the stamps of this node and compares them with the stamps in the log. It is part of the
+// replicated state. See docs/decisions/0046-stamps.md.
+type agreement struct {
+	stamp    record.Stamp // the stamp of the last entry; zero before record.FormatStamps
+	verified uint64       // the offset of the last stamp that matched
+}
+
+// check compares the stamp in an entry with the stamp of this node. current is false if the entry has no stamp
+// of the preceding entry, as when the leader changed while the entry was encoded. The hash is cumulative, so the
+// next stamp covers what is not compared here.
+func (a *agreement) check(leader record.Stamp) (current bool, err error) {
+	if leader.Index == 0 || leader.Index < a.stamp.Index {
+		return false, nil
+	}
+	if leader != a.stamp {
+		return false, &Disagreement{Leader: leader, Own: a.stamp, Verified: a.verified}
+	}
+	a.verified = leader.Offset
+	return true, nil
+}
+
+// extend computes the stamp of the entry at index. eventChain is the hash of all events up to that entry.
+func (a *agreement) extend(index uint64, c *record.Change, eventChain uint64) {
+	var buf [32]byte
+	summary := record.AppendUint(buf[:0], eventChain)
+	summary = record.AppendUint(summary, c.Digest())
+	a.stamp = record.Stamp{Index: index, Offset: c.Offset, Hash: record.Chain(a.stamp.Hash, summary)}
+}
+
+// isNoop reports whether an entry has no other record than record.Noop.
+func isNoop(e *record.Entry) bool {
+	return len(e.Records) == 1 && record.KindOf(e.Records[0]) == record.KindNoop && len(e.Schedule) == 0
+}
