@@ -33,6 +33,8 @@ func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 // ApplyFirst is Apply for the first n requests of an entry: its records, and then the SQL writes
 // that have waited for it. It is for a restore to an offset within the entry.
 func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, error) {
+	f.writer.lock()
+	defer f.writer.unlock()
 	if f.failed != nil {
 		return nil, f.failed
 	}
@@ -60,8 +62,11 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
-	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
+	f.beginChange(&e)
+	f.sql.BeginEntry(&e, f.format)
+	if !stamped {
+		f.sql.DropSchedule()
+	}
 	f.idempotency.Expire(f.change.Time)
 	f.view.State.DropIdleIndexes(f.view.Time, f.change.Time)
 	results := newResults(len(e.Records))
@@ -107,6 +112,12 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	}
 	f.sql.Publish() // answers the requests that have waited, so nothing may fail after it
 	return results.encoded, nil
+}
+
+// beginChange prepares f.change for the records of an entry.
+func (f *FSM) beginChange(e *record.Entry) {
+	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
+	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
 }
 
 // flush writes what the entry has staged.

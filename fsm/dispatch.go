@@ -18,9 +18,14 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 		return record.Result{}, err
 	case r.Waiter != 0:
 		f.format = max(f.format, record.FormatQueued)
+		if r.Format >= record.FormatScheduled { // the request cannot run until entries have schedules
+			f.format = max(f.format, r.Format)
+		}
 		return f.sql.Submit(&f.change, index, r)
 	case f.sql.Locked() && record.HasSQL(r.Operation):
 		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
+	case f.sql.HasSchedule() && record.HasSQL(r.Operation): // the leader rehearses only requests with a waiter
+		f.sql.DropSchedule()
 	}
 	s := staging{f: f, index: index, sql: f.view.SQL.Runner()}
 	return s.request(&r)
@@ -139,6 +144,8 @@ func (s *staging) dispatch(rec []byte) (record.Result, error) {
 		return f.sql.Table.Step(c, index, rec)
 	case record.KindSQLAdvance:
 		return f.sql.Advance(c, index, rec)
+	case record.KindSQLAbort:
+		return f.sql.Abort(c, index, rec)
 	case record.KindBounds:
 		return stage(f, c, rec, record.DecodeBounds, setBounds)
 	case record.KindNoop:

@@ -8,6 +8,8 @@ import "fmt"
 // that was open or waiting at the restore point has no effect. StartEpoch
 // must be called by the applying goroutine.
 func (f *FSM) StartEpoch(offset uint64) error {
+	f.writer.lock()
+	defer f.writer.unlock()
 	if f.failed != nil {
 		return f.failed
 	}

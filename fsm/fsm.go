@@ -8,6 +8,7 @@
 // for concurrent use.
 //
 //	fsm.go                         the stores, and reading them
+//	encode.go                      the leader's side: an entry's time, stamp and schedule
 //	apply.go, dispatch.go, tx.go   applying an entry, a request, a transaction
 //	failure.go                     an entry that cannot be applied
 //	stamp.go                       comparing the results with the leader's at every entry
@@ -31,11 +32,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -132,7 +131,9 @@ type FSM struct {
 	mu   sync.RWMutex
 	view View
 
-	// Used by the applying goroutine only, which may also read view without mu.
+	// writer guards the following fields and the staged changes of the stores. Its holder may read view
+	// without mu. The applying goroutine holds it, except while the leader encodes an entry.
+	writer         ioLock
 	spill          *spill.File // nil without Config.Spill
 	change         record.Change
 	requestOffsets []uint64 // see RequestOffsets
@@ -204,6 +205,7 @@ func Open(cfg Config) (*FSM, error) {
 		repacker:    state.NewRepacker(empty),
 		runs:        runs,
 		spill:       file,
+		writer:      newIOLock(),
 	}
 	f.sql = sqltx.New(sqlMachine{f}, sql)
 	return f, nil
@@ -253,27 +255,6 @@ func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }
 
 // Vectors returns the vector store, for maintenance.
 func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
-
-// EncodeEntry appends to dst an entry that holds records, stamped with the store's clock.
-// It is called on the leader of term, by one goroutine at a time, and may run
-// concurrently with Apply.
-//
-// No record that the leader has received and not yet written has waited longer than waited. If an
-// item is due, the entry gets the time at which that wait began, so that a renewal does not lose by
-// waiting.
-func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte {
-	due, expires := f.deadline.next()
-	if expires {
-		f.View(func(v *View) { expires = v.Format >= record.FormatLag })
-	}
-	if !expires {
-		due = math.MaxInt64
-	}
-	e := record.Entry{Records: records}
-	f.View(func(*View) { e.Stamp = f.agreement.stamp })
-	e.Time, e.Lag = f.clock.stampWaiting(term, waited, due)
-	return e.Append(dst)
-}
 
 // Now returns the store's current time in Unix ms. On a follower it is an estimate.
 func (f *FSM) Now() int64 { return f.clock.now() }

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ func inMemory() fsm.Config {
 
 func open(t testing.TB, cfg fsm.Config) *fsm.FSM {
 	t.Helper()
+	cfg.SQL.RehearsalTime = cmp.Or(cfg.SQL.RehearsalTime, time.Hour) // only steps decide, however busy the machine is
 	f, err := fsm.Open(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -53,6 +53,8 @@ type restored struct {
 // from then on, Apply and Snapshot fail until another Restore succeeds. Other errors leave the
 // stores unchanged.
 func (f *FSM) Restore(r io.Reader) error {
+	f.writer.lock()
+	defer f.writer.unlock()
 	if f.failed != nil {
 		return f.failed
 	}

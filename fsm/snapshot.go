@@ -97,6 +97,8 @@ func (f *FSM) BeginBackup() (end func()) {
 func (f *FSM) Snapshot(whole bool) (
 	persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 ) {
+	f.writer.lock()
+	defer f.writer.unlock()
 	if !f.intact() {
 		return nil, nil, f.failed
 	}
@@ -112,14 +114,15 @@ func (f *FSM) Snapshot(whole bool) (
 		runs: f.runs, whole: whole || f.runs.dir == "",
 	}
 	stores.sql.Patch = !s.whole && f.patchesSQL()
-	s.inUse = make(chan struct{}, 1)
+	s.inUse = newIOLock()
 	f.snapshots.Store(s, nil)
 	return s.persist, func() { f.release(s) }, nil
 }
 
 // release frees the content of a snapshot, unless that was done before.
 func (f *FSM) release(s *snapshot) {
-	defer s.lock()()
+	s.inUse.lock()
+	defer s.inUse.unlock()
 	if _, held := f.snapshots.LoadAndDelete(s); !held {
 		return
 	}
@@ -132,8 +135,8 @@ func (f *FSM) release(s *snapshot) {
 
 // snapshot is the frozen content of a snapshot.
 type snapshot struct {
-	inUse     chan struct{} // a lock, which may be held during I/O
-	stores    *frozen       // nil = released
+	inUse     ioLock
+	stores    *frozen // nil = released
 	events    *event.Frozen
 	checksums []Checksum
 
@@ -142,15 +145,11 @@ type snapshot struct {
 	files []run // of this snapshot; none if it is whole
 }
 
-func (s *snapshot) lock() (unlock func()) {
-	s.inUse <- struct{}{}
-	return func() { <-s.inUse }
-}
-
 // persist writes the stores in blocks and then the events in their own format. Finally
 // it attaches the files of events, vectors and SQL.
 func (s *snapshot) persist(w io.Writer, attach func(f *os.File, size int64) error) error {
-	defer s.lock()()
+	s.inUse.lock()
+	defer s.inUse.unlock()
 	if s.stores == nil {
 		return errors.New("write snapshot: a newer one has replaced its data")
 	}

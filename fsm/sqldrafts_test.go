@@ -48,6 +48,9 @@ func (d *drafting) draft(op record.SQLStepOp, text string) {
 func (d *drafting) send(op record.SQLStepOp, text string, drafts ...record.SQLDraft) *record.Result {
 	c := d.call(sqlStep(d.id, op, text), 1000)
 	c.Progress = record.SQLProgress{After: d.after, Drafts: drafts}
+	if op == record.StepCommit {
+		c.Progress.Done = d.settled(d.id, true)
+	}
 	d.apply(c)
 	return c.done()
 }

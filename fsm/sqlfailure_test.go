@@ -33,7 +33,11 @@ func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 	l.t.Helper()
 	c := l.call(r, 1000)
 	c.Record = record.Encode(&record.Versioned{Format: format, Record: record.Encode(r)})
-	if l.apply(c); c.done() == nil {
+	if format < record.FormatDrafts {
+		c.Progress = record.SQLProgress{}
+	}
+	l.apply(c)
+	for i := 0; i < 2 && c.done() == nil; i++ { // the first request of a log also waits for a schedule
 		l.apply(l.advance())
 	}
 	if c.done() == nil {
@@ -66,6 +70,9 @@ func inOpenTransaction(l *sqlLog, format uint64, script string) string {
 	step := l.complete(format, &record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(l.t, script, true))})
 	l.complete(format, sqlStep(id, record.StepRelease, "a"))
 	res := l.answer(id, step).Result
+	if l.answer(id, step).Exceeded {
+		l.complete(format, sqlStep(id, record.StepRollback, ""))
+	}
 	if commit := l.complete(format, sqlStep(id, record.StepCommit, "")); res.Fault == nil {
 		return sqliteCode(commit)
 	}

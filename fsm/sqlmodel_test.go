@@ -129,14 +129,18 @@ func (m *sqlModel) step(clients []*sqlClient) {
 // database ahead of the log and on one that installs snapshots, whatever is open at those moments.
 func TestSQLTransactionsModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
-		m := &sqlModel{sqlLog: newSQLLog(t), random: rand.New(rand.NewPCG(seed, 0)), committed: map[uint64][]int{}}
+	for seed := range uint64(4) {
+		format := record.FormatVersioned - seed%2 // the older format is upgraded halfway
+		m := &sqlModel{sqlLog: newSQLLogOf(t, format, onDisk(t.TempDir())), random: rand.New(rand.NewPCG(seed, 0)), committed: map[uint64][]int{}}
 		clients := []*sqlClient{{}, {}, {}, {}}
 		dir := t.TempDir()
 		restarting, installing := open(t, onDisk(dir)), opened(t, inMemory())
 		var own []byte
 		ownAt, applied := 0, 0
 		for round := range 12 {
+			if round == 6 {
+				m.format = record.FormatVersioned
+			}
 			for range 1 + m.random.IntN(15) {
 				m.step(clients)
 			}

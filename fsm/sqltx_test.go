@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -19,6 +20,7 @@ type sqlLog struct {
 	t       *testing.T
 	f       *fsm.FSM
 	now     int64
+	format  uint64 // of the requests; 0 = the newest
 	waiters uint64
 	entries [][]byte
 	results [][][]byte
@@ -32,8 +34,13 @@ type sqlCall struct {
 }
 
 func newSQLLog(t *testing.T) *sqlLog {
-	l := &sqlLog{t: t, now: storeTime, f: opened(t, onDisk(t.TempDir()))}
-	l.do(sqlExec("CREATE TABLE t(a)"))
+	return newSQLLogOf(t, record.FormatVersioned, onDisk(t.TempDir()))
+}
+
+// newSQLLogOf returns a log with the table t, whose requests have a format.
+func newSQLLogOf(t *testing.T, format uint64, cfg fsm.Config) *sqlLog {
+	l := &sqlLog{t: t, now: storeTime, format: format, f: opened(t, cfg)}
+	l.complete(format, sqlExec("CREATE TABLE t(a)"))
 	return l
 }
 
@@ -62,8 +69,11 @@ const (
 func (l *sqlLog) call(r record.Record, waitMS int64) *sqlCall {
 	l.waiters++
 	c := &sqlCall{Queued: record.Queued{
-		Waiter: l.waiters, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: record.FormatVersioned, Record: record.Encode(r)}),
+		Waiter: l.waiters, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: cmp.Or(l.format, record.FormatVersioned), Record: record.Encode(r)}),
 	}}
+	if step, ok := r.(*record.SQLStep); ok && step.Op == record.StepCommit {
+		c.Progress.Done = l.settled(step.Transaction, false)
+	}
 	c.later, _ = l.f.SQLWaiters().Expect(c.Waiter)
 	return c
 }
@@ -81,7 +91,9 @@ func (c *sqlCall) done() *record.Result {
 
 func (l *sqlLog) apply(records ...interface{ Append([]byte) []byte }) {
 	l.t.Helper()
-	l.entries = append(l.entries, entry(l.now, records...))
+	e, _ := record.DecodeEntry(entry(l.now, records...))
+	l.f.Prepare(&e)
+	l.entries = append(l.entries, e.Append(nil))
 	results, err := l.f.Apply(uint64(len(l.entries)), 1, l.entries[len(l.entries)-1])
 	if err != nil {
 		l.t.Fatal(err)
@@ -103,13 +115,26 @@ func (l *sqlLog) do(r record.Record) *sqlCall {
 	return c
 }
 
-// advance returns what a leader would propose, without waiting for a slow request.
-func (l *sqlLog) advance() *record.SQLAdvance {
+// advance waits for a slow request, and returns what a leader would propose.
+func (l *sqlLog) advance() record.Record {
 	a := l.f.SQLTransactions().Agenda(l.now, 0)
+	for ; a.Slow != nil && a.Slow.Busy; a = l.f.SQLTransactions().Agenda(l.now, 0) {
+		<-a.Slow.Changed
+	}
+	if a.Abort != nil {
+		return a.Abort
+	}
 	if a.Slow != nil {
 		a.Advance.Ends = append(a.Advance.Ends, a.SlowEnd)
 	}
 	return &a.Advance
+}
+
+// settled waits for the steps of a transaction, and returns what its commit says about them.
+func (l *sqlLog) settled(id uint64, withDrafts bool) record.Optional {
+	h := l.f.SQLTransaction(id, nil)
+	h.Wait(l.t.Context())
+	return h.Done(withDrafts)
 }
 
 // list returns the rows of t as a transaction sees them, or with id 0 the committed ones.
@@ -241,8 +266,14 @@ func TestWorkOnWholeTablesIsSlow(t *testing.T) {
 // row by its key does not. Records of an older format stay where they were.
 func TestSearchesAreSlow(t *testing.T) {
 	t.Parallel()
-	l := newSQLLog(t)
-	asScript(l, record.FormatVersioned, `CREATE TABLE long(id INTEGER PRIMARY KEY, body, n);
+	for format := uint64(releasedFormat); format <= record.FormatVersioned; format++ {
+		testSearchesAreSlow(t, format)
+	}
+}
+
+func testSearchesAreSlow(t *testing.T, format uint64) {
+	l := newSQLLogOf(t, format, onDisk(t.TempDir()))
+	asScript(l, format, `CREATE TABLE long(id INTEGER PRIMARY KEY, body, n);
 		INSERT INTO long SELECT value, zeroblob(100000), value FROM generate_series(1, 20);
 		CREATE TABLE wide AS SELECT zeroblob(3000) FROM generate_series(1, 200);
 		CREATE TABLE many AS SELECT value a FROM generate_series(1, 15000);
@@ -273,12 +304,10 @@ func TestSearchesAreSlow(t *testing.T) {
 		"INSERT INTO f(f, rowid, a) VALUES('delete',9,'')": false,
 		"DELETE FROM r WHERE id = 1":                       false,
 	} {
-		for _, format := range []uint64{releasedFormat, record.FormatVersioned} {
-			before := len(l.entries)
-			l.complete(format, sqlExec(sql))
-			if got := len(l.entries) > before+1; got != (slow && format != releasedFormat) {
-				t.Errorf("%s, format %d: slow is %t", sql, format, got)
-			}
+		before := len(l.entries)
+		l.complete(format, sqlExec(sql))
+		if got := len(l.entries) > before+1; got != (slow && format != releasedFormat) {
+			t.Errorf("%s, format %d: slow is %t", sql, format, got)
 		}
 	}
 }
@@ -319,6 +348,7 @@ func TestCommitDoesNotWaitForAStep(t *testing.T) {
 	l := newSQLLog(t)
 	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
 	l.do(sqlStep(id, record.StepExec, "INSERT INTO t VALUES(1)"))
+	first := l.settled(id, false).Value
 	l.do(sqlStep(id, record.StepExec, "INSERT INTO t VALUES(2)"))
 	commit := func(done uint64) *record.Result {
 		c := l.call(&record.Idempotent{Key: []byte("k"), Record: record.Encode(sqlStep(id, record.StepCommit, ""))}, 1000)
@@ -332,10 +362,10 @@ func TestCommitDoesNotWaitForAStep(t *testing.T) {
 	if res := foreign.done(); !fault.Is(res.Fault, fault.TransactionEnded) {
 		t.Errorf("of another owner: %+v", res)
 	}
-	if res := commit(1); !sqltx.IsUnsettled(res) || l.list(l.f, 0) != "" {
+	if res := commit(first); !sqltx.IsUnsettled(res) || l.list(l.f, 0) != "" {
 		t.Errorf("after one of two steps: %+v", res)
 	}
-	if res := commit(2); res.Fault != nil || l.list(l.f, 0) != "1 2" {
+	if res := commit(l.settled(id, false).Value); res.Fault != nil || l.list(l.f, 0) != "1 2" {
 		t.Errorf("after both: %+v", res)
 	}
 	if res := commit(0); res.Fault != nil || !res.Replayed {

@@ -79,7 +79,7 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 	return record.Result{}, fault.New(fault.Timeout, "the request ended before its outcome was known")
 }
 
-func (q *sqlQueue) advance(ctx context.Context, a *record.SQLAdvance) (ok bool) {
+func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, advanceTimeout)
 	defer cancel()
 	_, err := q.replicate(ctx, record.Encode(a))
@@ -89,7 +89,7 @@ func (q *sqlQueue) advance(ctx context.Context, a *record.SQLAdvance) (ok bool) 
 	return err == nil
 }
 
-// run ends idle transactions, completes slow requests and resumes waiting ones.
+// run ends idle transactions, completes or aborts slow requests and resumes waiting ones.
 func (q *sqlQueue) run(ctx context.Context) {
 	table := q.store.SQLTransactions()
 	var term uint64 // in which this node was last seen to lead
@@ -122,8 +122,11 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 	now := q.store.Now()
 	a := q.store.SQLTransactions().Agenda(now, since)
 	var progressed <-chan struct{}
+	var proposal record.Record = &a.Advance
 	switch {
 	case a.Slow == nil:
+	case a.Abort != nil:
+		a.Due, proposal = true, a.Abort
 	case a.Slow.Busy:
 		progressed = a.Slow.Changed
 	default:
@@ -134,7 +137,7 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 	if !a.Due {
 		return time.Duration(min(a.Next-now, expireMaxSleep.Milliseconds())) * time.Millisecond, progressed
 	}
-	if !q.advance(ctx, &a.Advance) {
+	if !q.advance(ctx, proposal) {
 		task.Sleep(ctx, advanceRetry)
 	}
 	return 0, nil

@@ -130,10 +130,14 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 			return record.Result{}, err
 		}
 	}
-	t.advance(a.Position, a.Drafts)
-	if a.Ended {
+	if a.Exceeded {
+		if err := t.logExcess(ctx); err != nil {
+			return record.Result{}, err
+		}
+	} else if a.Ended {
 		t.abort(ctx)
 	}
+	t.advance(a.Position, a.Drafts)
 	if a.Result.Fault != nil {
 		return a.Result, a.Result.Fault.At(a.Result.Offset)
 	}
@@ -217,7 +221,11 @@ func (t *SQLTransaction) Query(
 		return res, offset, nil
 	}
 	f := t.s.fault(ctx, err)
-	if ctx.Err() == nil && sqlite.ExceedsLimit(f) {
+	if t.local().Progress().Excess != nil {
+		if err := t.logExcess(ctx); err != nil {
+			return record.SQLResult{}, offset, t.s.n.readFault(err)
+		}
+	} else if ctx.Err() == nil && sqlite.ExceedsLimit(f) {
 		t.abort(ctx)
 	}
 	return record.SQLResult{}, offset, f.At(offset)
@@ -269,6 +277,26 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 // abort frees the lock of a transaction that cannot commit. If that fails, its timeout does it.
 func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil) }
 
+// logExcess rolls back a transaction that has exceeded a limit on this node. The client must not be told of the
+// limit unless logExcess succeeds, because another node may have run the statement and can still commit it.
+func (t *SQLTransaction) logExcess(ctx context.Context) error {
+	_, err := t.Rollback(ctx, nil)
+	if err == nil || fault.Is(err, fault.TransactionEnded) {
+		return err
+	}
+	return fault.New(fault.Timeout,
+		"the transaction has exceeded a limit on this node, but its rollback is not confirmed: %v", err)
+}
+
+// commitRefusal returns the error for the commit of a transaction that was rolled back for an excess.
+func commitRefusal(excess *sqlite.Excess) *fault.Error {
+	if excess.Op == record.StepCheck {
+		return excess.Result.Fault
+	}
+	return fault.New(fault.TransactionEnded,
+		"an earlier statement has rolled the transaction back: %s", excess.Result.Fault.Message)
+}
+
 // Rollback ends the transaction without an effect.
 func (t *SQLTransaction) Rollback(ctx context.Context, w *Write) (offset uint64, err error) {
 	res, err := t.propose(ctx, record.StepRollback, nil, w)
@@ -282,7 +310,14 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 		w = &Write{}
 	}
 	for {
-		w.progress.Done = record.Some(uint64(t.settle(ctx)))
+		t.settle(ctx)
+		if excess := t.local().Progress().Excess; excess != nil {
+			// If the rollback fails, an earlier attempt may have committed, which the step below finds out.
+			if offset, err := t.Rollback(ctx, nil); err == nil {
+				return offset, commitRefusal(excess).At(offset)
+			}
+		}
+		w.progress.Done = t.local().Done(!t.After.IsZero())
 		res, err := t.step(ctx, record.StepCommit, nil, w)
 		if !sqltx.IsUnsettled(&res) || !task.Sleep(ctx, lanePoll) {
 			return res.Offset, err
@@ -291,22 +326,19 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 }
 
 // settle lets the members finish the work of the transaction, so that they do not have to wait for
-// it when they apply the commit. It returns the number of steps that have run.
-func (t *SQLTransaction) settle(ctx context.Context) (done int) {
+// it when they apply the commit.
+func (t *SQLTransaction) settle(ctx context.Context) {
 	local := t.local()
 	before := local.Progress()
 	if !before.Busy && !before.Unchecked && before.Took < sqlite.LongStep {
-		return before.Done
+		return
 	}
 	defer t.keepAlive(ctx)()
 	// The check also ends the drafts, which apply would have to undo.
 	if p, ok := local.Wait(ctx); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
 		_, _ = t.step(ctx, record.StepCheck, nil, nil) // the commit has the same error
 	}
-	p, ok := local.Wait(ctx)
-	if !ok {
-		return before.Done
+	if p, ok := local.Wait(ctx); ok {
+		awaitLanes(ctx, t.s.n.Members, p.Took)
 	}
-	awaitLanes(ctx, t.s.n.Members, p.Took)
-	return p.Done
 }

@@ -50,6 +50,7 @@ const (
 	KindBounds               Kind = 37
 	KindDocIndex             Kind = 38
 	KindNoop                 Kind = 39
+	KindSQLAbort             Kind = 40
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -67,7 +68,7 @@ const (
 //	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
 //	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
 //	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
-//	9: KindNoop, Entry.Stamp, Entry.Schedule
+//	9: KindNoop, KindSQLAbort, Entry.Stamp, Entry.Schedule
 const Format = 9
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
@@ -129,6 +130,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 
 	KindSQLBegin:   {name: "SQLBegin", format: since(7), result: withTransaction, sql: true, frees: always, versioned: always},
 	KindSQLStep:    {name: "SQLStep", format: since(7), result: withCount | withIndex, sql: true, frees: stepFrees, versioned: always},
+	KindSQLAbort:   {name: "SQLAbort", format: since(FormatScheduled), result: headerOnly, frees: always},
 	KindSQLAdvance: {name: "SQLAdvance", format: since(7), result: headerOnly, frees: always},
 
 	KindChecksum:  {name: "Checksum", format: formatOfChecksum, result: withIndex, frees: always},

@@ -18,7 +18,9 @@ const FormatDrafts = 8
 // the attempts of a request. Layout: if After is set, that, the number of drafts, and of each its
 // position, op and data; then Done if it is set.
 type SQLProgress struct {
-	Done   Optional    // for a commit: how many steps its node had run
+	// Done is set for a commit. It is the Chain of the last step that the proposing node has run within the
+	// limits. For a transaction from before FormatScheduled, it is the number of steps that the node has run.
+	Done   Optional
 	After  SQLPosition // of the last step that the client has a result of; zero = it does not tell
 	Drafts []SQLDraft  // in order; only with After
 }

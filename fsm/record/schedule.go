@@ -43,3 +43,29 @@ func (r *Reader) schedule() (s Schedule) {
 	}
 	return s
 }
+
+// SQLAbort refuses a slow request that the leader could not finish, usually because it exceeded a limit there. It
+// is not a request of a client. Layout: kind, transaction, step, result as a byte string.
+type SQLAbort struct {
+	Transaction uint64
+	Step        uint64 // how many SQL records of the request precede the refused record
+	Refusal     []byte // the encoded Result of the refused record
+}
+
+// Append appends the encoded record to dst.
+func (a *SQLAbort) Append(dst []byte) []byte {
+	dst = AppendUint(append(dst, byte(KindSQLAbort)), a.Transaction)
+	dst = AppendUint(dst, a.Step)
+	return AppendBytes(dst, a.Refusal)
+}
+
+func (a *SQLAbort) validate() error { return nil }
+func (a *SQLAbort) size() int       { return overhead + len(a.Refusal) }
+
+// DecodeSQLAbort parses a record of KindSQLAbort. Refusal is a slice of rec.
+func DecodeSQLAbort(rec []byte) (SQLAbort, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindSQLAbort)
+	a := SQLAbort{Transaction: r.Uint("transaction"), Step: r.Uint("step"), Refusal: r.Bytes("refusal")}
+	return a, r.Done("abort")
+}

@@ -14,6 +14,8 @@ func stampSamples() []sample {
 	return []sample{
 		entrySample("stamp", record.Entry{Time: sampleTime, Stamp: stamp, Records: [][]byte{{5}}}),
 		entrySample("schedule", record.Entry{Time: sampleTime, Lag: 3, Stamp: stamp, Schedule: schedule}),
+		sampleOf("abort", record.SQLAbort{Transaction: 1 << 63, Step: 2, Refusal: []byte{1, 2}}, record.DecodeSQLAbort),
+		sampleOf("result of an abort", record.Result{Kind: record.KindSQLAbort, Offset: 300}, record.DecodeResult),
 		sampleOf("noop", record.Noop{}, record.DecodeNoop),
 		sampleOf("result of a noop", record.Result{Kind: record.KindNoop, Offset: 300}, record.DecodeResult),
 	}

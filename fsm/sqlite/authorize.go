@@ -26,6 +26,7 @@ type authorizer struct {
 	client      bool         // the statement is a client's, not an internal one
 	inRecord    bool         // it is compiled while a record runs
 	format      uint64       // of that record
+	quota       *quota       // stops the compiler at the deadline of a rehearsal
 	querying    bool         // it is a query on the connection that writes
 	validating  bool         // it is compiled only to validate it for the writer
 	script      bool         // it is part of a script, which may do more
@@ -113,6 +114,9 @@ func (a *authorizer) authorize(
 ) sqlite3.AuthorizerReturnCode {
 	if action == sqlite3.AUTH_SELECT && a.onSelect != nil {
 		a.onSelect()
+	}
+	if a.client && a.quota.overdue() {
+		return a.deny(errSlow)
 	}
 	if a.querying && a.client {
 		return a.authorizeRead(action, name3rd, name4th, schema, inner)

@@ -53,7 +53,7 @@ type changeLog struct {
 func (l *changeLog) begin(op operation) {
 	l.all = record.SQLChanges{}
 	l.keyed = op.format >= record.FormatSQLKeys
-	l.digests = op.format >= record.FormatStamps
+	l.digests = op.format >= record.FormatStamps && !op.quota.rehearses()
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}

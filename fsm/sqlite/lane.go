@@ -37,9 +37,10 @@ type Step struct {
 
 // Lane runs the steps of one transaction on the writing connection, on a goroutine beside apply.
 // Their results depend only on the committed database and the steps, so they are the same on every
-// node, whenever it runs them. Its exported methods are safe for concurrent use.
+// node, whenever it runs them, unless there is an Excess. Its exported methods are safe for concurrent use.
 type Lane struct {
 	slowRequest bool // its steps are the records of one request, not those of a client's transaction
+	approved    bool // its steps run without limits on their cost
 
 	readers *readers
 	ctx     context.Context // ends with the lane
@@ -68,10 +69,19 @@ type Outcome struct {
 	Result []byte     // an encoded record.Result; nil = it is no longer kept
 	Types  [][]string // declared types of the columns of each statement, which Result omits
 	Ended  bool       // the transaction is rolled back
+	Excess *Excess    // set if this step or an earlier step has exceeded a limit on this node
 
 	changes   *record.SQLChanges // only for the steps of a slow request
 	needed    bool               // apply will read Result, which is that of a slow request
 	unchecked bool               // foreign keys were off, so the commit must check all tables
+}
+
+// Excess describes the step at which a lane has exceeded a limit on its cost. Another node may not have reached
+// that limit, so only the log can turn it into a result. An Excess is immutable.
+type Excess struct {
+	Step   uint64 // how many steps precede it
+	Op     record.SQLStepOp
+	Result record.Result // the refusal
 }
 
 func newLane(readers *readers, steps []Step) *Lane {
@@ -134,6 +144,7 @@ type Progress struct {
 	Busy      bool          // there are steps to run
 	Unchecked bool          // the commit needs a record.StepCheck of all tables
 	Took      time.Duration // of all steps so far
+	Excess    *Excess       // nil while all steps have kept the limits
 	Changed   <-chan struct{}
 }
 
@@ -142,10 +153,15 @@ func (l *Lane) Progress() Progress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(l.outcomes)
+	var last Outcome
+	if n > 0 {
+		last = l.outcomes[n-1]
+	}
 	return Progress{
 		Done:      n,
 		Busy:      n < len(l.steps) && l.err == nil,
-		Unchecked: n > 0 && l.outcomes[n-1].unchecked,
+		Unchecked: last.unchecked,
+		Excess:    last.Excess,
 		Took:      l.took,
 		Changed:   l.changed,
 	}

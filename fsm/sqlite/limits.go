@@ -2,15 +2,17 @@ package sqlite
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Limits that are the same on every node: they are part of the meaning of a record and
-// must not be configurable.
+// The limits of a record. The limits on values and results are part of its meaning, and must not be configurable.
+// approval.go describes how the limits on steps and growth apply.
 const (
 	// maxLength is the maximum size of a value, a row and a statement in bytes.
 	maxLength = 2 << 20
@@ -21,7 +23,7 @@ const (
 	// seconds of one core, or up to ten if it writes rows.
 	maxSteps = 100_000_000
 	// maxRepeated is how many steps an entry may repeat after rollbacks. Once it is exceeded,
-	// the remaining records of the entry are refused.
+	// the remaining records of the entry are refused, if they are older than record.FormatScheduled.
 	maxRepeated = maxSteps / 5
 	// maxRows and maxRowBytes limit what the statements of a record return.
 	maxRows     = 10_000
@@ -53,7 +55,7 @@ type budget struct {
 	checkGrowth func() error // for writes: returns an error if the tables have grown too much
 	growthErr   error        // the error of checkGrowth
 
-	// Only for writes within apply.
+	// Only for writes.
 	quota *quota
 	host  *host
 
@@ -70,9 +72,45 @@ func newBudget() *budget {
 	}
 }
 
+// newBudget returns a budget for internal statements, which also ends with a lane.
+func (w *writer) newBudget() *budget {
+	left := newBudget()
+	left.Context = w.ctx
+	if w.approved {
+		left.lift()
+	}
+	return left
+}
+
+// recordBudget returns the budget for the statements of a request.
+func (w *writer) recordBudget(format uint64) *budget {
+	left := newBudget()
+	if format >= record.FormatScheduled {
+		left.setSteps(w.scaled(maxSteps))
+	}
+	return left
+}
+
+// scaled returns the number of steps at which the meter of this node reaches a limit.
+func (w *writer) scaled(limit int) int {
+	if w.meterScale == nil {
+		return limit
+	}
+	return int(float64(limit) / w.meterScale())
+}
+
+// setSteps replaces the number of steps that are left.
+func (b *budget) setSteps(steps int) { b.steps, b.checks = steps, steps/progressSteps+1 }
+
+// lift removes the limits on steps and growth.
+func (b *budget) lift() {
+	b.setSteps(math.MaxInt / 2)
+	b.checkGrowth = nil
+}
+
 // Err implements context.Context.
 func (b *budget) Err() error {
-	if b.checks--; b.checks < 0 {
+	if b.checks--; b.checks < 0 || b.quota.overdue() {
 		return context.DeadlineExceeded
 	}
 	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress(b.host.progressCost()) {

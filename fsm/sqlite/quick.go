@@ -2,17 +2,16 @@ package sqlite
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// A request first runs within apply, where it delays all other writes. If it needs more than
-// quickSteps, it is undone, and runs again in a Lane. All nodes must decide alike, so only steps
-// that are exactly the same everywhere count: those of the client's statements and their triggers,
-// and those of the meter. The statements of virtual tables do not count, because they depend on
-// what a connection has cached.
+// SQL that runs within apply delays all other writes. A quota stops a request that needs more than quickSteps, so
+// that it runs in a Lane instead. It counts the steps of the client's statements and their triggers, and the steps
+// of the meter. A Rehearsal also has a deadline, which covers the work that no step counts, such as compiling.
 const (
 	// quickSteps is about 10 ms of work.
 	quickSteps = 150_000
@@ -23,13 +22,16 @@ const (
 // errSlow refuses a record that exceeds quickSteps. It does not reach clients.
 var errSlow = fault.New(fault.Overloaded, "the statement continues in the background")
 
-// quota counts the steps of a request that runs within apply. A nil quota has no limit.
+// quota counts the steps of a request. A nil quota has no limit.
 type quota struct {
-	used    int
-	running int // lower bound of the steps of the current statement
+	used     int
+	running  int       // lower bound of the steps of the current statement
+	deadline time.Time // zero outside a rehearsal
 }
 
-func (q *quota) exceeded() bool { return q != nil && q.used > quickSteps }
+func (q *quota) rehearses() bool { return q != nil && !q.deadline.IsZero() }
+func (q *quota) overdue() bool   { return q.rehearses() && time.Now().After(q.deadline) }
+func (q *quota) exceeded() bool  { return q != nil && q.used > quickSteps || q.overdue() }
 
 // spend counts steps, and returns errSlow if there are too many.
 func (q *quota) spend(steps int) error {
@@ -85,15 +87,3 @@ func hidesWork(s *record.SQLStatement) bool {
 	}
 	return s.Action == record.SQLForeignKeysOff // all tables are checked at the end
 }
-
-// Quickly calls apply with a Runner that has a quota of steps. It reports whether that was
-// exceeded; the record was then refused.
-func (s *Store) Quickly(apply func(Runner)) (exceeded bool) {
-	q := &quota{}
-	apply(Runner{s: s, quota: q})
-	s.entry.steps += q.used
-	return q.exceeded()
-}
-
-// EntryIsFull reports whether the current entry has run as much SQL as it may.
-func (s *Store) EntryIsFull() bool { return s.entry.steps > quickSteps }

@@ -167,6 +167,7 @@ func TestOutOfMemory(t *testing.T) {
 func TestRepeatedWorkIsLimited(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
+	r.format = record.FormatScheduled - 1 // in later formats, the rehearsal limits the work of an entry
 	r.must(sql("CREATE TABLE t(a UNIQUE)"), sql("INSERT INTO t VALUES (0)"))
 	records := [][]byte{sql("INSERT INTO t SELECT sum(value) FROM generate_series(1, 1000000)")} // 5 million steps
 	for range 50 {

@@ -194,6 +194,17 @@ func (w *writer) attach(keep bool) error {
 		return w.reconnect()
 	}
 	w.log.invalidate()
+	return w.rollbackAll()
+}
+
+// forgetOperations is called at the end of a transaction, when its operations need not be repeated anymore.
+func (w *writer) forgetOperations() {
+	clear(w.done)
+	w.done, w.mark, w.marked, w.repeated = w.done[:0], -1, false, 0
+}
+
+// rollbackAll rolls the transaction back, and begins the next one.
+func (w *writer) rollbackAll() error {
 	if !w.c.db.GetAutocommit() {
 		if err := recovering(func() error { return w.c.exec("ROLLBACK") }); err != nil {
 			return w.reconnect()

@@ -4,12 +4,17 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Runner runs the SQL records of one request. It is used by the writer, within one entry.
 type Runner struct {
 	s     *Store
 	quota *quota // nil = none
+
+	approved bool   // see Store.Approved
+	seed     uint64 // see nextSeed
+	declined *bool  // see Store.Decline
 
 	// joined is set if the records have run in a lane. outcomes has the results that Exec has yet to return.
 	joined   bool
@@ -29,6 +34,10 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 	if err != nil {
 		return record.Result{}, err
 	}
+	if r.declined != nil {
+		*r.declined = true
+		return record.Result{Kind: x.Kind(), Offset: c.Offset, Fault: errSlow}, nil
+	}
 	return r.s.stage(c, index, rec, r.quota, func(seed uint64) (record.Result, *record.SQLChanges, error) {
 		switch {
 		case r.joined:
@@ -37,14 +46,30 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 			busy := refuse("other statements return too much at the moment")
 			return record.Result{Kind: x.Kind(), Fault: busy}, nil, nil
 		}
-		all, f, err := r.s.w.exec(operation{
-			x: &x, format: c.Format, now: c.Time, seed: seed, shared: r.shared, quota: r.quota, counters: r.counters,
-		})
-		if r.shared != nil && c.Format >= record.FormatSQLCounters {
-			r.counters = all.counters
+		if r.approved {
+			seed = r.nextSeed()
 		}
+		all, f, err := r.run(&x, c.Format, c.Time, seed)
 		return all.result(&x, f), all.changes, err
 	})
+}
+
+// run runs a record on the writer.
+func (r *Runner) run(x *record.SQLExec, format uint64, now int64, seed uint64) (execResult, *fault.Error, error) {
+	all, f, err := r.s.w.exec(operation{
+		x: x, format: format, now: now, seed: seed,
+		shared: r.shared, quota: r.quota, counters: r.counters, approved: r.approved,
+	})
+	if r.shared != nil && format >= record.FormatSQLCounters {
+		r.counters = all.counters
+	}
+	return all, f, err
+}
+
+// nextSeed returns the seed for the next record of a request that is rehearsed or approved.
+func (r *Runner) nextSeed() uint64 {
+	r.seed = Seed(r.seed, 0)
+	return r.seed
 }
 
 // nextOutcome returns the result that the next record has had in the lane.

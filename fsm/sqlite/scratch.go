@@ -41,6 +41,7 @@ type scratch struct {
 	name       string                              // the engine's name for this VFS
 	path       string                              // of the database file; empty = in memory
 	checkSpace func(bytes int64, frees bool) error // nil = no check
+	unlimited  bool                                // maxScratch does not apply
 	used       int64                               // bytes in sorters and temporary tables
 	checked    int64                               // how much of it checkSpace has allowed
 	refused    error                               // the error of checkSpace
@@ -86,7 +87,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 // reserve accounts for more bytes, and returns an error if they exceed a limit.
 func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
-	if s.used > maxScratch {
+	if s.used > maxScratch && !s.unlimited {
 		s.refused = refuseAs(sqlite3.FULL, "the statement sorts or sets aside more than %d MiB", maxScratch>>20)
 	} else if s.checkSpace != nil && s.used > s.checked {
 		if s.refused = s.checkSpace(spaceStep, false); s.refused == nil {
@@ -101,6 +102,9 @@ func (s *scratch) reserve(bytes int64) error {
 
 // refusal returns the reason for which a statement failed with NOLFS.
 func (s *scratch) refusal() *fault.Error {
+	if s.refused == nil {
+		return nil
+	}
 	var f *fault.Error
 	errors.As(s.refused, &f)
 	s.refused = nil

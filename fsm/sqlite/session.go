@@ -16,6 +16,9 @@ type session struct {
 	// for the transaction of a client.
 	shared   *budget
 	counters counters
+	approved bool   // see Lane.approved
+	steps    uint64 // how many steps have run
+	excess   *Excess
 	ended    bool
 	effect   effect
 	marks    []effect // at each savepoint
@@ -29,6 +32,9 @@ type effect struct {
 
 // run runs a step. An error is a local failure.
 func (s *session) run(step *Step) (o Outcome, err error) {
+	if s.approved && step.Op != record.StepExec { // the writer lifts the limits for a record
+		defer s.w.liftLimits()()
+	}
 	res := record.Result{Kind: record.KindSQLExec}
 	switch {
 	case s.ended:
@@ -41,7 +47,14 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
 	}
-	o.Result, o.Ended = res.Append(nil), s.ended
+	if err == nil && step.Format >= record.FormatScheduled && exceedsCost(res.Fault) {
+		if s.approved {
+			return o, errCannotFollow(res.Fault)
+		}
+		s.excess = &Excess{Step: s.steps, Op: step.Op, Result: res}
+	}
+	s.steps++
+	o.Result, o.Ended, o.Excess = res.Append(nil), s.ended, s.excess
 	for i := range res.SQL {
 		o.Types = append(o.Types, res.SQL[i].Types)
 	}
@@ -75,7 +88,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	keys := s.w.keys
 	all, f, err := s.w.exec(operation{
 		x: &x, format: step.Format, now: step.Time, seed: step.Seed,
-		counters: s.counters, shared: s.shared, open: s.shared == nil,
+		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
 	})
 	res := all.result(&x, f)
 	if f != nil || err != nil {
@@ -120,7 +133,7 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	c.authorizer.querying, c.scratch.checkSpace = true, s.w.location.checkSpace
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err := r.queryAt(ctx, q)
-	c.authorizer.querying, c.scratch.checkSpace = false, nil
+	c.authorizer.querying, c.scratch.checkSpace, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must leave no trace. An error, such as a full disk,
 	// may have ended the transaction.
 	if r.c == nil || c.host.ioErr != nil || c.host.isDoomed() || c.db.GetAutocommit() {

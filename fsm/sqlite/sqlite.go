@@ -3,16 +3,18 @@
 //
 // Statements are replicated and run on every node. Everything that a statement can observe
 // must therefore be the same everywhere: the version of the engine; the clock, the time zone
-// and random numbers, which come from the entry; the limits, which are constants; and the
+// and random numbers, which come from the entry; the limits on values and rows; and the
 // counters of a connection, which are reset for each record. The sqlite3 program can read the
 // file.
 //
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
 //	runner.go                                    the records of one request
-//	statement.go, fulltext.go                    one statement of a record
+//	statement.go, fulltext.go, views.go          one statement of a record
 //	failure.go, filehooks.go                     which errors are refusals, and which stop the node
 //	rollback.go                                  undoing records, and repeating the others
-//	quick.go, search.go                          which requests are too slow for apply
+//	rehearsal.go, quick.go, search.go            which requests are too slow for apply
+//	approval.go                                  running what another node has measured
+//	legacy.go                                    logs in which every node measured
 //	transaction.go, lane.go, session.go          transactions that span entries, beside apply
 //	pin.go                                       earlier versions, for transactions that only read
 //	temporary.go                                 the temporary objects of a transaction
@@ -22,9 +24,9 @@
 //	validate.go                                  checks before the log
 //	scriptexec.go, foreignkeys.go                results of a script; foreign keys
 //	host.go, scratch.go                          deterministic time, randomness and temporary files
-//	limits.go, work.go, meter.go                 deterministic accounting of a statement's work
+//	limits.go, work.go, meter.go                 the accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
-//	primarykey.go                                the keys of those rows
+//	primarykey.go, rowdigest.go                  the keys of those rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
 //	readercache.go                               the memory of their connections
@@ -67,7 +69,12 @@ type Config struct {
 	// Readers is how many queries may run concurrently, each with FilesPerReader open files.
 	// Others wait. 0 = 64.
 	Readers int
-	Logger  *slog.Logger
+	// MeterScale lets a test distort the meter. The steps of each measured request are multiplied by its result.
+	// It may be nil.
+	MeterScale func() float64
+	// RehearsalTime is the duration after which a request counts as slow. 0 = LongStep.
+	RehearsalTime time.Duration
+	Logger        *slog.Logger
 }
 
 // Store is the SQL database of a node.
@@ -112,6 +119,9 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Readers == 0 {
 		cfg.Readers = defaultReaders
 	}
+	if cfg.RehearsalTime == 0 {
+		cfg.RehearsalTime = LongStep
+	}
 	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
 	exists, err := s.location.prepare()
 	if err == nil {
@@ -147,6 +157,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
+	w.meterScale = s.cfg.MeterScale
 	newest, err := w.lastPosition()
 	if err != nil {
 		return errors.Join(err, w.close())
@@ -168,6 +179,8 @@ func (s *Store) Start() error {
 	if s.replayUntil == 0 {
 		return nil
 	}
+	s.replayUntil = 0
+	s.replaying.Store(false)
 	if err := s.replaceDatabase(s.location.remove); err != nil {
 		return fmt.Errorf("sqlite: start: %w", err)
 	}

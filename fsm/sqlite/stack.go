@@ -11,11 +11,13 @@ import (
 // guardEngine. They are many, because a frame need not touch its memory.
 const (
 	stackBytes = 1 << 20
-	guardBytes = 1 << 20
-	stackAlign = 64 << 10 // the largest page size
+	// stackReserve lies above the stack, and only approved records use it.
+	stackReserve = stackBytes
+	guardBytes   = 1 << 20
+	stackAlign   = 64 << 10 // the largest page size
 	// stackSpace is the address space, of which a connection uses little. It begins with padding, because
 	// the search for the end of a string reads beyond it.
-	stackSpace = stackAlign + guardBytes + stackBytes
+	stackSpace = stackAlign + guardBytes + stackBytes + stackReserve
 
 	// maxDepth is the maximum depth of an expression, and maxShallowDepth that on the engine's own stack.
 	maxDepth        = 1000
@@ -34,7 +36,7 @@ func (h *host) enlargeStack() error {
 	if err := syscall.Mprotect(h.env.Buf[at+stackAlign:][:guardBytes], syscall.PROT_NONE); err != nil {
 		return err
 	}
-	h.otherStack = int32(at + stackSpace)
+	h.otherStack = int32(at + stackSpace - stackReserve)
 	h.swapStacks()
 	return nil
 }

@@ -133,10 +133,18 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if meter.steps > left.steps && w.format >= formatMeterFirst {
 		return errSteps
 	}
+	if w.format >= record.FormatScheduled { // a virtual table may have replaced or ignored the error of a limit
+		if left.checks < 0 {
+			return errSteps
+		}
+		if refused := w.c.scratch.refusal(); refused != nil {
+			return refused
+		}
+	}
 	if err != nil {
 		return err
 	}
-	if err := w.checkGrowth(); err != nil {
+	if err := w.checkGrowth(); err != nil && !w.approved {
 		return err
 	}
 	return left.spend(w.c.host.steps() + meter.steps)

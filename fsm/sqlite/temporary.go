@@ -1,6 +1,9 @@
 package sqlite
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // The transaction of a client may have temporary objects. It holds the write lock, so they belong to the
 // connection that writes. That is replaced at the end of the transaction, which drops them in constant time.
@@ -14,12 +17,17 @@ const maxTemporary = 512 << 20
 // useTemporary is called before a statement that concerns temporary objects.
 func (w *writer) useTemporary(s *statement) error {
 	w.temporary = true
-	if !s.schema {
+	pages := maxTemporary / pageSize
+	if w.approved {
+		pages = math.MaxInt32
+	}
+	if !s.schema && pages == w.temporaryPages {
 		return nil
 	}
+	w.temporaryPages = pages
 	w.c.authorizer.inRecord = false // it would refuse the pragma
 	defer func() { w.c.authorizer.inRecord = true }()
-	return w.c.db.Exec(fmt.Sprintf("PRAGMA temp.max_page_count=%d", maxTemporary/pageSize))
+	return w.c.db.Exec(fmt.Sprintf("PRAGMA temp.max_page_count=%d", pages))
 }
 
 // dropTemporary replaces the connection, and begins the next transaction.

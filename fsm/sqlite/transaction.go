@@ -45,9 +45,9 @@ func (s *Store) StartLane() error {
 			return s.fatal(err)
 		}
 	}
-	session := &session{w: s.w}
+	session := &session{w: s.w, approved: s.lane.approved}
 	if s.lane.slowRequest {
-		session.shared = newBudget()
+		session.shared = s.w.recordBudget(s.lane.steps[0].Format)
 	}
 	s.w.detach(s.lane.ctx)
 	s.lane.start(session)
@@ -68,11 +68,16 @@ func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
 // joinLane waits for all steps and closes the lane. The changes stay in the transaction of the
 // current entry. It returns nil during a replay.
 func (s *Store) joinLane() (*session, []Outcome, error) {
-	l := s.lane
 	s.entry.steps = quickSteps + 1 // after an interrupt, a later record would repeat all steps
-	if l.done != nil {
-		l.finish()
+	if s.lane.done != nil {
+		s.lane.finish()
 	}
+	if s.lane.Progress().Excess != nil {
+		if err := s.rerunApproved(); err != nil {
+			return nil, nil, err
+		}
+	}
+	l := s.lane
 	session, err := s.closeLane()
 	return session, l.outcomes, err
 }

@@ -54,6 +54,10 @@ type writer struct {
 	temporary bool   // the current transaction may have temporary objects
 	format    uint64 // of the last record
 
+	temporaryPages int            // the limit that useTemporary has set
+	approved       bool           // see liftLimits
+	meterScale     func() float64 // see Config.MeterScale
+
 	// While a Lane has the writer, ctx is that of the lane, and a transaction that SQLite rolls
 	// back is not repeated, but aborted.
 	ctx      context.Context
@@ -71,6 +75,7 @@ type operation struct {
 	seed     uint64   // of its random numbers
 	shared   *budget  // shared by several records; nil = it has its own
 	quota    *quota   // nil = none
+	approved bool     // it has been measured, and runs without limits on its cost
 	open     bool     // the transaction goes on, so foreign keys are checked later
 	cost     int      // the steps that it took
 	control  string   // a statement about a client's savepoint, which replaces all of the above
@@ -167,7 +172,7 @@ func (w *writer) limitFileSize() error {
 // exec runs a record. If a statement is refused, the record has no effect. An error is a local
 // failure.
 func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
-	if w.repeated > maxRepeated {
+	if w.repeated > maxRepeated && op.format < record.FormatScheduled {
 		return execResult{}, errOverloaded(), nil
 	}
 	return w.tryExec(op, false)
@@ -178,15 +183,26 @@ func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
 	left := op.shared
 	if left == nil {
-		left = newBudget()
+		left = w.recordBudget(op.format)
 	}
 	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.checkGrowth, op.quota, &w.c.host
+	if op.approved {
+		left.lift()
+	}
 	before := *left
 	var quotaBefore quota
 	if op.quota != nil {
 		quotaBefore = *op.quota
 	}
 	results, err := w.runAtomically(op, left)
+	if op.quota.rehearses() { // a slow request ends the rehearsal, so nothing has to be repeated
+		if isEnginePanic(err) {
+			return execResult{}, nil, err
+		}
+		if op.quota.exceeded() {
+			return execResult{}, nil, errSlow
+		}
+	}
 	if isEnginePanic(err) && !fresh {
 		// This happens only on some nodes, so it must not count against any limit.
 		if *left = before; op.quota != nil {
@@ -202,9 +218,13 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	}
 	if err != nil {
 		f, err := w.refuse(err, op.format)
+		if err == nil && op.approved && exceedsCost(f) {
+			err = errCannotFollow(f)
+		}
 		return execResult{}, f, err
 	}
 	op.shared, op.quota = nil, nil // a repetition gets a budget of its own
+	op.approved = op.format >= record.FormatScheduled
 	op.cost = before.steps - left.steps
 	w.done = append(w.done, op)
 	return results, nil, nil
@@ -213,6 +233,9 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 // runAtomically runs a record within a savepoint, which is left open after an error.
 func (w *writer) runAtomically(op operation, left *budget) (all execResult, err error) {
 	defer guardEngine(&err)()
+	if op.approved {
+		defer w.liftLimits()()
+	}
 	if w.mark >= 0 && !w.marked {
 		if err := w.c.exec(sqlMark); err != nil {
 			return all, err
@@ -240,6 +263,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a := &c.authorizer
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary
+	a.quota = op.quota
+	defer func() { a.quota = nil }()
 	c.catalog.off = op.format < formatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < formatDeepStack {
@@ -302,13 +327,6 @@ func (w *writer) prepareCommit() error {
 	})
 }
 
-// newBudget returns a budget for internal statements, which also ends with a lane.
-func (w *writer) newBudget() *budget {
-	left := newBudget()
-	left.Context = w.ctx
-	return left
-}
-
 // endRecord resets the foreign keys after a record that has returned err.
 func (w *writer) endRecord(op operation, err error) error {
 	if op.open {
@@ -335,8 +353,7 @@ func (w *writer) captures() bool { return w.format >= record.FormatCaptureRowCha
 
 // commit makes the changes of the entry visible. next must follow.
 func (w *writer) commit() error {
-	clear(w.done)
-	w.done, w.mark, w.marked, w.repeated = w.done[:0], -1, false, 0
+	w.forgetOperations()
 	w.c.host.clearViolations() // each record has checked its own
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Stats describes the transactions on this node.
@@ -35,9 +36,11 @@ type Agenda struct {
 	Next int64 // when something else is due, in the store's time; math.MaxInt64 = never
 
 	Advance record.SQLAdvance
-	// Slow is the progress of a slow request, or nil. When its steps have run, SlowEnd completes it.
+	// Slow is the progress of a slow request, or nil. When its steps have run, SlowEnd completes it,
+	// unless there is an Abort.
 	Slow    *sqlite.Progress
 	SlowEnd record.SQLEnd
+	Abort   *record.SQLAbort
 }
 
 // Agenda returns what is due at now. No timeout began before leaderSince. Both are in the store's
@@ -64,8 +67,23 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 	}
 	if t := tb.holder; t != nil && t.request != nil {
 		a.Slow, a.SlowEnd = new(t.lane.Progress()), record.SQLEnd{Transaction: t.id}
+		a.Abort = t.abortFor(a.Slow)
 	}
 	return a
+}
+
+var errLaneFailed = fault.New(fault.Overloaded, "the leader has failed while it ran the statement")
+
+// abortFor returns the record that refuses a slow request whose lane has not finished within the limits, or nil.
+func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
+	switch {
+	case p.Excess != nil:
+		return &record.SQLAbort{Transaction: t.id, Step: p.Excess.Step, Refusal: p.Excess.Result.Append(nil)}
+	case t.format != 0 && !p.Busy && uint64(p.Done) < t.Step:
+		refusal := record.Result{Kind: record.KindSQLExec, Fault: errLaneFailed}
+		return &record.SQLAbort{Transaction: t.id, Refusal: refusal.Append(nil)}
+	}
+	return nil
 }
 
 // Idle reports whether nothing can be due until Changed receives a value.

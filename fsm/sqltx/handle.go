@@ -81,16 +81,42 @@ func (h Handle) Wait(ctx context.Context) (_ sqlite.Progress, ok bool) {
 	return a.lane.Progress(), true
 }
 
+// Done returns record.SQLProgress.Done for a commit. withDrafts is set if the commit takes the drafts of this node
+// along.
+func (h Handle) Done(withDrafts bool) record.Optional {
+	tb := h.s.Table
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	t := tb.find(h.id, h.owner)
+	if t == nil || t.lane == nil {
+		return record.Some(0)
+	}
+	p, last := t.lane.Progress(), &t.head
+	if withDrafts {
+		last = t.tip()
+	}
+	switch {
+	case t.format == 0:
+		return record.Some(uint64(p.Done))
+	case p.Excess != nil || uint64(p.Done) < last.Step:
+		return record.Some(0)
+	}
+	return record.Some(last.Chain)
+}
+
 // Answer is the result of a step that has statements.
 type Answer struct {
 	Result   record.Result      // its Fault is the refusal of the statements
 	Position record.SQLPosition // zero if the transaction does not hold the lock
 	Drafts   int                // how many steps up to this one may be missing in the log
 	Ended    bool               // the step has rolled the transaction back
+	// Exceeded is set if a limit has ended the transaction on this node. Other nodes may still commit it, so the
+	// refusal holds only once a rollback is in the log.
+	Exceeded bool
 }
 
 func newAnswer(o sqlite.Outcome, at record.SQLPosition, offset uint64) Answer {
-	a := Answer{Position: at, Ended: o.Ended}
+	a := Answer{Position: at, Ended: o.Ended, Exceeded: o.Excess != nil}
 	var err error
 	if o.Result == nil {
 		a.Result.Fault = errEvicted

@@ -58,6 +58,13 @@ func (r *request) clone() *request {
 	return c
 }
 
+// withFormat returns the request with at least the given format.
+func (r *request) withFormat(format uint64) *record.Request {
+	raised := r.Request
+	raised.Format = max(r.Format, format)
+	return &raised
+}
+
 // statements returns the SQL records of a request that execs.
 func (r *request) statements() ([][]byte, error) {
 	if record.KindOf(r.Operation) != record.KindTx {

@@ -3,6 +3,8 @@
 // transaction continues on any node. See docs/decisions/0020-transactions.md.
 //
 //	scheduler.go    requests: running them at once, later, or in the background
+//	schedule.go     the leader's rehearsal, and the turns that it gives to requests
+//	legacy.go       requests in logs without schedules
 //	queue.go        the requests that wait
 //	table.go        the transactions
 //	history.go      the steps of one
@@ -35,8 +37,8 @@ var (
 	}
 )
 
-// IsUnsettled reports whether a commit was refused because its node had not run all steps, for which
-// apply would have had to wait. The transaction is still open.
+// IsUnsettled reports whether a commit was refused because its node had not run all steps within
+// the limits. The transaction is still open.
 func IsUnsettled(res *record.Result) bool {
 	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errUnsettled.Message
 }
@@ -61,6 +63,7 @@ type Scheduler struct {
 	machine Machine
 	db      *sqlite.Store
 	queue   queue
+	turns   turns
 }
 
 // New returns a Scheduler without transactions.
@@ -78,6 +81,7 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 		return record.Result{}, err
 	}
 	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
+	s.turns.required = s.turns.required || r.Format >= record.FormatScheduled
 	pending := record.Result{Kind: record.KindQueued, Offset: c.Offset}
 	if t := s.holderOf(r); t != nil {
 		if !r.Progress.After.IsZero() && !s.answered(r) {
@@ -85,12 +89,12 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 				return res, err
 			}
 		}
-		if done := r.Progress.Done; done.Set && done.Value < t.Step { // apply would wait for the lane
+		if !t.isSettled(r) {
 			pending.Fault = errUnsettled
 			return pending, nil
 		}
 	}
-	if (len(s.queue.waiting) == 0 && !s.Locked()) || !s.needsLock(c, index, r) {
+	if (len(s.queue.waiting) == 0 && !s.Locked() && s.hasTurn(r)) || !s.needsLock(c, index, r) {
 		res, complete, err := s.run(c, index, r)
 		if !complete {
 			res = pending
@@ -147,11 +151,10 @@ func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.
 		res, err = s.machine.Run(index, &r.Request, s.db.Runner())
 		return res, true, err
 	}
-	exceeded := s.db.Quickly(func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) })
-	if !exceeded || err != nil {
-		return res, true, err
+	if !s.turns.required {
+		return s.runMetered(c, index, r)
 	}
-	return res, false, s.Table.beginSlow(c, index, r.clone())
+	return s.runTurn(c, index, r)
 }
 
 // Advance stages a record.SQLAdvance.
@@ -160,7 +163,7 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 	s.queue.withdraw(a.Withdraw)
 	for i := 0; i < len(a.Ends) && err == nil; i++ {
 		end := a.Ends[i]
-		if t := s.Table.holder; t != nil && t.id == end.Transaction && t.request != nil {
+		if t := s.Table.slowRequest(end.Transaction); t != nil {
 			err = s.complete(c, index, t)
 		} else if t := s.Table.open[end.Transaction]; t != nil && t.activity == end.Activity {
 			err = s.Table.rollback(t)
@@ -178,7 +181,7 @@ func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) err
 	var res record.Result
 	var err error
 	failed := s.db.CompleteLane(func(sql sqlite.Runner) bool {
-		res, err = s.machine.Run(index, &t.request.Request, sql)
+		res, err = s.machine.Run(index, t.request.withFormat(t.format), sql)
 		return err == nil && res.Fault == nil && !res.Replayed
 	})
 	s.Table.remove(t)
@@ -193,7 +196,11 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 	if len(s.queue.waiting) == 0 {
 		return nil
 	}
-	for _, r := range s.queue.expire(c.Time) {
+	now := c.Time
+	if s.turns.required && s.Table.holder == nil {
+		now -= turnGraceMS
+	}
+	for _, r := range s.queue.expire(now) {
 		s.Waiters.stage(c, r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
 	}
 	for r := s.next(); r != nil && more(); r = s.next() {
@@ -214,10 +221,14 @@ func (s *Scheduler) next() *request {
 	if t := s.Table.holder; t != nil {
 		return s.queue.find(func(r *request) bool { return r.step.Transaction == t.id })
 	}
-	if len(s.queue.waiting) == 0 || s.queue.waiting[0].execs && s.db.EntryIsFull() {
+	if len(s.queue.waiting) == 0 {
 		return nil
 	}
-	return s.queue.waiting[0]
+	first := s.queue.waiting[0]
+	if first.execs && s.db.EntryIsFull() || !s.hasTurn(first) {
+		return nil
+	}
+	return first
 }
 
 // Flush is called after all requests of an entry, before the database commits.

@@ -104,10 +104,7 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 	}
 	t := &transaction{
 		history: newHistory(tb.newID(c, index)), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
-		began: c.Time, active: c.Time,
-	}
-	if c.Format >= record.FormatScheduled {
-		t.format = c.Format
+		began: c.Time, active: c.Time, format: fixedFormat(c.Format),
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -123,11 +120,11 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 }
 
 // beginSlow gives the lock to a request whose SQL runs in the background.
-func (tb *Table) beginSlow(c *record.Change, index uint64, r *request) error {
+func (tb *Table) beginSlow(c *record.Change, index uint64, r *request, format uint64) error {
 	statements, err := r.statements()
-	t := &transaction{history: newHistory(tb.newID(c, index)), request: r}
+	t := &transaction{history: newHistory(tb.newID(c, index)), request: r, format: fixedFormat(format)}
 	for _, rec := range statements {
-		t.restoreStep(sqlite.Step{Exec: rec, Format: r.Format, Time: c.Time})
+		t.restoreStep(sqlite.Step{Exec: rec, Format: format, Time: c.Time})
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -144,6 +141,14 @@ func (tb *Table) lock(t *transaction, index uint64) {
 // find returns an open transaction of an owner, or nil.
 func (tb *Table) find(id uint64, owner []byte) *transaction {
 	if t := tb.open[id]; t != nil && bytes.Equal(t.owner, owner) {
+		return t
+	}
+	return nil
+}
+
+// slowRequest returns the slow request with this id, or nil if it has ended.
+func (tb *Table) slowRequest(id uint64) *transaction {
+	if t := tb.holder; t != nil && t.id == id && t.request != nil {
 		return t
 	}
 	return nil
@@ -217,6 +222,25 @@ func (tb *Table) proceed(
 		return 0, nil, nil
 	}
 	return next.head.Step, nil, tb.add(t, next)
+}
+
+// fixedFormat returns transaction.format for a transaction that a request of the given format begins.
+func fixedFormat(request uint64) uint64 {
+	if request < record.FormatScheduled {
+		return 0
+	}
+	return request
+}
+
+// isSettled reports whether a request may be applied to the holder of the lock. A commit must come from a node
+// that has run exactly the steps in the log within the limits, because all other nodes then finish those steps
+// whatever they cost.
+func (t *transaction) isSettled(r *request) bool {
+	done := r.Progress.Done
+	if t.format == 0 {
+		return !done.Set || done.Value >= t.Step
+	}
+	return r.step.Op != record.StepCommit || t.Step == 0 || done == record.Some(t.Chain)
 }
 
 // stepFormat returns the format of a step whose request has the given format. An upgrade does not raise it,

@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// EncodeEntry appends to dst an entry that holds records, with the store's time, the stamp of the last applied
+// entry, and the schedule of its SQL. It is called on the leader of term, and waits for Apply, Snapshot and Restore.
+//
+// No record that the leader has received and not yet written has waited longer than waited. If an
+// item is due, the entry gets the time at which that wait began, so that a renewal does not lose by
+// waiting.
+func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte {
+	f.writer.lock()
+	defer f.writer.unlock()
+	due, expires := f.deadline.next()
+	if !expires || f.format < record.FormatLag {
+		due = math.MaxInt64
+	}
+	e := record.Entry{Records: records}
+	e.Time, e.Lag = f.clock.stampWaiting(term, waited, due)
+	f.prepare(&e)
+	return e.Append(dst)
+}
+
+// prepare adds the stamp and the schedule to an entry. If the rehearsal fails, the next Apply returns its error.
+func (f *FSM) prepare(e *record.Entry) {
+	if f.failed != nil || f.view.Dropped != nil || f.format < record.FormatStamps {
+		return
+	}
+	e.Stamp = f.agreement.stamp
+	f.beginChange(e)
+	undoForecasts := f.view.State.Savepoint()
+	defer undoForecasts()
+	schedule, err := f.sql.Rehearse(e, f.change.Time, f.forecast)
+	if err != nil {
+		f.failed = fmt.Errorf("rehearse the SQL of an entry: %w", err)
+		return
+	}
+	e.Schedule = schedule
+}
+
+// forecast implements sqltx.Forecast. It stages the operations of a transaction that address a single key, whose
+// conditions cause most refusals, and assumes that the other operations succeed.
+func (f *FSM) forecast(operation []byte) (doomed bool, undo func()) {
+	if record.KindOf(operation) != record.KindTx {
+		return false, func() {}
+	}
+	undo = f.view.State.Savepoint()
+	tx, _ := record.DecodeTx(operation) // apply reports an error
+	f.change.BeginRecord(record.FormatVersioned)
+	s := staging{f: f}
+	for _, op := range tx.Operations {
+		switch record.KindOf(op) {
+		case record.KindStatePut, record.KindStateDelete, record.KindStateCheck,
+			record.KindStateAdd, record.KindStateTouch, record.KindDocPatch:
+			if res, err := s.dispatch(op); err != nil || res.Fault != nil {
+				return true, undo
+			}
+		}
+	}
+	return false, undo
+}

@@ -1,0 +1,206 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
+)
+
+// strictMeter returns the settings of a node on which a statement with slowCount exceeds the limit of steps.
+func strictMeter() fsm.Config {
+	cfg := inMemory()
+	cfg.SQL.MeterScale = func() float64 { return 1000 }
+	return cfg
+}
+
+// wantRows applies the entries after index and a closing stamp to a follower, and checks the rows on both nodes.
+func (l *sqlLog) wantRows(follower *fsm.FSM, index int, want string) {
+	l.t.Helper()
+	l.apply(record.Noop{})
+	l.replay(follower, index)
+	if leader, other := l.list(l.f, 0), l.list(follower, 0); leader != want || other != want {
+		l.t.Errorf("the leader has the rows %q and the follower %q, want %q", leader, other, want)
+	}
+}
+
+// TestWarmAndColdNodesAgree runs a cached statement whose registers still hold the length of an earlier parameter.
+func TestWarmAndColdNodesAgree(t *testing.T) {
+	t.Parallel()
+	update := func(body string, slug int64) *record.SQLExec {
+		x := sqlExec("UPDATE pages SET body=? WHERE slug=?")
+		x.Statements[0].Params = []record.SQLValue{{Type: record.SQLText, Bytes: []byte(body)}, {Type: record.SQLInteger, Int: slug}}
+		return x
+	}
+	for _, coldLeads := range []bool{true, false} {
+		l := newSQLLog(t)
+		asScript(l, l.format, "CREATE TABLE pages(slug, body); INSERT INTO pages SELECT value, '' FROM generate_series(1, 2000)")
+		l.complete(l.format, update(strings.Repeat("x", 10_000), 1999))
+		follower, at := opened(t, inMemory()), len(l.entries)
+		restore(t, follower, snapshot(t, l.f))
+		if coldLeads {
+			l.f, follower = follower, l.f
+		}
+		l.complete(l.format, update("short", 2000))
+		l.complete(l.format, sqlExec("INSERT INTO t VALUES(1)"))
+		l.wantRows(follower, at, "1")
+	}
+}
+
+func TestQueryDoesNotFixTheColumnsOfAView(t *testing.T) {
+	t.Parallel()
+	const fill = "; INSERT INTO s(a, b) VALUES(1, 2)"
+	for name, c := range map[string]struct{ view, change string }{
+		"replaced table": {"CREATE TEMP VIEW v AS SELECT * FROM s", "DROP TABLE s; CREATE TABLE s(b, a)" + fill},
+		"hidden table":   {"CREATE TEMP VIEW v AS SELECT * FROM s", "CREATE TEMP TABLE s(b, a)" + fill},
+		"hidden module":  {"CREATE VIEW v AS SELECT * FROM json_each", "CREATE TABLE json_each(b, a); INSERT INTO json_each VALUES(2, 1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newSQLLog(t)
+			id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+			exec := func(script string) {
+				l.do(&record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(t, script, true))})
+			}
+			exec("CREATE TABLE s(a, b);" + c.view)
+			query := l.f.SQLTransaction(id, nil).Announced(0)
+			if _, err := query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("SELECT * FROM v").Statements[0]}); err != nil {
+				t.Fatal(err)
+			}
+			exec(c.change + "; INSERT INTO t SELECT a FROM v")
+			l.do(sqlStep(id, record.StepCommit, ""))
+			l.wantRows(opened(t, inMemory()), 0, "1")
+		})
+	}
+}
+
+func TestFollowerExceedsWhatTheLogCompletes(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	asScript(l, l.format, insertAfter(1, 15_000))
+	asScript(l, l.format, insertAfter(2, slowCount))
+	inOpenTransaction(l, l.format, insertAfter(3, slowCount))
+	l.wantRows(opened(t, strictMeter()), 0, "1 2 3")
+}
+
+func TestLeaderAbortsWhatAFollowerFinishes(t *testing.T) {
+	t.Parallel()
+	l := newSQLLogOf(t, record.FormatVersioned, strictMeter())
+	dir := t.TempDir()
+	follower := open(t, onDisk(dir))
+	l.replay(follower, 0)
+	before, at := snapshot(t, follower), len(l.entries)
+
+	tx := record.Tx{Operations: [][]byte{
+		record.Encode(sqlExec(insertAfter(1, 1))), record.Encode(put("k", "1")), record.Encode(sqlExec(insertAfter(2, slowCount))),
+	}}
+	keyed := &record.Idempotent{Key: []byte("k"), Record: record.Encode(&tx)}
+	for attempt := range 2 {
+		res := l.complete(l.format, keyed)
+		if sqliteCode(res) != "SQLITE_INTERRUPT" || res.Fault.Operation != 2 || res.Replayed != (attempt > 0) {
+			t.Fatalf("attempt %d: %+v", attempt, res)
+		}
+	}
+	asScript(l, l.format, insertAfter(3, 1))
+	l.wantRows(follower, at, "3")
+
+	closeFSM(t, follower)
+	follower = opened(t, onDisk(dir)) // its database is ahead of the replay
+	restore(t, follower, before)
+	l.wantRows(follower, at, "3")
+}
+
+// TestCommitNeedsANodeThatKeptTheLimits guards against a commit that would make all nodes run an endless statement.
+func TestCommitNeedsANodeThatKeptTheLimits(t *testing.T) {
+	t.Parallel()
+	l := newSQLLogOf(t, record.FormatVersioned, strictMeter())
+	id := l.do(&record.SQLBegin{TimeoutMS: 1600}).done().Transaction
+	d := &drafting{sqlLog: l, id: id, after: sqltx.Start(id)}
+	d.draft(record.StepExec, "INSERT INTO t VALUES(1)")
+	afterDraft := l.settled(id, true)
+	if a := l.answer(id, l.do(sqlStep(id, record.StepExec, endlessSQL)).done()); !a.Exceeded {
+		t.Fatalf("the endless statement has %+v", a)
+	}
+	for _, done := range []record.Optional{l.settled(id, false), afterDraft, {}} {
+		c := l.call(sqlStep(id, record.StepCommit, ""), 1000)
+		c.Progress.Done = done
+		if l.apply(c); !sqltx.IsUnsettled(c.done()) {
+			t.Errorf("with %+v, the commit has %+v", done, c.result)
+		}
+	}
+}
+
+// TestSurpriseEndsTheSchedule has a statement that is quick only after a transaction that apply then refuses.
+func TestSurpriseEndsTheSchedule(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	absent := record.Encode(&record.StateCheck{Key: []byte("k")})
+	first := l.call(&record.Tx{Operations: [][]byte{record.Encode(sqlExec("INSERT INTO t VALUES(1)")), absent}}, 0)
+	second := l.call(sqlExec(fmt.Sprintf(
+		"INSERT INTO t SELECT count(*) FROM generate_series(1, coalesce((SELECT a FROM t), %d))", 2*slowCount)), 0)
+	l.apply(put("k", "1"), first, second)
+	if first.done().Fault == nil || second.done() != nil {
+		t.Fatalf("the results are %+v and %+v", first.result, second.result)
+	}
+	l.apply(l.advance())
+	l.apply(l.advance())
+	l.wantRows(opened(t, inMemory()), 0, fmt.Sprint(2*slowCount))
+}
+
+func TestCompetingTransactionsShareAnEntry(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	var calls []interface{ Append([]byte) []byte }
+	for i := range 6 {
+		claim := &record.StatePut{Key: []byte{byte('a' + i/2)}, Value: []byte("1"), IfRevision: record.Some(0)}
+		calls = append(calls, l.call(&record.Tx{Operations: [][]byte{record.Encode(sqlExec(insertAfter(i, 1))), record.Encode(claim)}}, 0))
+	}
+	l.apply(calls...)
+	if waiting := l.f.SQLTransactions().Stats().Waiting; waiting != 0 {
+		t.Errorf("%d requests wait for another entry", waiting)
+	}
+	l.wantRows(opened(t, inMemory()), 0, "0 2 4")
+}
+
+// TestRehearsalHasTheRandomNumbersOfApply uses a statement that is refused for every second random number.
+func TestRehearsalHasTheRandomNumbersOfApply(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	var calls []interface{ Append([]byte) []byte }
+	for range 40 {
+		calls = append(calls, l.call(sqlExec("INSERT INTO t VALUES(abs(random() << 63))"), 0))
+	}
+	l.apply(calls...)
+	if rows := strings.Fields(l.list(l.f, 0)); l.f.SQLTransactions().Stats().Waiting != 0 || len(rows)%40 == 0 {
+		t.Errorf("%d of 40 rows are stored; %+v", len(rows), l.f.SQLTransactions().Stats())
+	}
+}
+
+func TestOverdueRehearsalMovesToTheLane(t *testing.T) {
+	t.Parallel()
+	cfg := inMemory()
+	cfg.SQL.RehearsalTime = time.Nanosecond
+	l := newSQLLogOf(t, record.FormatVersioned, cfg)
+	if c := l.do(sqlExec("INSERT INTO t VALUES(1)")); c.done() != nil {
+		t.Fatalf("the request has run in apply: %+v", c.result)
+	}
+	l.apply(l.advance())
+	l.wantRows(opened(t, inMemory()), 0, "1")
+}
+
+func TestDraftsOutlastAnUpgrade(t *testing.T) {
+	t.Parallel()
+	l := newSQLLogOf(t, record.FormatDrafts, inMemory())
+	id := l.do(&record.SQLBegin{TimeoutMS: 1600}).done().Transaction
+	d := &drafting{sqlLog: l, id: id, after: sqltx.Start(id)}
+	d.draft(record.StepExec, "INSERT INTO t VALUES(1)")
+	l.format = record.FormatVersioned
+	if res := d.send(record.StepCommit, "", d.handle().Drafts()...); res.Fault != nil {
+		t.Fatal(res.Fault)
+	}
+	l.wantRows(opened(t, inMemory()), 0, "1")
+}

@@ -1,0 +1,86 @@
+package sqlite
+
+import (
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// What a statement costs in steps, pages and memory depends on the caches of a connection and on the version of
+// the engine. From record.FormatScheduled on, a limit on those costs therefore never decides a result by itself.
+// A record runs in one of two ways:
+//
+//   - Measured, in a rehearsal or a lane. If it exceeds a limit, the node may propose to end the request, but it
+//     keeps no result of its own.
+//   - Approved, once the log says that some node has run it within the limits. The limits are then lifted.
+//
+// See docs/decisions/0047-schedules.md.
+
+// exceedsCost reports whether a refusal may be due to a limit that another node would not have reached.
+func exceedsCost(f *fault.Error) bool {
+	return f != nil && ExceedsLimit(f) && f.SQLiteCode != "SQLITE_TOOBIG"
+}
+
+// errCannotFollow returns the local failure of a node that lacks the resources for an approved record.
+func errCannotFollow(f *fault.Error) error {
+	return fmt.Errorf("this node cannot run a statement that another node has run: %s", f.Message)
+}
+
+// liftLimits removes the limits of the connection until restore is called. The engine must be idle. It gets
+// twice the heap and the stack of a measured record.
+func (w *writer) liftLimits() (restore func()) {
+	c := w.c
+	stack := c.host.env.X__stack_pointer()
+	w.approved, c.scratch.unlimited = true, true
+	c.host.env.Xsqlite3_hard_heap_limit64(writerSpace)
+	*stack += stackReserve
+	return func() {
+		*stack -= stackReserve
+		w.approved, c.scratch.unlimited = false, false
+		if !c.abandoned {
+			c.host.env.Xsqlite3_hard_heap_limit64(writerMemory)
+		}
+	}
+}
+
+// Approved returns a Runner for a request that the leader has rehearsed with the same seed on the same data.
+func (s *Store) Approved(seed uint64) Runner { return Runner{s: s, approved: true, seed: seed} }
+
+// Decline calls apply with a Runner that refuses all SQL without running it. It reports whether the request has
+// reached its SQL.
+func (s *Store) Decline(apply func(Runner)) (reached bool) {
+	apply(Runner{s: s, declined: &reached})
+	return reached
+}
+
+// rerunApproved replaces a lane that has exceeded a limit on this node, although the log completes it, by a lane
+// that runs the same steps without limits. It waits for those steps.
+func (s *Store) rerunApproved() error {
+	exceeded := s.lane
+	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits")
+	if err := s.RollbackLane(); err != nil {
+		return err
+	}
+	s.OpenLane(exceeded.steps, exceeded.slowRequest).approved = true
+	if err := s.StartLane(); err != nil {
+		return err
+	}
+	s.lane.finish()
+	return nil
+}
+
+// AbortLane rolls back the lane of a slow request without waiting for it. It returns a Runner that refuses the
+// request as the log says. The records before the refused record get empty results, which nobody sees.
+func (s *Store) AbortLane(a *record.SQLAbort) (Runner, error) {
+	if a.Step >= uint64(len(s.lane.steps)) {
+		return Runner{}, corrupt("the step of an aborted request")
+	}
+	passed := record.Result{Kind: record.KindSQLExec}
+	outcomes := make([]Outcome, a.Step, a.Step+1)
+	for i := range outcomes {
+		outcomes[i] = Outcome{Result: passed.Append(nil), changes: &record.SQLChanges{}}
+	}
+	outcomes = append(outcomes, Outcome{Result: a.Refusal})
+	return Runner{s: s, joined: true, outcomes: outcomes}, s.RollbackLane()
+}

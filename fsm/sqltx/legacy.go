@@ -1,0 +1,20 @@
+package sqltx
+
+import (
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
+
+// This file is needed only for logs from before record.FormatScheduled, whose entries have no schedule.
+
+// runMetered stages a request within the quota of this node. A request that exceeds the quota takes the lock and
+// runs in the lane.
+func (s *Scheduler) runMetered(
+	c *record.Change, index uint64, r *request,
+) (res record.Result, complete bool, err error) {
+	exceeded := s.db.Quickly(func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) })
+	if !exceeded || err != nil {
+		return res, true, err
+	}
+	return res, false, s.Table.beginSlow(c, index, r.clone(), r.Format)
+}
