@@ -58,11 +58,12 @@ func post(p check.Posting, base *int) object {
 }
 
 // slowStatements returns statements without a lasting effect that are too slow to run within apply.
-// Most are so only by their kind, which costs no time.
+// Most are so only by their kind, which costs no time. The others are near the quota, so that the meters of the
+// nodes disagree about them.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
-		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, 60000)) = 0"
-		return []object{{"sql": sql}}
+		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
+		return []object{{"sql": sql, "params": []any{5_000 + w.random.IntN(55_000)}}}
 	}
 	return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": "DROP TABLE scratch"}}
 }

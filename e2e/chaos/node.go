@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
@@ -130,6 +132,7 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		Wall: func() time.Time { return time.Now().Add(c.Skew) },
 	}
 	cfg.SQL.Open = true
+	cfg.SQL.MeterScale = func() float64 { return math.Exp2(2*rand.Float64() - 1) } // between half and double
 	if !c.RealDisk {
 		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(), nil }
 	}

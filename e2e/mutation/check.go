@@ -14,7 +14,7 @@ import (
 )
 
 // check is a program that must fail if the product violates a guarantee: a test, or a run of
-// e2e/chaos.
+// e2e/chaos or e2e/requests.
 type check struct {
 	pkg  string // its directory
 	name string // of the test; empty = the package is a command
@@ -31,6 +31,9 @@ func chaos(faults string) check {
 // simulation is a run in simulated time, with all faults.
 var simulation = check{pkg: "e2e/chaos", args: "--simulate --seed 1 --duration 10m"}
 
+// generator is a run of generated requests.
+var generator = check{pkg: "e2e/requests", args: "--seed 1 --duration 10m --shrink 0"}
+
 // String implements fmt.Stringer.
 func (c check) String() string {
 	if c.name != "" {
@@ -38,6 +41,9 @@ func (c check) String() string {
 	}
 	if c == simulation {
 		return "simulation"
+	}
+	if c == generator {
+		return "generator"
 	}
 	_, faults, _ := strings.Cut(c.args, "--faults ")
 	return "chaos " + faults

@@ -186,7 +186,13 @@ func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err e
 
 // send returns the response to a request, or nil if the request waits for the SQL write lock.
 func (r *runner) send(req *grammar.Request) (*response, error) {
-	queued := func() int { return r.primary.tap.SQLTransactions().Stats().Waiting }
+	queued := func() int {
+		stats := r.primary.tap.SQLTransactions().Stats()
+		if stats.Open == 0 { // a request waits only for its turn, which comes without another step
+			return 0
+		}
+		return stats.Waiting
+	}
 	before := queued()
 	c := &call{done: make(chan struct{})}
 	go func() {

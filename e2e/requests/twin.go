@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
 
@@ -25,13 +27,22 @@ type twin struct {
 	progress func()  // called for each entry
 }
 
+// meterScale makes the twin count between half and double of what a request costs. Few requests come near the
+// limit of steps, so it sometimes counts so much that almost any request exceeds the limit.
+func meterScale() float64 {
+	if rand.IntN(8) == 0 {
+		return 1e6
+	}
+	return math.Exp2(2*rand.Float64() - 1)
+}
+
 // open starts the twin as a node starts: from its files, its snapshot and its log.
 func (t *twin) open() (err error) {
 	t.store, err = fsm.Open(fsm.Config{
 		Dir:              t.dir,
 		IncrementalBytes: 1,
 		Events:           eventConfig(),
-		SQL:              sqlite.Config{Open: true},
+		SQL:              sqlite.Config{Open: true, MeterScale: meterScale},
 	})
 	if err != nil {
 		return failWith("the twin does not open", err)
