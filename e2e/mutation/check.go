@@ -32,7 +32,7 @@ func chaos(faults string) check {
 var simulation = check{pkg: "e2e/chaos", args: "--simulate --seed 1 --duration 10m"}
 
 // generator is a run of generated requests.
-var generator = check{pkg: "e2e/requests", args: "--seed 1 --duration 10m --shrink 0"}
+var generator = check{pkg: "e2e/requests", args: "--seed 1 --seeds 100 --duration 10m --shrink 0"}
 
 // String implements fmt.Stringer.
 func (c check) String() string {

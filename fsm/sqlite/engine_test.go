@@ -18,7 +18,7 @@ import (
 )
 
 // The tests in this file fail when another build of the engine has moved something that
-// host.go, meter.go or work.go rely on. CONTRIBUTING.md describes the update.
+// host.go, meter.go or work.go rely on. doc.go describes the update.
 
 // engineFunctions returns the types of the functions in the engine's table, by name, before
 // any is wrapped.

@@ -1,0 +1,110 @@
+// Package sqlite is the SQL store: one SQLite database on each node, changed only by the
+// records of the log, and identical on all nodes.
+//
+// Statements are replicated and run on every node. Everything that a statement can observe
+// must therefore be the same everywhere: the version of the engine; the clock, the time zone
+// and random numbers, which come from the entry; the limits on values and rows; and the
+// counters of a connection, which are reset for each record. The sqlite3 program can read the
+// file.
+//
+//	sqlite.go, apply.go, writer.go               the store, and the connection that writes
+//	runner.go                                    the records of one request
+//	statement.go, fulltext.go, views.go          one statement of a record
+//	failure.go, filehooks.go                     which errors are refusals, and which stop the node
+//	rollback.go                                  undoing records, and repeating the others
+//	rehearsal.go, quick.go, search.go            which requests are too slow for apply
+//	approval.go                                  running what another node has measured
+//	legacy.go                                    logs in which every node measured
+//	transaction.go, lane.go, session.go          transactions that span entries, beside apply
+//	pin.go                                       earlier versions, for transactions that only read
+//	temporary.go                                 the temporary objects of a transaction
+//	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
+//	replaylog.go                                 which entries the file contains, and their results
+//	catalog.go                                   the lists of tables, without that one
+//	validate.go                                  checks before the log
+//	scriptexec.go, foreignkeys.go                results of a script; foreign keys
+//	host.go, scratch.go                          deterministic time, randomness and temporary files
+//	limits.go, work.go, meter.go                 the accounting of a statement's work
+//	changelog.go, tables.go, counters.go         the rows and tables that a record changes
+//	primarykey.go, rowdigest.go                  the keys of those rows, and the hash of their values
+//	authorize.go, codes.go                       what statements may do; result codes
+//	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
+//	readercache.go                               the memory of their connections
+//	frozen.go, restore.go, digest.go             snapshots and checksums
+//	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
+//	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
+//
+// Package syntax reads the text of statements, and sqlmath has the mathematical functions.
+//
+// # What the package assumes about SQLite
+//
+// The code relies on the following properties of SQLite 3.54.1, as built by go-sqlite3 v0.36.0, which no API
+// promises. Each item names the code and the test that fails if the property is lost. The tests are in this
+// package or in package fsm. Offsets are in SQLite's structs, with pointers of 4 bytes.
+//
+// The data depends on these properties:
+//
+//  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses (host.go;
+//     TestDeterminism, and host.verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
+//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads the other two.
+//  2. No other SQL function reads from the machine (host.functions; TestReviewed).
+//  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
+//     (host.go; host.verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
+//  4. A savepoint makes virtual tables write what they have buffered, so that the commit cannot fail
+//     (writer.prepareCommit; TestHarmfulSQLIsAResult, TestFullTextIndexIsFull).
+//  5. An interrupt and OR ROLLBACK roll the whole transaction back (rollback.go; TestRecordIsAtomic, TestBudget).
+//  6. PRAGMA writable_schema=RESET leaves the schema as a fresh connection loads it. FTS5 remembers its settings
+//     and a count of rows, but nothing else that it stores (writer.reloadSchema, fulltext.go;
+//     TestTwinAfterRestart).
+//  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
+//     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
+//  8. Compiling a DROP clears the cached columns of all views in its schema (views.go;
+//     TestQueryDoesNotFixTheColumnsOfAView).
+//  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
+//     AS. FTS5 stores values in a shadow table whose name ends in _content (changelog.go, rowdigest.go; TestChanges,
+//     TestMirror, TestStampExposesAnotherValue).
+//  10. The authorizer sees every table that a statement may write, and every read of a root page (authorize.go;
+//     TestChangesOfCachedStatements, TestRootPageIsHidden).
+//  11. The schema's list of tables, its flags, and the masks by which a statement is compiled again are at fixed
+//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites).
+//  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
+//     (filehooks.go; TestFileHooks).
+//  13. The WAL, its index and the page checksums have their documented layouts (image.go; TestSnapshotDuringWrites,
+//     TestIncrementalCopy).
+//  14. Damaged pages are reported with other codes and texts than malformed virtual tables (failure.go;
+//     TestFlippedBit, TestHarmfulSQLIsAResult).
+//  15. Temporary files are opened through the VFS without a name (scratch.go; TestWithoutTempDir).
+//  16. The stack pointer of an idle engine can be moved. An engine without stack or heap panics, and its files can
+//     be closed without calling it (stack.go, conn.abandon; TestNested, TestOutOfMemory).
+//
+// These properties only serve to measure costs. They decide results only in records before
+// record.FormatScheduled:
+//
+//  17. The engine's function table has the C names of its functions (meter.go, search.go; TestEngineNames).
+//  18. Values, function contexts and step counters are at fixed offsets (work.go; TestEngineOffsets). So are the
+//     first page of the database (TestGrowthWithFreePages), the registers of a statement, the pager and the
+//     settings of FTS5 (search.go; TestSearchesAreSlow), and the size of the cache (readercache.go; TestReaderCache).
+//  19. The driver asks a context for its error once in 1,000 steps, and once for each row (limits.go; TestBudget,
+//     TestStepsEqual).
+//  20. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
+//
+// # Updating SQLite
+//
+// A log without stamps has to be replayed by the engine that wrote it, so a release must not update SQLite while
+// the release before it writes such logs. After go get github.com/ncruces/go-sqlite3@VERSION:
+//
+//  1. Run go test ./fsm/..., and correct what has moved.
+//  2. TestEngineNames lists added, removed and renamed functions. Add those that are not SQL functions to
+//     isFunction, and the others to testdata/functions.txt. If the work of a function exceeds its bytes, add it to
+//     pairsPerStep as well.
+//  3. TestReviewed lists functions that nobody has reviewed. Check what each reads from the machine. Then add it to
+//     testdata/reviewed.txt, or remove it in host.functions. Repeat this with the next version of Go.
+//  4. Raise Version. Run .ci/run, an hour of e2e/requests, e2e/compose.sh, and the mutations machine-files,
+//     machine-time and machine-random of e2e/mutation.
+//  5. Say in the changelog that the two releases cannot run together, and that users need a full backup before and
+//     after the upgrade. If the updated engine computes other results from an older log, the stamps stop the replay.
+//
+// Nodes with different values of Version refuse each other. The old nodes serve until the upgraded nodes are the
+// majority, so the first upgraded node does not become ready, and the rolling update of the Helm chart waits at
+// the first pod for ever. docs/KUBERNETES.md describes how to restart all pods together instead.
+package sqlite
