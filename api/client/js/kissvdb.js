@@ -404,7 +404,10 @@ function fetchWhole(url, init) {
   return new Promise((resolve, reject) => {
     const { method, body, signal } = init;
     signal.throwIfAborted();
-    const request = http.request(url, { method, agent, headers: Object.fromEntries(init.headers) });
+    const headers = Object.fromEntries(init.headers);
+    // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
+    if (body !== undefined) headers['content-length'] = `${host.Buffer.byteLength(body)}`;
+    const request = http.request(url, { method, agent, headers });
     const fail = (/** @type {Error} */ cause) => {
       reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause }));
     };

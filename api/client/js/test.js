@@ -53,6 +53,14 @@ const tests = {
     equal((await db.get('direct')).value, 'é');
   },
 
+  async 'the body of a DELETE reaches the node'() {
+    const people = db.documents('people');
+    await people.put('ann', { city: 'Lima' });
+    await rejects(db.call('DELETE', '/v1/doc/people', { body: { filter: { city: 'Bogotá' } } }), invalid);
+    await rejects(db.call('DELETE', '/v1/doc/people/ann', { body: { if_revision: 7 } }), invalid);
+    equal(await people.count(), 1);
+  },
+
   async 'a call in a group keeps the credential of its context'() {
     const user = new AsyncLocalStorage(), shared = new KissVDB(endpoints, { key: () => user.getStore() });
     const keys = [...Array(ALONE + 1).fill(key), 'wrong', key];

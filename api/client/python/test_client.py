@@ -61,6 +61,11 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(self.db.get("expiry").expires.year, 9999)
         self.assertIsNone(self.db.put("expiry", 1).expires)
 
+    def test_body_of_a_get_does_not_spill_into_the_next_request(self) -> None:
+        db = self.db.using(node=URL)
+        db.call("GET", "/v1/doc", {"a": 1})
+        self.assertEqual(db.put("spill", 1).revision, 1)
+
     def test_values(self):
         for value in (None, "", 0, [], {}, 2**63, 0.1, "ñ\n\u2028\0", {"": [{}]}):
             self.assertEqual(self.db.put("value", value).value, value)

@@ -196,7 +196,7 @@ class Core:
             lines.append("Kiss-Strict: 1")
         if r.body is not None:
             lines.append("Content-Type: application/json")
-        if r.method != "GET":
+        if r.body is not None or r.method != "GET":
             lines.append(f"Content-Length: {len(r.body or b'')}")
         lines += [f"{name}: {value}" for name, value in {**r.headers, **headers}.items()]
         if any("\r" in line or "\n" in line for line in lines):
