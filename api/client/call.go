@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -77,6 +76,9 @@ func (res *response) decode(r *request, into any) error {
 }
 
 func (c *Client) send(ctx context.Context, r *request) (*response, error) {
+	if err := c.core.strays.await(ctx, r); err != nil {
+		return nil, err
+	}
 	k := &call{Client: c, request: r, key: c.key}
 	if r.kind == write && k.key == "" {
 		k.key = c.core.newKey()
@@ -251,12 +253,11 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 		return giveUp
 	}
 	k.markDown(e, err)
-	var certificate *tls.CertificateVerificationError
-	if errors.As(err, &certificate) || errors.Is(err, http.ErrSchemeMismatch) {
+	if isHandshakeError(err) {
 		return otherNode
 	}
-	var dial *net.OpError
-	connected := !errors.As(err, &dial) || dial.Op != "dial"
+	dial := dialError(err)
+	connected := dial == nil
 	if connected {
 		k.markUnknown()
 	}

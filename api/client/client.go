@@ -139,6 +139,7 @@ type core struct {
 	skew  atomic.Int64 // how far the nodes' clock is ahead of the local one
 
 	orphans orphans
+	strays  strays
 	reached atomic.Bool // an endpoint has responded
 
 	firstDiscovery sync.Once

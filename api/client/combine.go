@@ -115,6 +115,9 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	if k == nil {
 		return c.do(ctx, m.alone, into)
 	}
+	if err := c.core.strays.await(ctx, m.alone); err != nil {
+		return err
+	}
 	if epoch, alone := k.enter(); alone {
 		defer k.exit(epoch, 1)
 		return c.do(ctx, m.alone, into)
@@ -123,16 +126,19 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	if call.element == nil || ctx.Err() != nil {
 		return c.do(ctx, m.alone, into)
 	}
-	g := k.join(call, func(ctx context.Context, calls []*sharedCall) { c.sendGroup(ctx, k, kind, calls) })
+	g := k.join(call, func(ctx context.Context, g *group) { c.sendGroup(ctx, k, kind, g) })
 	select {
 	case <-g.done:
 	case <-ctx.Done():
-		if sent := k.leave(g, call); sent && kind == write {
+		if offer := k.leave(g, call); offer != nil && kind == write {
+			c.core.strays.add(m.alone, offer)
 			return fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
 		}
 		return ctx.Err()
 	}
 	switch {
+	case errors.Is(call.err, errSendAlone) && ctx.Err() != nil:
+		return ctx.Err()
 	case errors.Is(call.err, errSendAlone):
 		return c.do(ctx, m.alone, into)
 	case call.err != nil:
@@ -144,13 +150,50 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	return nil
 }
 
+// A groupCall is the request of a group and the state of its retries.
+type groupCall struct {
+	call
+	combiner *combiner
+	group    *group
+	calls    []*sharedCall // that the request has
+	fixed    bool          // an attempt may have taken effect, so the request must be repeated unchanged
+}
+
+// attempt sends the group to e once. Until the request is fixed, it has only the calls whose callers wait.
+func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error) {
+	if k.fixed {
+		return k.call.attempt(ctx, e)
+	}
+	calls := k.combiner.offer(k.group)
+	if err := ctx.Err(); err != nil { // All callers have left.
+		return nil, err
+	}
+	if len(calls) != len(k.calls) {
+		k.calls = calls
+		k.request = groupRequest(k.request.kind, calls)
+		k.key = k.core.newKey()
+	}
+	res, err := k.call.attempt(ctx, e)
+	if hadNoEffect(err) {
+		k.combiner.retract(k.group)
+	} else {
+		k.fixed = true
+	}
+	return res, err
+}
+
 // sendGroup sends calls of one kind in one request, and sets their outcomes.
-func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, calls []*sharedCall) {
-	r := groupRequest(kind, calls)
+func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, g *group) {
+	shared := &groupCall{call: call{Client: c, request: &request{kind: kind}}, combiner: k, group: g}
+	var res *response
+	err := shared.retry(ctx, func(e *endpoint) (err error) {
+		res, err = shared.attempt(ctx, e)
+		return err
+	})
+	calls := shared.calls
 	var out struct{ Results []*reply }
-	res, err := c.send(ctx, r)
 	if err == nil {
-		err = res.decode(r, &out)
+		err = res.decode(shared.request, &out)
 	}
 	if err == nil && len(out.Results) != len(calls) {
 		err = fmt.Errorf("%w: %d calls have %d results", ErrUnknownOutcome, len(calls), len(out.Results))

@@ -33,14 +33,16 @@ type combiner struct {
 	pausedUntil time.Time
 }
 
-// A group is the calls that share a request.
+// A group is the calls that share a request. The mutex of its combiner guards it.
 type group struct {
-	send    func(context.Context, []*sharedCall) // makes the request, and sets the outcome of each call
-	calls   []*sharedCall
-	waiting int // callers that have not left
-	stall   *time.Timer
-	cancel  context.CancelFunc // of the request
-	done    chan struct{}      // closed when send has returned
+	send   func(context.Context, *group) // makes the request, and sets the outcome of each call
+	calls  []*sharedCall                 // whose callers have not left
+	stall  *time.Timer
+	cancel context.CancelFunc // of the request
+	done   chan struct{}      // closed when send has returned
+
+	// offer is set while attempts may apply the calls. It is closed when they are refused or send has returned.
+	offer chan struct{}
 }
 
 // A sharedCall is a call in a group.
@@ -87,7 +89,7 @@ func (k *combiner) pause(d time.Duration) {
 }
 
 // join adds a call to the open group. The caller must wait until the group is done, or leave it.
-func (k *combiner) join(call *sharedCall, send func(context.Context, []*sharedCall)) *group {
+func (k *combiner) join(call *sharedCall, send func(context.Context, *group)) *group {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	g := k.open
@@ -100,7 +102,6 @@ func (k *combiner) join(call *sharedCall, send func(context.Context, []*sharedCa
 		}
 	}
 	g.calls = append(g.calls, call)
-	g.waiting++
 	if len(g.calls) >= maxGroup {
 		k.sendIfDue()
 	}
@@ -115,24 +116,37 @@ func (k *combiner) gather() {
 	k.sendIfDue()
 }
 
-// leave withdraws a call, unless it was sent. A request is cancelled when its last caller leaves.
-func (k *combiner) leave(g *group, call *sharedCall) (sent bool) {
+// leave withdraws a call from all later offers. If the current one has it, leave returns a channel that is
+// closed when that offer ends, and otherwise nil. A request is cancelled when its last caller leaves.
+func (k *combiner) leave(g *group, call *sharedCall) (offer <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	g.waiting--
-	sent = g != k.open
-	if !sent {
-		g.calls = slices.DeleteFunc(g.calls, func(other *sharedCall) bool { return other == call })
-	}
+	g.calls = slices.DeleteFunc(g.calls, func(other *sharedCall) bool { return other == call })
 	switch {
-	case g.waiting > 0:
-	case sent:
+	case len(g.calls) > 0:
+	case g != k.open:
 		g.cancel()
 	default:
 		g.stall.Stop()
 		k.open = nil
 	}
-	return sent
+	return g.offer
+}
+
+// offer returns the calls for the next attempt of g. They count as sent until retract is called.
+func (k *combiner) offer(g *group) []*sharedCall {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	g.offer = make(chan struct{})
+	return slices.Clone(g.calls)
+}
+
+// retract ends an offer that has certainly had no effect.
+func (k *combiner) retract(g *group) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	close(g.offer)
+	g.offer = nil
 }
 
 // stalled sends g if it still waits.
@@ -159,11 +173,14 @@ func (k *combiner) sendIfDue() {
 	k.crowded = k.calls >= crowd
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
-	go func(epoch int) {
+	go func(epoch, calls int) {
 		defer cancel()
-		g.send(ctx, g.calls)
+		g.send(ctx, g)
+		if g.offer != nil { // Only this goroutine changes it.
+			close(g.offer)
+		}
 		close(g.done)
 		runtime.Gosched() // the next calls of its callers join the open group
-		k.exit(epoch, len(g.calls))
-	}(k.epoch)
+		k.exit(epoch, calls)
+	}(k.epoch, len(g.calls))
 }

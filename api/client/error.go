@@ -1,8 +1,11 @@
 package client
 
 import (
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -135,3 +138,30 @@ func proxyCode(status int) Code {
 
 // errNotNode is the code of a response that no KissVDB node would send.
 const errNotNode Code = "not_kissvdb"
+
+// hadNoEffect reports whether an attempt that ended with err was unsent or definitely refused. A server error
+// of a proxy is neither, because the proxy may have passed the request on.
+func hadNoEffect(err error) bool {
+	refused, ok := errors.AsType[*Error](err)
+	if !ok {
+		return dialError(err) != nil || isHandshakeError(err)
+	}
+	if refused.Node == "" {
+		return refused.Status >= http.StatusBadRequest && refused.Status < http.StatusInternalServerError
+	}
+	return refused.Code != ErrTimeout && refused.Code != ErrInternal
+}
+
+// dialError returns the failure to connect that err wraps, or nil.
+func dialError(err error) *net.OpError {
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		return failed
+	}
+	return nil
+}
+
+// isHandshakeError reports whether err means that the endpoint is not trusted, or does not speak TLS.
+func isHandshakeError(err error) bool {
+	var certificate *tls.CertificateVerificationError
+	return errors.As(err, &certificate) || errors.Is(err, http.ErrSchemeMismatch)
+}

@@ -713,9 +713,9 @@ export type Outcome = {
     };
 };
 /**
- * returns a result for each
+ * returns a result for each call
  */
-export type SendGroup = (elements: string[], signal: AbortSignal) => Promise<any[]>;
+export type SendGroup = (offer: Offer, signal: AbortSignal) => Promise<any[]>;
 export type SharedCall = {
     element: string;
     resolve: (result: any) => void;
@@ -739,11 +739,22 @@ export type Group = {
      * of the request
      */
     controller: AbortController;
+    /**
+     * is set once the group is sent
+     */
+    offer?: Offer | undefined;
 };
 /**
  * a BigInt beyond 2^53
  */
 export type Integer = number | bigint;
+/**
+ * a key that a request may write, or the prefix of such keys
+ */
+export type Target = {
+    key: string;
+    isPrefix?: boolean;
+};
 export type Options = {
     /**
      * the API key or a token; a function is called for
@@ -831,6 +842,14 @@ export type Call = {
     shares?: string | ({
         op: string;
     } & Record<string, string>) | undefined;
+    /**
+     * that it sends: `body` is called before each attempt, and
+     * returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
+     */
+    group?: {
+        body: () => any;
+        retract: () => void;
+    } | undefined;
 };
 /**
  * the result of a write has no `doc`
@@ -1080,3 +1099,30 @@ export type Search = {
 export type Operation = {
     op: string;
 } & Record<string, any>;
+/** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
+/** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
+/**
+ * @typedef {object} Group the calls that share a request
+ * @property {string | undefined} credential of all its calls
+ * @property {SendGroup} send
+ * @property {Set<SharedCall>} calls whose callers have not left
+ * @property {ReturnType<typeof setTimeout>} stall
+ * @property {AbortController} controller of the request
+ * @property {Offer} [offer] is set once the group is sent
+ */
+/** The calls that the attempts of a group carry. */
+declare class Offer {
+    /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+    constructor(waiting: Set<SharedCall>);
+    /** @type {SharedCall[]} */ calls: SharedCall[];
+    /** Is set while attempts may apply the calls, and resolves when that ends.
+     *  @type {Promise<void> | undefined} */
+    settled: Promise<void> | undefined;
+    /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
+     *  until `settle` is called. */
+    renew(): boolean;
+    /** Ends the offer, because no attempt has had an effect or because none will follow. */
+    settle(): void;
+    #private;
+}
+export {};

@@ -89,7 +89,7 @@ const STALL_TIME = 5;
 /** The result of a call that has had no effect, and must be sent alone. */
 const SEND_ALONE = Symbol('send alone');
 
-/** @typedef {(elements: string[], signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each */
+/** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
 /** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
 
 /**
@@ -99,7 +99,37 @@ const SEND_ALONE = Symbol('send alone');
  * @property {Set<SharedCall>} calls whose callers have not left
  * @property {ReturnType<typeof setTimeout>} stall
  * @property {AbortController} controller of the request
+ * @property {Offer} [offer] is set once the group is sent
  */
+
+/** The calls that the attempts of a group carry. */
+class Offer {
+  /** @type {SharedCall[]} */ calls = [];
+  /** Is set while attempts may apply the calls, and resolves when that ends.
+   *  @type {Promise<void> | undefined} */
+  settled;
+  #resolve = () => {};
+  #waiting;
+
+  /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+  constructor(waiting) { this.#waiting = waiting; }
+
+  /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
+   *  until `settle` is called. */
+  renew() {
+    if (this.settled) return false;
+    this.settled = new Promise(resolve => { this.#resolve = resolve; });
+    const changed = this.calls.length !== this.#waiting.size;
+    this.calls = [...this.#waiting];
+    return changed;
+  }
+
+  /** Ends the offer, because no attempt has had an effect or because none will follow. */
+  settle() {
+    this.#resolve();
+    this.settled = undefined;
+  }
+}
 
 /** Collects calls into groups. */
 class Combiner {
@@ -125,11 +155,12 @@ class Combiner {
     });
   }
 
-  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn unless it was
-   *  sent. A request is aborted when its last caller has left.
-   *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal)
-   *    => Promise<any>} */
-  join(element, credential, send, signal) {
+  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn from all later
+   *  offers. If the current one has it, `stray` gets the end of that offer, and returns the error of the call. A
+   *  request is aborted when its last caller has left.
+   *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal,
+   *    stray?: (settled: Promise<void>) => Error) => Promise<any>} */
+  join(element, credential, send, signal, stray) {
     const group = this.#open ??= this.#newGroup(credential, send);
     if (group.credential !== credential) return Promise.resolve(SEND_ALONE);
     let leave = () => {};
@@ -137,7 +168,8 @@ class Combiner {
       const call = { element, resolve, reject };
       group.calls.add(call);
       leave = () => {
-        reject(signal?.reason);
+        const settled = group.offer?.settled;
+        reject(stray && settled ? stray(settled) : signal?.reason);
         group.calls.delete(call);
         if (!group.calls.size) this.#abandon(group);
       };
@@ -168,11 +200,12 @@ class Combiner {
     if (!group || (this.#inFlight.size >= this.#limit && group.calls.size < MAX_GROUP)) return;
     clearTimeout(group.stall);
     this.#open = undefined;
-    const calls = [...group.calls];
-    this.track(group.send(calls.map(call => call.element), group.controller.signal), calls.length).then(
-      results => calls.forEach((call, i) => call.resolve(results[i])),
-      error => calls.forEach(call => call.reject(error)),
-    );
+    const offer = new Offer(group.calls);
+    group.offer = offer;
+    this.track(group.send(offer, group.controller.signal), group.calls.size).then(
+      results => offer.calls.forEach((call, i) => call.resolve(results[i])),
+      error => group.calls.forEach(call => call.reject(error)),
+    ).finally(() => offer.settle());
     const inFlight = [...this.#inFlight.values()].reduce((sum, calls) => sum + calls);
     this.#limit = inFlight >= CROWD ? MAX_CROWDED : MAX_IN_FLIGHT;
   }
@@ -327,10 +360,25 @@ async function combine(caller, call, alone) {
   const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
   signal?.throwIfAborted();
   /** @type {SendGroup} */
-  const send = (elements, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, elements);
-  const result = await combiner.join(element, credential, send, signal);
+  const send = (offer, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, offer);
+  /** @type {(settled: Promise<void>) => Error} */
+  const stray = settled => {
+    caller.strays.add(/** @type {object} */ (shares), settled);
+    return abortedInDoubt(signal?.reason);
+  };
+  const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
   if (result !== SEND_ALONE) return result ?? undefined;
   return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
+ *  which programs recognize an abort.
+ *  @type {(reason: any) => KissVDBError} */
+function abortedInDoubt(reason) {
+  const message = reason?.message ?? 'the write was aborted, and may take effect';
+  const error = new KissVDBError({ error: 'unknown_outcome', message }, { cause: reason });
+  error.name = reason?.name ?? error.name;
+  return error;
 }
 
 /** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
@@ -352,19 +400,23 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, combiner: Combiner, reads: boolean, elements: string[]) => Promise<any[]>} */
-async function sendGroup(caller, combiner, reads, elements) {
+/** @type {(caller: Caller, combiner: Combiner, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, combiner, reads, offer) {
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
+  const group = {
+    body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
+    retract: () => offer.settle(),
+  };
   try {
-    const { results } = await caller.call('POST', path, { reads, body: new Literal(`{"${name}":[${elements}]}`) });
-    if (results.length === elements.length) return results;
-    const message = `${elements.length} calls have ${results.length} results`;
+    const { results } = await caller.callAlone('POST', path, { reads, group });
+    if (results.length === offer.calls.length) return results;
+    const message = `${offer.calls.length} calls have ${results.length} results`;
     throw new KissVDBError({ error: 'unknown_outcome', message });
   } catch (error) {
     const refused = refusalOfGroup(error);
     if (!refused) throw error;
     if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
-    return elements.map(() => SEND_ALONE);
+    return offer.calls.map(() => SEND_ALONE);
   }
 }
 
@@ -611,6 +663,61 @@ async function shielded(work, undo, signal) {
   return result;
 }
 
+// Writes whose calls have returned while their groups may still apply them.
+
+/** @typedef {{key: string, isPrefix?: boolean}} Target a key that a request may write, or the prefix of such keys */
+
+/** Holds the strays of a client and of those derived from it. A later write to the key of a stray waits, because the
+ *  group could otherwise overwrite it. */
+class Strays {
+  /** @type {Set<{key: string, settled: Promise<void>}>} */ #all = new Set();
+
+  get isEmpty() { return this.#all.size === 0; }
+
+  /** Records an operation. `settled` resolves when its group has ended, or goes on without it.
+   *  @type {(operation: object, settled: Promise<void>) => void} */
+  add(operation, settled) {
+    const stray = { key: targetOfOperation(operation).key, settled };
+    this.#all.add(stray);
+    settled.then(() => this.#all.delete(stray));
+  }
+
+  /** Resolves when the strays of the targets are settled, or rejects when the signal aborts.
+   *  @type {(targets: Target[], signal?: AbortSignal) => Promise<void>} */
+  async wait(targets, signal) {
+    const earlier = [...this.#all].filter(({ key }) => targets.some(target => covers(target, key)));
+    const wait = until(Infinity, signal);
+    await Promise.race([Promise.all(earlier.map(stray => stray.settled)), aborted(wait.signal)]);
+    wait.abort();
+    signal?.throwIfAborted();
+  }
+}
+
+/** Returns the targets of a write. It reads them from the request, so that it covers `KissVDB.call` too.
+ *  @type {(method: string, path: string, body: any) => Target[]} */
+function targetsOf(method, path, body) {
+  const posts = method.toUpperCase() === 'POST';
+  if (posts && ['/v1/tx', '/v1/state/batch_put'].includes(path)) {
+    return Array.isArray(body?.operations) ? body.operations.map(targetOfOperation) : [];
+  }
+  const [model, name, id] = path.split('/').slice(2).map(decodeURIComponent);
+  if (model === 'state') return [{ key: name }];
+  return model === 'doc' ? [documentTarget(name, posts ? '' : id)] : [];
+}
+
+/** @type {(operation: any) => Target} */
+function targetOfOperation(operation) {
+  const { op, key, collection, id } = operation ?? {};
+  return `${op}`.startsWith('doc.') ? documentTarget(collection, id) : { key };
+}
+
+/** Returns the target of a document, or that of the whole collection if there is no id.
+ *  @type {(collection: string, id?: string) => Target} */
+function documentTarget(collection, id = '') { return { key: `doc:${collection}:${id}`, isPrefix: id === '' }; }
+
+/** @type {(target: Target, key: string) => boolean} */
+function covers(target, key) { return target.isPrefix ? key.startsWith(target.key) : key === target.key; }
+
 // Requests and their retries.
 
 /** How often the node of a pending request is probed. All times are in ms. */
@@ -667,6 +774,8 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {Step} [step] of a request in an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
  *   or the type and the names of its operation
+ * @property {{body: () => any, retract: () => void}} [group] that it sends: `body` is called before each attempt, and
+ *   returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -681,6 +790,7 @@ class Caller {
     this.options = options;
     this.session = session;
     this.combiners = new Combiners();
+    this.strays = new Strays();
   }
 
   /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
@@ -689,6 +799,7 @@ class Caller {
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
     const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
+    caller.strays = this.strays;
     const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
     if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
       caller.combiners = this.combiners;
@@ -700,12 +811,29 @@ class Caller {
 
   /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
-    if (!call.shares) return this.#callAlone(method, path, call);
-    return combine(this, call, alone => this.#callAlone(method, path, alone));
+    const { reads = method === 'GET' } = call;
+    if (reads || this.strays.isEmpty) return this.#dispatch(method, path, call);
+    return this.#dispatchAfterStrays(method, path, call);
+  }
+
+  /** The arguments are read at once, since the caller may change them during the wait.
+   *  @type {(method: string, path: string, call: Call) => Promise<any>} */
+  async #dispatchAfterStrays(method, path, call) {
+    const json = stringify(call.body, false, updatesIn(method, path, call.body));
+    const copy = { ...call, query: { ...call.query }, body: json === undefined ? undefined : new Literal(json) };
+    await this.strays.wait(targetsOf(method, path, call.body), this.options.signal);
+    return this.#dispatch(method, path, copy);
   }
 
   /** @type {(method: string, path: string, call: Call) => Promise<any>} */
-  #callAlone(method, path, call) {
+  #dispatch(method, path, call) {
+    if (!call.shares) return this.callAlone(method, path, call);
+    return combine(this, call, alone => this.callAlone(method, path, alone));
+  }
+
+  /** Sends a call at once, in a request of its own.
+   *  @type {(method: string, path: string, call: Call) => Promise<any>} */
+  callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
@@ -718,10 +846,15 @@ class Caller {
    *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
   async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
+    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
+      const body = call.group?.body();
+      if (body) {
+        call = { ...call, body };
+        idempotencyKey = newKey();
+      }
       const request = await this.request(method, path, call, idempotencyKey);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
       if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
@@ -732,6 +865,7 @@ class Caller {
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (first && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+          call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
@@ -806,9 +940,9 @@ class Caller {
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * @param {boolean} [writes]
    * @param {number} [deadline]
-   * @param {boolean} [tentative]
+   * @param {Call} [call]
    */
-  retryPolicy(writes = false, deadline = Infinity, tentative = false) {
+  retryPolicy(writes = false, deadline = Infinity, call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -821,6 +955,7 @@ class Caller {
       const reason = cause.cause?.code; // browsers do not report it
       unknown ||= writes && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
+      if (!unknown) call.group?.retract();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await this.nodes.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
@@ -829,7 +964,7 @@ class Caller {
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
-      const final = full || neverReached || (tentative && !unknown && error.code === 'overloaded');
+      const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
       if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;

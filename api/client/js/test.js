@@ -41,6 +41,35 @@ const HOUR = 3_600_000;
 /** The number of concurrent calls that are sent before a group forms. */
 const ALONE = 4;
 
+/** Starts a group with puts of the keys `name` and "stays". `leave` aborts the former, and returns its error.
+ *  @type {(name: string) => {leave: () => Promise<any>, done: Promise<unknown>}} */
+function startGroup(name) {
+  const controller = new AbortController();
+  const ahead = Array.from({ length: ALONE }, () => db.put('ahead', 1));
+  const left = db.with({ signal: controller.signal }).put(name, 'stale').catch(error => error);
+  const leave = () => {
+    controller.abort(failure);
+    return left;
+  };
+  return { leave, done: Promise.all([...ahead, db.put('stays', 1)]) };
+}
+
+/** Holds the next attempt of a group back. The result ends it with a function like that of `intercept`.
+ *  @type {() => Promise<(end: (send: () => Promise<Response>) => Promise<Response>) => void>} */
+const nextAttempt = () => new Promise(held => {
+  intercept('/v1/tx', send => new Promise(resolve => held(end => resolve(end(send)))));
+});
+
+/** Ways in which an attempt certainly has no effect. */
+const REFUSALS = {
+  rate: async () => ({
+    status: 429,
+    headers: new Headers({ 'Kiss-Node': 'n1' }),
+    text: async () => '{"error":"rate_limited","retryable":true}',
+  }),
+  down: () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })),
+};
+
 const tests = {
   async 'node:http is used unless fetch is replaced'() {
     const paths = [], note = ({ request }) => paths.push(request.path.split('?')[0]);
@@ -84,6 +113,49 @@ const tests = {
     await Promise.all(calls);
     const items = await Promise.all([...ahead, 'early', 'late', 'value', 'large'].map(name => db.get(`group:${name}`)));
     deepEqual(items.slice(ALONE).map(item => item?.value), [undefined, 1, { n: 1 }, large]);
+  },
+
+  async 'a group without an effect drops the write of a call that has returned'() {
+    for (const [name, refusal] of Object.entries(REFUSALS)) {
+      for (const inFlight of [false, true]) {
+        const first = nextAttempt(), group = startGroup(name);
+        const endFirst = await first, second = nextAttempt();
+        if (inFlight) group.leave();
+        endFirst(refusal);
+        await new Promise(resolve => process.nextTick(resolve)); // The client handles the refusal in microtasks.
+        const error = await group.leave();
+        await db.with({ combine: false }).put(name, 'newer');
+        (await second)(send => send());
+        await group.done;
+        equal((await db.get(name)).value, 'newer');
+        equal(error.code, inFlight ? 'unknown_outcome' : undefined);
+      }
+    }
+  },
+
+  async 'later writes to a key wait for a group in doubt'() {
+    const writes = [
+      value => db.documents('doubt').put('1', value),
+      value => db.with({ offset: 0 }).put('doc:doubt:1', value),
+      value => db.write([{ key: 'doc:doubt:1', value }]),
+      value => db.commit([{ op: 'doc.put', collection: 'doubt', id: '1', doc: value }]),
+    ];
+    for (const write of writes) {
+      const first = nextAttempt(), group = startGroup('doc:doubt:1'), value = ['newer'];
+      (await first)(() => Promise.reject(new Error('the request is lost')));
+      const endSecond = await nextAttempt();
+      const error = await group.leave();
+      endSecond(REFUSALS.rate);
+      const endThird = await nextAttempt();
+      const later = write(value);
+      value.pop();
+      await db.documents('doubt').put('2', 'need not wait');
+      endThird(send => send());
+      await Promise.all([later, group.done]);
+      const { value: last, revision } = await db.get('doc:doubt:1');
+      deepEqual([last, revision], [['newer'], 2 * (writes.indexOf(write) + 1)]);
+      deepEqual([error.code, error.name, error.cause], ['unknown_outcome', failure.name, failure]);
+    }
   },
 
   async 'counters keep their digits'() {

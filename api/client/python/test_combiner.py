@@ -2,7 +2,7 @@
 
 import asyncio
 import unittest
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 from kissvdb.combiner import SEND_ALONE, Combiner
 from kissvdb.transport import AsyncNet
@@ -14,14 +14,15 @@ class CombinerTest(unittest.IsolatedAsyncioTestCase):
         self.combiner, self.sent, self.respond = Combiner(2), asyncio.Queue(), asyncio.Event()
         self.assertEqual([self.combiner.enter(n) for n in range(3)], [True, True, False])
 
-    async def send(self, elements):
-        self.sent.put_nowait((elements, asyncio.current_task()))
+    async def send(self, group):
+        elements = self.combiner.offer(AsyncNet(), group)
+        self.sent.put_nowait((list(elements.values()), asyncio.current_task()))
         await self.respond.wait()
-        return [element.upper() for element in elements]
+        return {call: element.upper() for call, element in elements.items()}
 
     async def join(self, *elements):
-        join = self.combiner.join
-        calls = [asyncio.create_task(join(AsyncNet(), e, "ann", self.send)) for e in elements]
+        joins = [self.combiner.join(AsyncNet(), e, "ann", self.send, Mock()) for e in elements]
+        calls = [asyncio.create_task(join) for join in joins]
         await asyncio.sleep(0)  # lets them start
         return calls
 
@@ -40,7 +41,8 @@ class CombinerTest(unittest.IsolatedAsyncioTestCase):
 
     async def test_credentials_do_not_mix(self):
         await self.join(b"of ann")
-        self.assertIs(await self.combiner.join(AsyncNet(), b"of bob", "bob", self.send), SEND_ALONE)
+        result = await self.combiner.join(AsyncNet(), b"of bob", "bob", self.send, Mock())
+        self.assertIs(result, SEND_ALONE)
 
     async def test_last_caller_ends_the_request(self):
         (call,) = await self.join(b"only")

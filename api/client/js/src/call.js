@@ -3,7 +3,8 @@
 import { KissVDBError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
 import { fetchWhole } from './http.js';
-import { parseCounters, stringify } from './json.js';
+import { Literal, parseCounters, stringify } from './json.js';
+import { Strays, targetsOf } from './strays.js';
 import { uuid } from './uuid.js';
 import { sleep } from './wait.js';
 
@@ -68,6 +69,8 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {Step} [step] of a request in an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
  *   or the type and the names of its operation
+ * @property {{body: () => any, retract: () => void}} [group] that it sends: `body` is called before each attempt, and
+ *   returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -82,6 +85,7 @@ export class Caller {
     this.options = options;
     this.session = session;
     this.combiners = new Combiners();
+    this.strays = new Strays();
   }
 
   /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
@@ -90,6 +94,7 @@ export class Caller {
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
     const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
+    caller.strays = this.strays;
     const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
     if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
       caller.combiners = this.combiners;
@@ -101,12 +106,29 @@ export class Caller {
 
   /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
-    if (!call.shares) return this.#callAlone(method, path, call);
-    return combine(this, call, alone => this.#callAlone(method, path, alone));
+    const { reads = method === 'GET' } = call;
+    if (reads || this.strays.isEmpty) return this.#dispatch(method, path, call);
+    return this.#dispatchAfterStrays(method, path, call);
+  }
+
+  /** The arguments are read at once, since the caller may change them during the wait.
+   *  @type {(method: string, path: string, call: Call) => Promise<any>} */
+  async #dispatchAfterStrays(method, path, call) {
+    const json = stringify(call.body, false, updatesIn(method, path, call.body));
+    const copy = { ...call, query: { ...call.query }, body: json === undefined ? undefined : new Literal(json) };
+    await this.strays.wait(targetsOf(method, path, call.body), this.options.signal);
+    return this.#dispatch(method, path, copy);
   }
 
   /** @type {(method: string, path: string, call: Call) => Promise<any>} */
-  #callAlone(method, path, call) {
+  #dispatch(method, path, call) {
+    if (!call.shares) return this.callAlone(method, path, call);
+    return combine(this, call, alone => this.callAlone(method, path, alone));
+  }
+
+  /** Sends a call at once, in a request of its own.
+   *  @type {(method: string, path: string, call: Call) => Promise<any>} */
+  callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
@@ -119,10 +141,15 @@ export class Caller {
    *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
   async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
+    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
+      const body = call.group?.body();
+      if (body) {
+        call = { ...call, body };
+        idempotencyKey = newKey();
+      }
       const request = await this.request(method, path, call, idempotencyKey);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
       if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
@@ -133,6 +160,7 @@ export class Caller {
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (first && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+          call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
@@ -207,9 +235,9 @@ export class Caller {
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * @param {boolean} [writes]
    * @param {number} [deadline]
-   * @param {boolean} [tentative]
+   * @param {Call} [call]
    */
-  retryPolicy(writes = false, deadline = Infinity, tentative = false) {
+  retryPolicy(writes = false, deadline = Infinity, call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -222,6 +250,7 @@ export class Caller {
       const reason = cause.cause?.code; // browsers do not report it
       unknown ||= writes && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
+      if (!unknown) call.group?.retract();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await this.nodes.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
@@ -230,7 +259,7 @@ export class Caller {
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
-      const final = full || neverReached || (tentative && !unknown && error.code === 'overloaded');
+      const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
       if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;

@@ -6,6 +6,7 @@ import { Literal, stringify } from './json.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./combiner.js').Offer} Offer */
 /** @typedef {import('./combiner.js').SendGroup} SendGroup */
 
 /** The length above which a call goes alone. */
@@ -37,10 +38,25 @@ export async function combine(caller, call, alone) {
   const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
   signal?.throwIfAborted();
   /** @type {SendGroup} */
-  const send = (elements, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, elements);
-  const result = await combiner.join(element, credential, send, signal);
+  const send = (offer, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, offer);
+  /** @type {(settled: Promise<void>) => Error} */
+  const stray = settled => {
+    caller.strays.add(/** @type {object} */ (shares), settled);
+    return abortedInDoubt(signal?.reason);
+  };
+  const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
   if (result !== SEND_ALONE) return result ?? undefined;
   return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
+ *  which programs recognize an abort.
+ *  @type {(reason: any) => KissVDBError} */
+function abortedInDoubt(reason) {
+  const message = reason?.message ?? 'the write was aborted, and may take effect';
+  const error = new KissVDBError({ error: 'unknown_outcome', message }, { cause: reason });
+  error.name = reason?.name ?? error.name;
+  return error;
 }
 
 /** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
@@ -62,19 +78,23 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, combiner: Combiner, reads: boolean, elements: string[]) => Promise<any[]>} */
-async function sendGroup(caller, combiner, reads, elements) {
+/** @type {(caller: Caller, combiner: Combiner, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, combiner, reads, offer) {
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
+  const group = {
+    body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
+    retract: () => offer.settle(),
+  };
   try {
-    const { results } = await caller.call('POST', path, { reads, body: new Literal(`{"${name}":[${elements}]}`) });
-    if (results.length === elements.length) return results;
-    const message = `${elements.length} calls have ${results.length} results`;
+    const { results } = await caller.callAlone('POST', path, { reads, group });
+    if (results.length === offer.calls.length) return results;
+    const message = `${offer.calls.length} calls have ${results.length} results`;
     throw new KissVDBError({ error: 'unknown_outcome', message });
   } catch (error) {
     const refused = refusalOfGroup(error);
     if (!refused) throw error;
     if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
-    return elements.map(() => SEND_ALONE);
+    return offer.calls.map(() => SEND_ALONE);
   }
 }
 

@@ -12,7 +12,7 @@ const STALL_TIME = 5;
 /** The result of a call that has had no effect, and must be sent alone. */
 export const SEND_ALONE = Symbol('send alone');
 
-/** @typedef {(elements: string[], signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each */
+/** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
 /** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
 
 /**
@@ -22,7 +22,37 @@ export const SEND_ALONE = Symbol('send alone');
  * @property {Set<SharedCall>} calls whose callers have not left
  * @property {ReturnType<typeof setTimeout>} stall
  * @property {AbortController} controller of the request
+ * @property {Offer} [offer] is set once the group is sent
  */
+
+/** The calls that the attempts of a group carry. */
+export class Offer {
+  /** @type {SharedCall[]} */ calls = [];
+  /** Is set while attempts may apply the calls, and resolves when that ends.
+   *  @type {Promise<void> | undefined} */
+  settled;
+  #resolve = () => {};
+  #waiting;
+
+  /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+  constructor(waiting) { this.#waiting = waiting; }
+
+  /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
+   *  until `settle` is called. */
+  renew() {
+    if (this.settled) return false;
+    this.settled = new Promise(resolve => { this.#resolve = resolve; });
+    const changed = this.calls.length !== this.#waiting.size;
+    this.calls = [...this.#waiting];
+    return changed;
+  }
+
+  /** Ends the offer, because no attempt has had an effect or because none will follow. */
+  settle() {
+    this.#resolve();
+    this.settled = undefined;
+  }
+}
 
 /** Collects calls into groups. */
 export class Combiner {
@@ -48,11 +78,12 @@ export class Combiner {
     });
   }
 
-  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn unless it was
-   *  sent. A request is aborted when its last caller has left.
-   *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal)
-   *    => Promise<any>} */
-  join(element, credential, send, signal) {
+  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn from all later
+   *  offers. If the current one has it, `stray` gets the end of that offer, and returns the error of the call. A
+   *  request is aborted when its last caller has left.
+   *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal,
+   *    stray?: (settled: Promise<void>) => Error) => Promise<any>} */
+  join(element, credential, send, signal, stray) {
     const group = this.#open ??= this.#newGroup(credential, send);
     if (group.credential !== credential) return Promise.resolve(SEND_ALONE);
     let leave = () => {};
@@ -60,7 +91,8 @@ export class Combiner {
       const call = { element, resolve, reject };
       group.calls.add(call);
       leave = () => {
-        reject(signal?.reason);
+        const settled = group.offer?.settled;
+        reject(stray && settled ? stray(settled) : signal?.reason);
         group.calls.delete(call);
         if (!group.calls.size) this.#abandon(group);
       };
@@ -91,11 +123,12 @@ export class Combiner {
     if (!group || (this.#inFlight.size >= this.#limit && group.calls.size < MAX_GROUP)) return;
     clearTimeout(group.stall);
     this.#open = undefined;
-    const calls = [...group.calls];
-    this.track(group.send(calls.map(call => call.element), group.controller.signal), calls.length).then(
-      results => calls.forEach((call, i) => call.resolve(results[i])),
-      error => calls.forEach(call => call.reject(error)),
-    );
+    const offer = new Offer(group.calls);
+    group.offer = offer;
+    this.track(group.send(offer, group.controller.signal), group.calls.size).then(
+      results => offer.calls.forEach((call, i) => call.resolve(results[i])),
+      error => group.calls.forEach(call => call.reject(error)),
+    ).finally(() => offer.settle());
     const inFlight = [...this.#inFlight.values()].reduce((sum, calls) => sum + calls);
     this.#limit = inFlight >= CROWD ? MAX_CROWDED : MAX_IN_FLIGHT;
   }

@@ -143,6 +143,7 @@ class Call:
 
     async def read(self) -> bytes:
         """Return the body of the successful response."""
+        await self.core.strays.wait(self.request, self.deadline)
         return await self._retry(self._read)
 
     async def parts(self) -> AsyncGenerator[bytes, None]:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 from copy import copy
+from dataclasses import replace
 from functools import partial
-from typing import Any, List, Optional
+from typing import Any, Dict, Optional
 
-from .call import Call, Options
-from .combiner import SEND_ALONE
-from .core import Core
+from .call import Call, Options, new_key
+from .combiner import SEND_ALONE, Group, Results
+from .core import Core, NotConnected
 from .errors import Error, Unavailable, UnknownOutcome, new_error
+from .http import Response
+from .nodes import Endpoint
 from .request import Kind, Request
 
 MAX_ELEMENT = 8000  # the size above which a call goes alone
@@ -24,7 +27,7 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
 
     The response to a read in a group is the item of its key.
     """
-    if not request.shares or not options.combine or options.key:
+    if not request.shares or not options.combine or options.key or core.strays.before(request):
         return await _send_alone(core, options, request)
     combiner = options.reads if request.kind is Kind.READ else options.writes
     if combiner.enter(id(request)):
@@ -36,9 +39,10 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
     if len(element) > MAX_ELEMENT:
         return await _send_alone(core, options, request)
     credential = core.credential()  # it may depend on the caller's thread or context
-    send = partial(_send_group, core, options, request.kind, credential)
+    send = partial(_send_group, core, options, request.kind)
+    stray = partial(core.strays.add, request)
     try:
-        result = await combiner.join(core.net, element, credential, send)
+        result = await combiner.join(core.net, element, credential, send, stray)
     except Error as error:
         raise copy(error) from error.__cause__  # each caller has its own traceback
     if result is SEND_ALONE:
@@ -62,29 +66,87 @@ def _element(request: Request) -> bytes:
     return b"%s,%s" % (element[:-1], request.body[1:])
 
 
-async def _send_group(
-    core: Core, options: Options, kind: Kind, credential: str, elements: List[bytes]
-) -> List[Any]:
+class Abandoned(Exception):
+    """All callers have left a group."""
+
+
+class GroupCall(Call):
+    """The request of a group, and the state of its retries."""
+
+    def __init__(self, core: Core, options: Options, kind: Kind, group: Group) -> None:
+        reads = kind is Kind.READ
+        at = "/v1/state/batch_get" if reads else "/v1/tx"
+        super().__init__(core, options, Request("POST", at, kind=kind, credential=group.credential))
+        self.combiner = options.reads if reads else options.writes
+        self.elements: Dict[object, bytes] = {}  #: by call, of those that the request has
+        self._group = group
+        self._fixed = False  # An attempt may have taken effect, so the request must not change.
+
+    async def read(self) -> bytes:
+        return await self._retry(self._attempt)
+
+    async def check(self, e: Endpoint, response: Response) -> None:
+        self._fixed = self._fixed or response.resent
+        await super().check(e, response)
+
+    async def _attempt(self, e: Endpoint) -> bytes:
+        if not self._fixed:
+            self._offer()
+        if not self._group.elements:
+            raise Abandoned
+        try:
+            return await self._read(e)
+        except (Error, OSError) as error:
+            self._fixed = self._fixed or not _had_no_effect(error)
+            if not self._fixed:
+                self.combiner.settle(self._group)
+            raise
+
+    def _offer(self) -> None:
+        """Build the request from the calls whose callers wait."""
+        elements = self.combiner.offer(self.core.net, self._group)
+        if len(elements) == len(self.elements):
+            return
+        name = b"keys" if self.request.kind is Kind.READ else b"operations"
+        body = b'{"%s":[%s]}' % (name, b",".join(elements.values()))
+        self.elements = elements
+        self.request = replace(self.request, body=body)
+        self._key = new_key(self.core.skew)
+
+
+def _had_no_effect(error: Exception) -> bool:
+    """Report whether an attempt was unsent or definitely refused.
+
+    A server error of a proxy is neither, because the proxy may have passed the request on.
+    """
+    if not isinstance(error, Error):
+        return isinstance(error, NotConnected)
+    if not error.node:
+        return 400 <= error.status < 500
+    return error.code not in ("timeout", "internal")
+
+
+async def _send_group(core: Core, options: Options, kind: Kind, group: Group) -> Results:
     """Send calls of one kind in one request, and return their results.
 
     That of a key which does not exist is the Call.
     """
-    reads = kind is Kind.READ
-    at, name = ("/v1/state/batch_get", b"keys") if reads else ("/v1/tx", b"operations")
-    body = b'{"%s":[%s]}' % (name, b",".join(elements))
-    call = Call(core, options, Request("POST", at, body, kind=kind, credential=credential))
+    call = GroupCall(core, options, kind, group)
     try:
         results = json.loads(await call.read())["results"]
+    except Abandoned:
+        return {}
     except Error as error:
         refused = _refusal_of_group(error)
         if not refused:
             raise
         if refused.operation is None:  # for example by an older node
-            (options.reads if reads else options.writes).pause(REFUSAL_PAUSE)
-        return [SEND_ALONE] * len(elements)
+            call.combiner.pause(REFUSAL_PAUSE)
+        return dict.fromkeys(call.elements, SEND_ALONE)
+    elements = call.elements
     if len(results) != len(elements):
         raise new_error("unknown_outcome", f"{len(elements)} calls have {len(results)} results")
-    return [call if result is None else result for result in results]
+    return dict(zip(elements, [call if result is None else result for result in results]))
 
 
 def _refusal_of_group(error: Error) -> Optional[Error]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import threading
 import time
-from typing import Any, Awaitable, Callable, Coroutine, Dict, List, Optional
+from typing import Any, Awaitable, Callable, Coroutine, Dict, Optional
 
-from .transport import Net
+from .transport import Net, Signal
 
 # The numbers of requests in flight at which further calls wait, and form a group. A write that
 # waits loses a round of the log, which pays only with many callers.
@@ -17,9 +17,8 @@ MAX_GROUP = 128  # the number of calls at which a group is sent without waiting
 STALL_TIME = 0.005  # the longest wait of a group; after it, the requests in flight no longer count
 SEND_ALONE = object()  # the result of a call that has had no effect, and must be sent alone
 
-#: Sends elements in one request, and returns a result for each.
-SendGroup = Callable[[List[bytes]], Awaitable[List[Any]]]
 Results = Dict[object, Any]  #: by call
+SendGroup = Callable[["Group"], Awaitable[Results]]  #: sends the calls of a group in one request
 
 
 class Group:
@@ -30,6 +29,8 @@ class Group:
     ) -> None:
         self.credential = credential  #: of all its calls
         self.elements: Dict[object, bytes] = {}  #: by call, of the callers that have not left
+        #: exists while attempts may apply the calls, and is set when that ends
+        self.offer: Optional[Signal] = None
         self.due = net.signal()
         self.context = net.context()
         self.job = net.start(run(self))
@@ -64,11 +65,19 @@ class Combiner:
         """Let all calls go alone for a while."""
         self._paused_until = time.monotonic() + seconds
 
-    async def join(self, net: Net, element: bytes, credential: str, send: SendGroup) -> Any:
+    async def join(
+        self,
+        net: Net,
+        element: bytes,
+        credential: str,
+        send: SendGroup,
+        stray: Callable[[Signal], None],
+    ) -> Any:
         """Add a call to the open group, and return its result.
 
-        If the caller is cancelled, the call is withdrawn unless it was sent. A request is cancelled
-        when its last caller has left.
+        If the caller is cancelled, the call is withdrawn from all later offers. If the current one
+        has it, `stray` gets the signal of its end. A request is cancelled when its last caller has
+        left.
         """
         call = object()
         with self._lock:
@@ -82,12 +91,27 @@ class Combiner:
         try:
             return (await group.job.result())[call]
         except BaseException:
-            self._leave(group, call)
+            self._leave(group, call, stray)
             raise
 
-    def _leave(self, group: Group, call: object) -> None:
+    def offer(self, net: Net, group: Group) -> Dict[object, bytes]:
+        """Return the elements for the next attempt. They count as sent until `settle` is called."""
+        with self._lock:
+            group.offer = net.signal()
+            return dict(group.elements)
+
+    def settle(self, group: Group) -> None:
+        """End the offer, because no attempt has had an effect or because none will follow."""
+        with self._lock:
+            if group.offer:
+                group.offer.set()
+            group.offer = None
+
+    def _leave(self, group: Group, call: object, stray: Callable[[Signal], None]) -> None:
         with self._lock:
             del group.elements[call]
+            if group.offer:
+                stray(group.offer)
             if group.elements:
                 return
             group.job.cancel()
@@ -114,7 +138,7 @@ class Combiner:
                 if group is self._open:
                     self._in_flight.clear()
                     self._send_if_due()
-                elements = dict(group.elements)
-            return dict(zip(elements, await send(list(elements.values())))) if elements else {}
+            return await send(group)
         finally:
+            self.settle(group)
             self.exit(group)

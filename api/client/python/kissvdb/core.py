@@ -16,6 +16,7 @@ from weakref import WeakSet
 from .http import Address, Connection, Response, UnexpectedEOF
 from .nodes import Endpoint, Nodes
 from .request import Kind, Request
+from .strays import Strays
 from .transport import Net, Signal
 
 CONNECT_TIMEOUT = 5.0
@@ -91,6 +92,7 @@ class Core:
     ) -> None:
         self.net = net
         self.nodes = Nodes(urls)
+        self.strays = Strays(net)
         self.skew = 0.0  #: how far the nodes' clock is ahead of the local one
         self.closed = False
         self.wait_for_nodes = wait_for_nodes  #: also set once an endpoint has responded
@@ -177,6 +179,7 @@ class Core:
             self._busy.add(connection)
             try:
                 response = await connection.round_trip(request, watchdog)
+                response.resent = sent
                 self.wait_for_nodes = True
                 return response
             except BaseException as error:

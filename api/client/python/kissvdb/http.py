@@ -58,6 +58,7 @@ class Response:
         self.connection = connection
         self.status = status
         self.headers = headers  #: names in lower case
+        self.resent = False  #: the request was sent before, on a connection that broke
 
     async def parts(self) -> AsyncGenerator[bytes, None]:
         """Yield the body as it arrives."""

@@ -66,6 +66,9 @@ class Signal(Protocol):
     def clear(self) -> None:
         ...
 
+    def is_set(self) -> bool:
+        ...
+
     async def wait(self, seconds: float) -> bool:
         """Wait until the signal is set, for at most that long, and report whether it is."""
 
@@ -181,6 +184,9 @@ class BlockingSignal:
 
     def clear(self) -> None:
         self._event.clear()
+
+    def is_set(self) -> bool:
+        return self._event.is_set()
 
     async def wait(self, seconds: float) -> bool:
         return self._event.wait(min(max(seconds, 0), threading.TIMEOUT_MAX))
@@ -304,6 +310,9 @@ class AsyncSignal:
 
     def clear(self) -> None:
         self._set = False
+
+    def is_set(self) -> bool:
+        return self._set
 
     async def wait(self, seconds: float) -> bool:
         if self._set:
