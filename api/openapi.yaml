@@ -1977,6 +1977,10 @@ paths:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/BusyTimeout'
+        - name: Kiss-Drafts
+          in: header
+          description: Announces drafts. The id then begins with `0`, and a commit by it needs `Kiss-Step`.
+          schema: {type: string, enum: [allow]}
       requestBody:
         required: false
         content:
@@ -2063,6 +2067,8 @@ paths:
       summary: Commit a transaction
       description: |
         Its changes become visible at once, with one event. If a deferred foreign key is violated, the transaction is rolled back.
+        If the id begins with `0`, a commit without `Kiss-Step` fails with 409 `drafts_missing`, and the transaction stays open.
+        The same holds for an id of the form `ID.STEP` if the drafts up to that `Kiss-Step` do not reach the log within about 2.5 s.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 )
@@ -35,6 +36,33 @@ func TestStepHeaders(t *testing.T) {
 	tx.drafted("", "DELETE FROM t").has(t, 400, draftsHeader)
 	f.do("POST", "/v1/sql/commit", commit, headers{stepHeader: last}).has(t, 200, "")
 	f.querySQL(listT).has(t, 200, `"1,2"`)
+}
+
+func TestIDsOfATransactionWithDrafts(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	begin := f.do("POST", "/v1/sql/begin", `{"timeout_ms":60000}`, headers{draftsHeader: "allow"})
+	var begun struct{ Transaction string }
+	if err := json.Unmarshal([]byte(begin.body), &begun); err != nil {
+		t.Fatal(err)
+	}
+	marked := sqlTx{f, begun.Transaction}
+	position := marked.drafted(begin.header.Get(stepHeader), "INSERT INTO t VALUES (1)").header.Get(stepHeader)
+	marked.end("commit").has(t, 409, "drafts_missing")
+
+	plain := marked.id[1:]
+	sqlTx{f, plain + ".x"}.end("commit").has(t, 409, "transaction_ended")
+	shared := sqlTx{f, plain + "." + position}
+	for _, id := range []string{marked.id, shared.id} {
+		f.post("/v1/sql/exec", fmt.Sprintf(`{"tx":%q,"sql":"DELETE FROM t"}`, id)).has(t, 400, "has no effect here")
+	}
+	shared.must("INSERT INTO t VALUES (2)", "INSERT INTO t VALUES (3)")
+	commit := fmt.Sprintf(`{"transaction":%q}`, shared.id)
+	for range 2 {
+		f.do("POST", "/v1/sql/commit", commit, headers{"Idempotency-Key": "commit"}).has(t, 200, "")
+	}
+	f.querySQL(listT).has(t, 200, `"1,2,3"`)
+
+	sqlTx{f, f.begin(`{"timeout_ms":60000}`).id + ".9-1-1"}.end("rollback").has(t, 200, "")
 }
 
 func TestBusyTimeout(t *testing.T) {

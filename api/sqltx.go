@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
@@ -75,19 +74,30 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 		return err
 	}
 	setStep(w, tx)
+	id := tx.ID()
+	if r.Header.Get(draftsHeader) == "allow" {
+		id = draftsMark + id
+	}
 	return w.replyChunked(offset, &struct {
 		Transaction string `json:"transaction"`
-	}{tx.ID()})
+	}{id})
 }
 
-// transaction returns the transaction that a body names, or nil.
+// transaction returns the transaction that a body names, or nil. It waits for the drafts that the id names.
 func (h *sqlHandlers) transaction(r *request, m transactionMember) (*node.SQLTransaction, error) {
 	if m.Transaction == nil {
 		return nil, nil
 	}
-	tx := h.db.Transaction(string(m.Transaction), r.bearer.principal)
+	id := parseTransactionID(string(m.Transaction))
+	tx := h.db.Transaction(id.plain, r.bearer.principal)
 	tx.Meter = r.write.Meter
-	return tx, decodeStep(r.Header, tx)
+	if err := decodeStep(r.Header, tx); err != nil {
+		return nil, err
+	}
+	if id.floor.IsZero() {
+		return tx, nil
+	}
+	return tx, awaitDrafts(r.deadline(), *tx, id.floor)
 }
 
 // redo adds a draft to the log.
@@ -115,35 +125,46 @@ func (h *sqlHandlers) redo(w *response, r *request) error {
 }
 
 func (h *sqlHandlers) commit(w *response, r *request) error {
-	return h.end(w, r, (*node.SQLTransaction).Commit)
-}
-
-func (h *sqlHandlers) rollback(w *response, r *request) error {
-	return h.end(w, r, (*node.SQLTransaction).Rollback)
-}
-
-func (h *sqlHandlers) end(
-	w *response, r *request, end func(*node.SQLTransaction, context.Context, *node.Write) (uint64, error),
-) error {
-	if !r.bearer.mayRead(access.SQL) {
-		if err := r.bearer.checkWrite(access.SQL); err != nil {
-			return err
-		}
-	}
-	var body transactionMember
-	if err := r.decodeJSON(&body); err != nil {
-		return err
-	}
-	if err := wire.Require("transaction", body.Transaction); err != nil {
+	body, err := readEnd(r)
+	if err != nil {
 		return err
 	}
 	tx, err := h.transaction(r, body)
 	if err != nil {
 		return err
 	}
-	offset, err := end(tx, r.deadline(), &r.write)
+	if parseTransactionID(string(body.Transaction)).marked && tx.After.IsZero() {
+		return refuseBlindCommit(r.deadline(), tx)
+	}
+	offset, err := tx.Commit(r.deadline(), &r.write)
 	if err != nil {
 		return err
 	}
 	return w.reply(offset, okResult{true})
+}
+
+func (h *sqlHandlers) rollback(w *response, r *request) error {
+	body, err := readEnd(r)
+	if err != nil {
+		return err
+	}
+	id := parseTransactionID(string(body.Transaction))
+	offset, err := h.db.Transaction(id.plain, r.bearer.principal).Rollback(r.deadline(), &r.write)
+	if err != nil {
+		return err
+	}
+	return w.reply(offset, okResult{true})
+}
+
+// readEnd reads the body of a commit or a rollback.
+func readEnd(r *request) (body transactionMember, err error) {
+	if !r.bearer.mayRead(access.SQL) {
+		if err := r.bearer.checkWrite(access.SQL); err != nil {
+			return body, err
+		}
+	}
+	if err := r.decodeJSON(&body); err != nil {
+		return body, err
+	}
+	return body, wire.Require("transaction", body.Transaction)
 }

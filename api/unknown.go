@@ -212,7 +212,7 @@ func (c *nameChecker) checkCondition(what, name, text string, s *wire.Shape) err
 // namesTransaction reports whether an unknown name and its value appear to refer to an SQL
 // transaction. The name alone does not suffice: programs send ids of their own under such names.
 func namesTransaction(name, value string) bool {
-	if !node.IsSQLTransactionID(value) {
+	if !node.IsSQLTransactionID(parseTransactionID(value).plain) {
 		return false
 	}
 	name = strings.ToLower(name)

@@ -105,6 +105,10 @@ type Config struct {
 	// and deletes share requests, whose contexts have none of the callers' values.
 	NoCombining bool
 
+	// NoDrafts sends each statement of an SQL transaction through the log. By default, a node
+	// answers the holder of the write lock at once, and the statements reach the log with the commit.
+	NoDrafts bool
+
 	Logger *slog.Logger // logs node failures; nil = no logging
 }
 

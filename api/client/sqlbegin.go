@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -81,6 +82,7 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	}
 	var begun struct{ Transaction string }
 	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
+	r.sql.announcesDrafts = !c.core.cfg.NoDrafts
 	if err := c.do(ctx, r, &begun); err != nil {
 		return nil, err
 	}
@@ -89,6 +91,7 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 		c: c.Linearizable(), id: begun.Transaction, mode: options.Mode,
 		turn: make(chan struct{}, 1), stopKeepAlive: func() {},
 	}
+	tx.journal.enabled = strings.HasPrefix(tx.id, draftsMark)
 	tx.journal.note(r.sql.answer, nil)
 	tx.c.tx = tx
 	return tx, nil

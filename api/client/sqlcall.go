@@ -11,6 +11,10 @@ import (
 // sqliteBusy is the SQLiteCode of a wait for the write lock that has ended.
 const sqliteBusy = "SQLITE_BUSY"
 
+// draftsMark precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by
+// such an id needs a position.
+const draftsMark = "0"
+
 // WithBusyTimeout returns a client whose SQL waits at most so long for the write lock. After that, the error
 // is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait in any case.
 func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
@@ -23,6 +27,8 @@ func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 type sqlCall struct {
 	busyTimeout *time.Duration // nil = none
 	began       time.Time
+
+	announcesDrafts bool // is for a begin
 
 	after    string // the position that the request follows in its transaction; empty = none
 	mayDraft bool
@@ -46,7 +52,7 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	if s.after != "" {
 		header["Kiss-Step"] = []string{s.after}
 	}
-	if s.after != "" && s.mayDraft && attempt == 1 {
+	if s.announcesDrafts || s.after != "" && s.mayDraft && attempt == 1 {
 		header["Kiss-Drafts"] = []string{"allow"}
 	}
 }
@@ -76,6 +82,7 @@ func (s *sqlCall) repair(ctx context.Context, err error) error {
 // A journal has the statements of a transaction that a node has answered before they were in the log. It
 // is used by one call at a time.
 type journal struct {
+	enabled  bool   // Otherwise it keeps no position, and all statements go through the log.
 	position string // of the last statement; empty = the nodes name none
 	drafts   []draft
 }
@@ -88,7 +95,7 @@ type draft struct {
 // note updates the journal by the header of the response to a request with this body.
 func (j *journal) note(header http.Header, body []byte) {
 	position := header.Get("Kiss-Step")
-	if position == "" {
+	if !j.enabled || position == "" {
 		return
 	}
 	missing, _ := strconv.ParseUint(header.Get("Kiss-Drafts"), 10, 16) // 0 without the header

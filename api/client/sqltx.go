@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -240,6 +241,7 @@ func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
 func (tx *SQLTx) end(path string) *request {
 	tx.stopKeepAlive()
 	tx.keepingAlive.Wait()
-	body, _ := marshal(sqlBody{Transaction: tx.id}) // a string cannot fail
+	// The mark would refuse the commit of a transaction that has not written, and so has no position.
+	body, _ := marshal(sqlBody{Transaction: strings.TrimPrefix(tx.id, draftsMark)}) // a string cannot fail
 	return &request{kind: write, method: http.MethodPost, path: path, body: body, sql: &sqlCall{}}
 }

@@ -326,3 +326,42 @@ func TestDraftsOutliveTheirNode(t *testing.T) {
 	want, _ := json.Marshal(answers)
 	wantRows(t, c, string(want))
 }
+
+// TestCommitByTheIDIsWholeOrRefused takes the id from the requests of a client, as a proxy could.
+func TestCommitByTheIDIsWholeOrRefused(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	for name, test := range map[string]struct{ noDrafts, olderNode bool }{
+		"drafts": {}, "no drafts": {noDrafts: true}, "older node": {olderNode: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var commit struct {
+				Transaction string `json:"transaction"`
+			}
+			transport := roundTripFunc(func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/v1/sql/begin" && test.olderNode {
+					r.Header.Del("Kiss-Drafts")
+				}
+				if r.URL.Path == "/v1/sql/exec" {
+					body, _ := r.GetBody()
+					_ = json.NewDecoder(body).Decode(&commit)
+				}
+				return http.DefaultTransport.RoundTrip(r)
+			})
+			ctx, urls := testContext(t), cluster.URLs()
+			c := open(t, client.Config{NoDrafts: test.noDrafts, HTTP: &http.Client{Transport: transport}}, urls...)
+			_, err := c.Script(ctx, "DROP TABLE IF EXISTS t; CREATE TABLE t (a)", nil)
+			must(t, err)
+			tx, err := c.At(urls[0]).Begin(ctx, patient)
+			must(t, err)
+			mustExec(t, tx, "INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)")
+			err = c.At(urls[1]).Call(ctx, http.MethodPost, "/v1/sql/commit", commit, nil)
+			if !test.noDrafts && !test.olderNode {
+				wantError(t, err, client.ErrDraftsMissing, "")
+				err = tx.Commit(ctx)
+			}
+			must(t, err)
+			wantRows(t, c, "[1,2]")
+		})
+	}
+}

@@ -198,8 +198,8 @@ export class Transaction {
      * @param {Step} [begin] that of the request that has begun it
      */
     constructor(db: KissVDB, id: string, begin?: Step | undefined);
-    /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
-     *  see it. */
+    /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
+     *  Once it is read, each statement goes through the log. */
     get id(): string;
     /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
     query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
@@ -802,6 +802,11 @@ export type Options = {
      */
     combine?: boolean | undefined;
     /**
+     * let a node answer the statements of an SQL transaction before they are in the log; true
+     * by default
+     */
+    drafts?: boolean | undefined;
+    /**
      * parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
      * value of a key, and is rounded within other values
      */
@@ -966,6 +971,10 @@ export type SearchResult<T = any> = {
  * what the attempts of a request in a transaction differ in
  */
 export type Step = {
+    /**
+     * it begins a transaction that may have drafts
+     */
+    announcesDrafts?: boolean | undefined;
     /**
      * the position that it follows
      */

@@ -499,7 +499,7 @@ function answerOf({ statusCode: status, headers }, text) {
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'combine', 'parse'],
+    'learn', 'combine', 'drafts', 'parse'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -757,6 +757,8 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
+ * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
+ *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
  */
@@ -899,6 +901,7 @@ class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
     return { target: `${path}?${search}`, init: { method, headers, body: json } };
@@ -1576,38 +1579,62 @@ async function bury(apply) {
 
 /**
  * @typedef {object} Step what the attempts of a request in a transaction differ in
+ * @property {boolean} [announcesDrafts] it begins a transaction that may have drafts
  * @property {string} [after] the position that it follows
  * @property {boolean} [mayDraft] its first attempt may be answered without the log
  * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`
  * @property {Pick<Headers, 'get'>} [answer] is set to the headers of the last response
  */
 
-/** Keeps the drafts of a transaction, for the case that their node fails. Its calls must not overlap. */
+/** Precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by such an id needs a
+ *  position. */
+const DRAFTS_MARK = '0';
+
+/** Keeps the drafts of a transaction, for the case that their node fails. Only `close` may overlap with a request. */
 class Journal {
   /** @type {{body: object, position: string}[]} */ #drafts = [];
   /** @type {string | undefined} */ #position;
-  #shared = false;
+  #open = false;
 
-  /** Returns the step of the next request.
-   *  @type {(db: KissVDB, mayDraft?: boolean) => Step} */
-  next(db, mayDraft = false) { return { after: this.#position, mayDraft, redo: () => this.#redo(db) }; }
+  /** Lets statements be drafts.
+   *  @param {Step} begin that of the request that has begun the transaction */
+  open(begin) {
+    this.#open = true;
+    this.note(begin, {});
+  }
+
+  /** Sends later statements through the log, and returns the position of the last draft, if there is one. */
+  close() {
+    this.#open = false;
+    return this.#drafts.at(-1)?.position;
+  }
+
+  /** Returns the step of the next request. If the journal is closed and empty, the request follows whatever is in the
+   *  log, which may have statements of others.
+   *  @type {(db: KissVDB, writes?: boolean) => Step} */
+  next(db, writes = false) {
+    if (!this.#open && this.#drafts.length === 0) return {};
+    return { after: this.#position, mayDraft: writes && this.#open, redo: () => this.#redo(db) };
+  }
 
   /** Notes the response to a request.
    *  @type {(step: Step, body: object) => void} */
   note({ answer }, body) {
     const position = answer?.get('Kiss-Step');
-    if (!position || this.#shared) return;
+    if (!position) return;
     this.#position = position;
     this.#drafts.push({ body, position });
     this.#drafts.splice(0, this.#drafts.length - Number(answer?.get('Kiss-Drafts')));
   }
 
-  /** Sends all statements through the log, so that others can use the transaction too.
+  /** Sends the drafts of a closed journal to the log.
    *  @param {KissVDB} db */
-  async share(db) {
-    if (this.#drafts.length > 0) await this.#redo(db);
-    this.#position = undefined;
-    this.#shared = true;
+  async drain(db) {
+    if (this.#open || this.#drafts.length === 0) return;
+    await this.#redo(db);
+    if (this.#drafts.length > 0) {
+      throw new KissVDBError({ error: 'transaction_ended', message: 'the transaction has ended' });
+    }
   }
 
   /** If the transaction has ended, the request that has missed the drafts finds out how.
@@ -1683,6 +1710,11 @@ class SQL {
       return await this.db.call('POST', '/v1/sql/exec', { body, step });
     } finally {
       this.journal.note(step, body);
+      // An id that was read meanwhile does not name this statement, so it must be in the log before it has a result.
+      await this.journal.drain(this.db).catch(cause => {
+        if (!(cause instanceof KissVDBError)) throw cause;
+        throw new KissVDBError({ error: 'unknown_outcome', message: cause.message }, { cause });
+      });
     }
   }
 
@@ -1740,6 +1772,7 @@ const expectsRows = elements => elements.some(element => element.expect_rows !==
 export class Transaction {
   /** @type {SQL} */ #sql;
   /** @type {string} */ #id;
+  /** @type {string | undefined} */ #sharedID;
   /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
   #idle = Promise.resolve();
   #ended = false;
@@ -1753,18 +1786,25 @@ export class Transaction {
   constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
     this.#id = id;
-    if (begin.answer) this.#sql.journal?.note(begin, {});
-    else this.#share();
+    if (begin.answer && id.startsWith(DRAFTS_MARK)) {
+      this.#id = id.slice(DRAFTS_MARK.length);
+      this.#sql.journal?.open(begin);
+    }
   }
 
-  /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
-   *  see it. */
+  /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
+   *  Once it is read, each statement goes through the log. */
   get id() {
-    this.#share();
-    return this.#id;
+    this.#sharedID ??= this.#share();
+    return this.#sharedID;
   }
 
-  #share() { this.#enqueue(async () => this.#sql.journal?.share(this.#sql.db)).catch(() => {}); }
+  /** Ends the drafting, and returns an id that makes the nodes wait for the drafts so far. */
+  #share() {
+    const { db, journal } = this.#sql, position = journal?.close();
+    this.#inTurn(async () => journal?.drain(db)).catch(() => {}); // The next request sends what remains.
+    return position ? `${this.#id}.${position}` : this.#id;
+  }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
@@ -2884,7 +2924,7 @@ export class KissVDB {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
-    const step = {};
+    const step = { announcesDrafts: this.#options.drafts !== false };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing

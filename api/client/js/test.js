@@ -70,6 +70,33 @@ const REFUSALS = {
   down: () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })),
 };
 
+/** Calls `work` with a list that receives the URL of the node of each draft.
+ *  @type {(work: (drafters: string[]) => Promise<unknown>) => Promise<unknown>} */
+function watchDrafts(work) {
+  const { fetch } = globalThis, drafters = [];
+  globalThis.fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    if (response.headers.has('Kiss-Drafts')) drafters.push(new URL(url).origin);
+    return response;
+  };
+  return work(drafters).finally(() => { globalThis.fetch = fetch; });
+}
+
+/** Begins a transaction whose last insert is a draft. `commit` commits an id over plain HTTP on another node.
+ *  @type {() => Promise<{tx: any, rows: number, commit: (id: string) => Promise<any>}>} */
+const beginWithDraft = () => watchDrafts(async drafters => {
+  const tx = await db.begin({ timeout_ms: 60_000 });
+  let rows = 0;
+  for (; rows < 5 || drafters.length === 0; rows++) {
+    drafters.length = 0;
+    await insert(tx, null);
+  }
+  const other = new KissVDB(endpoints.find(url => url !== drafters[0]), { key, learn: false });
+  return { tx, rows, commit: transaction => other.call('POST', '/v1/sql/commit', { body: { transaction } }) };
+});
+
+const committedRows = async () => (await stored(db.with({ consistency: 'linearizable' }))).length;
+
 const tests = {
   async 'node:http is used unless fetch is replaced'() {
     const paths = [], note = ({ request }) => paths.push(request.path.split('?')[0]);
@@ -371,6 +398,43 @@ const tests = {
       await insert(tx, 4);
     }, { timeout_ms: 60_000 });
     deepEqual(await stored(), [1, 2, 3, 4]);
+  },
+
+  async 'a commit by the id on another node is whole'() {
+    const { tx, rows, commit } = await beginWithDraft();
+    await commit(tx.id);
+    equal(await committedRows(), rows);
+  },
+
+  async 'a commit by the id is refused while drafts are missing'() {
+    const { tx, rows, commit } = await beginWithDraft();
+    const held = new Promise(hold => intercept('/v1/sql/redo', send => new Promise(hold).then(send)));
+    const { id } = tx, release = await held;
+    await rejects(commit(id), { code: 'drafts_missing' });
+    release();
+    await insert(tx, null);
+    equal(tx.id, id);
+    await commit(id);
+    equal(await committedRows(), rows + 1);
+  },
+
+  async 'a commit by an id that was read during a statement is whole'() {
+    const { tx, rows, commit } = await beginWithDraft();
+    let id;
+    intercept('/v1/sql/exec', send => {
+      ({ id } = tx);
+      return send();
+    });
+    await Promise.all([insert(tx, null), insert(tx, null)]);
+    await commit(id);
+    equal(await committedRows(), rows + 2);
+  },
+
+  async 'drafts can be turned off'() {
+    await watchDrafts(async drafters => {
+      await db.with({ drafts: false }).transaction(tx => Promise.all([1, 2, 3].map(n => insert(tx, n))));
+      deepEqual(drafters, []);
+    });
   },
 
   async 'the parser of a program does not get the members of the cluster'() {

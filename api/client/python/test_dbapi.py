@@ -337,6 +337,24 @@ class DBAPITest(unittest.TestCase):
             self.db.commit()
         self.assertEqual(self.db.execute(ALL).fetchall(), answers)
 
+    def test_commit_by_the_id_is_whole_or_refused(self) -> None:
+        def commit(connection: dbapi.Connection) -> None:
+            connection.execute(INSERT, [1])
+            body = {"transaction": connection._session.transaction._id}
+            with Client(URL) as client:
+                follower = next(m for m in client.cluster().members if m.url != URL)
+                client.using(node=follower.url).call("POST", "/v1/sql/commit", body)
+
+        with self.assertRaisesRegex(Exception, "drafts_missing"):
+            commit(self.db)
+        self.db.rollback()
+        with Client(URL, drafts=False) as client:
+            for plain in (dbapi.connect(URL, drafts=False), dbapi.connect(client)):
+                commit(plain)
+                plain.close()
+                self.assertEqual(self.db.execute("DELETE FROM parent").rowcount, 1)
+                self.db.commit()
+
     def test_connections_see_each_others_commits(self):
         def count(connection):
             for _ in range(10):

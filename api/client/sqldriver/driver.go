@@ -14,6 +14,7 @@
 //	consistency  linearizable (default), or local: a pool reads at least its own writes
 //	tx_mode      immediate (default) or deferred: when a sql.Tx takes the write lock
 //	busy_timeout how many milliseconds to wait for that lock; also a PRAGMA
+//	drafts       true (default), or false: each statement of a transaction goes through the log
 //
 // For other settings, pass a client to [NewConnector].
 //
@@ -181,8 +182,14 @@ func (s *source) set(key, value string) error {
 			return errors.New("it must be a number of milliseconds")
 		}
 		s.busyTimeout = new(time.Duration(ms) * time.Millisecond)
+	case "drafts":
+		drafts, err := strconv.ParseBool(value)
+		if err != nil {
+			return errors.New("it must be true or false")
+		}
+		s.config.NoDrafts = !drafts
 	default:
-		return errors.New("the options are api_key, tls_ca, consistency, tx_mode and busy_timeout")
+		return errors.New("the options are api_key, tls_ca, consistency, tx_mode, busy_timeout and drafts")
 	}
 	return nil
 }

@@ -319,9 +319,36 @@ func TestDataSourceName(t *testing.T) {
 	for _, name := range []string{
 		"", "app.db", "a:9917?api_key=SECRET", "http://u:SECRET@a", "http://a&api_key=SECRET", "http://a?api_key=SECRET,http://b",
 		"http://a?api_key=SECRET%", "http://a?key=SECRET", "http://a?tx_mode=read", "http://a?consistency=", "http://a?tls_ca=driver.go",
+		"http://a?drafts=never",
 	} {
 		if _, err := sql.Open("kissvdb", name); err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: %v", name, err)
+		}
+	}
+}
+
+func TestDraftsOption(t *testing.T) {
+	target, err := url.Parse(serve(t))
+	must(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	announced := make(chan string, 1)
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v1/cluster":
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		case "/v1/sql/begin":
+			announced <- r.Header.Get("Kiss-Drafts")
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(gateway.Close)
+	for options, want := range map[string]string{"": "allow", "?drafts=false": ""} {
+		tx, err := openDB(t, gateway.URL+options).Begin()
+		must(t, err)
+		must(t, tx.Commit())
+		if got := <-announced; got != want {
+			t.Errorf("with the options %q, the begin has Kiss-Drafts %q, want %q", options, got, want)
 		}
 	}
 }

@@ -52,6 +52,8 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
+ * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
+ *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
  */
@@ -194,6 +196,7 @@ export class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
     return { target: `${path}?${search}`, init: { method, headers, body: json } };

@@ -235,7 +235,7 @@ export class KissVDB {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
-    const step = {};
+    const step = { announcesDrafts: this.#options.drafts !== false };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing

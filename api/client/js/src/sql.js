@@ -2,7 +2,7 @@
 
 import { OPTIONS, checkOptions, refuseOptions } from './check.js';
 import { KissVDBError } from './error.js';
-import { Journal } from './journal.js';
+import { DRAFTS_MARK, Journal } from './journal.js';
 import { Literal, stringify } from './json.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
@@ -61,6 +61,11 @@ export class SQL {
       return await this.db.call('POST', '/v1/sql/exec', { body, step });
     } finally {
       this.journal.note(step, body);
+      // An id that was read meanwhile does not name this statement, so it must be in the log before it has a result.
+      await this.journal.drain(this.db).catch(cause => {
+        if (!(cause instanceof KissVDBError)) throw cause;
+        throw new KissVDBError({ error: 'unknown_outcome', message: cause.message }, { cause });
+      });
     }
   }
 
@@ -118,6 +123,7 @@ export const expectsRows = elements => elements.some(element => element.expect_r
 export class Transaction {
   /** @type {SQL} */ #sql;
   /** @type {string} */ #id;
+  /** @type {string | undefined} */ #sharedID;
   /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
   #idle = Promise.resolve();
   #ended = false;
@@ -131,18 +137,25 @@ export class Transaction {
   constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
     this.#id = id;
-    if (begin.answer) this.#sql.journal?.note(begin, {});
-    else this.#share();
+    if (begin.answer && id.startsWith(DRAFTS_MARK)) {
+      this.#id = id.slice(DRAFTS_MARK.length);
+      this.#sql.journal?.open(begin);
+    }
   }
 
-  /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
-   *  see it. */
+  /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
+   *  Once it is read, each statement goes through the log. */
   get id() {
-    this.#share();
-    return this.#id;
+    this.#sharedID ??= this.#share();
+    return this.#sharedID;
   }
 
-  #share() { this.#enqueue(async () => this.#sql.journal?.share(this.#sql.db)).catch(() => {}); }
+  /** Ends the drafting, and returns an id that makes the nodes wait for the drafts so far. */
+  #share() {
+    const { db, journal } = this.#sql, position = journal?.close();
+    this.#inTurn(async () => journal?.drain(db)).catch(() => {}); // The next request sends what remains.
+    return position ? `${this.#id}.${position}` : this.#id;
+  }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }

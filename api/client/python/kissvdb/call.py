@@ -110,6 +110,7 @@ class Options:
     key: str = ""
     only: Optional[Endpoint] = None
     combine: bool = True
+    drafts: bool = True
     # Only calls with the same options share requests: `replace` creates other combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))

@@ -10,21 +10,27 @@ from .core import Core
 from .errors import Error, new_error
 from .request import SQLCall, write_request
 
+#: Precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by
+#: such an id needs a position.
+DRAFTS_MARK = "0"
+
 
 class Journal:
     """Keeps the drafts of a transaction, for the case that their node fails.
 
-    Its calls must not overlap.
+    Its calls must not overlap. Unless the id has the mark, it keeps no position, and all statements
+    go through the log.
     """
 
-    def __init__(self, core: Core, options: Options) -> None:
+    def __init__(self, core: Core, options: Options, id: str) -> None:
         self.position = ""  #: of the last statement; empty = the nodes name none
         self._core, self._options = core, options
+        self._enabled = id.startswith(DRAFTS_MARK)
         self._drafts: List[Tuple[bytes, str]] = []
 
     def note(self, headers: Mapping[str, str], body: bytes) -> None:
         """Note the response to a request with this body."""
-        if "kiss-step" in headers:
+        if self._enabled and "kiss-step" in headers:
             self.position = headers["kiss-step"]
             self._drafts.append((body, self.position))
             del self._drafts[: max(len(self._drafts) - int(headers.get("kiss-drafts", 0)), 0)]

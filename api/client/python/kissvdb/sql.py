@@ -11,7 +11,7 @@ from typing import Any, Dict, Mapping, Optional
 from .call import Call, Options, new_key
 from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
-from .journal import Journal
+from .journal import DRAFTS_MARK, Journal
 from .models import TTL, encode, milliseconds, omit_none
 from .request import Request, SQLCall, read_request, write_request
 
@@ -61,6 +61,8 @@ class Statements:
         body = encode(omit_none(mode=mode, timeout_ms=milliseconds(timeout)))
         request = write_request("POST", "/v1/sql/begin", body)
         request = replace(request, grace=BEGIN_GRACE, credential=self._core.credential())
+        if self._options.drafts:
+            request = replace(request, headers={"Kiss-Drafts": "allow"})
         begun: Future[TransactionStatements] = Future()
         answered = self._core.signal()
 
@@ -119,7 +121,7 @@ class TransactionStatements(Statements):
         self._mode = "immediate"
         self._commit_key = ""
         self._unanswered = 0  # writes that may or may not have run
-        self._journal = Journal(core, options)
+        self._journal = Journal(core, options, self._id)
         self._turn = core.net.mutex()
 
     async def _send(self, request: Request, options: Options) -> bytes:
@@ -165,7 +167,8 @@ class TransactionStatements(Statements):
             raise new_error("transaction_ended", "rolled back after a statement that did not end")
         self._commit_key = self._commit_key or new_key(self._core.skew)
         options = replace(self._options, key=self._commit_key)
-        await self._write("commit", {"transaction": self._id}, options)
+        # The mark would refuse a transaction that has not written, and so has no position.
+        await self._write("commit", {"transaction": self._id.removeprefix(DRAFTS_MARK)}, options)
 
     async def rollback(self) -> None:
         """Roll back. It does not fail, because a transaction that is abandoned times out."""

@@ -28,6 +28,7 @@ _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
     "transaction_timeout": float,
     "busy_timeout": int,
     "consistency": str,
+    "drafts": util.asbool,
     "check_same_thread": util.asbool,
 }
 

@@ -7,6 +7,7 @@ import ssl
 import threading
 import weakref
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import Any, Callable, Iterable, Iterator, Optional, Sequence, Union
 
 from .. import errors
@@ -43,6 +44,7 @@ class Connection:
         transaction_timeout: Optional[TTL] = None,
         busy_timeout: Optional[int] = None,
         consistency: str = "linearizable",
+        drafts: bool = True,
         detect_types: int = 0,
         isolation_level: Optional[str] = "",
         autocommit: int = LEGACY_TRANSACTION_CONTROL,
@@ -55,7 +57,8 @@ class Connection:
         three, several connections may share a client. `transaction_timeout` is the `timeout` of
         `Client.sql_transaction`. `busy_timeout` limits the wait for the write lock, in
         milliseconds. `consistency` is that of `Client.using`; by default a query sees the commits
-        of all connections. The rest are those of sqlite3; the last two have no effect.
+        of all connections. `drafts=False` is that of `Client`, for this connection. The rest are
+        those of sqlite3; the last two have no effect.
         """
         if not isinstance(api_key, str) and not callable(api_key):
             raise TypeError("the second argument is the API key; pass the others by name")
@@ -68,7 +71,8 @@ class Connection:
         client = client.using(timeout=timeout, consistency=consistency)
         self.row_factory: Optional[RowFactory] = None
         self._detect_types = detect_types
-        statements = Statements(client._core, client._options, infinity="numbers")
+        options = replace(client._options, drafts=drafts and client._options.drafts)
+        statements = Statements(client._core, options, infinity="numbers")
         statements.busy_timeout = None if busy_timeout is None else busy_timeout / 1000
         self._session = Session(statements, transaction_timeout)
         self._functions = Functions()

@@ -87,6 +87,7 @@ class Client(Caller):
         page_size: int = 100,
         wait_for_nodes: bool = False,
         combine: bool = True,
+        drafts: bool = True,
     ) -> None:
         """Create a client. It does not connect until the first call.
 
@@ -99,11 +100,13 @@ class Client(Caller):
         Until a node has been reached, a call fails as soon as every endpoint has failed. Set
         `wait_for_nodes` to keep retrying, for a cluster that is still starting.
 
-        Concurrent gets, puts and deletes share requests, unless `combine` is false.
+        Concurrent gets, puts and deletes share requests, unless `combine` is false. If `drafts` is
+        false, each statement of an SQL transaction goes through the log before it is answered.
         """
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(BlockingNet(), urls, api_key, tls, wait_for_nodes)
-        options = Options(Session(), timeout, page_size=min(page_size, 1000), combine=combine)
+        page_size = min(page_size, 1000)
+        options = Options(Session(), timeout, page_size=page_size, combine=combine, drafts=drafts)
         super().__init__(core, options)
 
     def __enter__(self) -> Client:
