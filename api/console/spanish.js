@@ -209,6 +209,7 @@ export const spanish = {
   'With the words': 'Con las palabras',
   'What to search for': 'Qué buscar',
   'Hits': 'Resultados',
+  'There may be more: raise the number of hits': 'Puede haber más: aumente el número de resultados',
   'Search': 'Buscar',
   'The index found {found} of the {all} best': 'El índice encontró {found} de los {all} mejores',
   'Nothing found': 'No se encontró nada',

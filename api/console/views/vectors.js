@@ -39,6 +39,7 @@ export async function vectors(page) {
   const caption = h('p', { class: 'facts count', role: 'status' });
   const picture = h('aside', { class: 'neighbors' });
   const { form, current, like } = searchForm(page, () => refresh());
+  const listsAll = () => !current().what && !current().filter;
   const add = () => grants.may('create', `vector/${name}`) && h('button', { class: 'primary', onclick: async () => {
     const answer = await ask({
       title: t('New vector'), action: t('Continue'), body: [field(t('Id'), { name: 'id', required: true })],
@@ -53,7 +54,8 @@ export async function vectors(page) {
       view.classList.toggle('hits', !!current().what);
       show(picture);
       show(caption);
-      return current().what ? search(about, current(), { caption, picture, signal }) : list(name, caption, signal);
+      if (listsAll()) return list(name, caption, signal);
+      return (current().what ? search : matching)(about, current(), { caption, picture, signal });
     },
     row: (/** @type {Point} */ { id, meta, score }) => ({
       name: id,
@@ -61,11 +63,11 @@ export async function vectors(page) {
       fields: meta === null ? [] : fieldsOf(meta),
     }),
     empty: () =>
-      (current().what ? h('p', { class: 'empty' }, t('Nothing found')) : firstStep('vectors', t('No vectors yet'),
+      (!listsAll() ? h('p', { class: 'empty' }, t('Nothing found')) : firstStep('vectors', t('No vectors yet'),
         t('Add one here, or import a JSON Lines or NumPy file.'), add(),
         copyable(`kissvdb import vector/${name} FILE`))),
     entry: id => vectorEntry(name, id),
-    edited: (id, { value }) => !current().what && { id, meta: value.meta },
+    edited: (id, { value }) => listsAll() && { id, meta: value.meta },
     remove: grants.may('delete', `vector/${name}`) && (async ids => {
       const results = await session.db.vectors(name).deleteBatch(ids);
       const refused = results.find(({ error }) => error && error.error !== 'not_found');
@@ -162,7 +164,6 @@ function searchForm(page, changed) {
   const what = input(t('What to search for'), {
     name: 'what',
     type: 'search',
-    required: true,
     value: current().what,
     oninput: () => { if (!what.value) submit(); },
   });
@@ -171,7 +172,9 @@ function searchForm(page, changed) {
     submit();
   };
   const form = h('form', { class: 'filter search', role: 'search', onsubmit }, by, what,
-    input(t('Filter, such as {example}', { example: '{"lang":"es"}' }), { name: 'filter', value: current().filter }),
+    input(t('Filter, such as {example}', { example: '{"lang":"es"}' }), {
+      name: 'filter', value: current().filter, onchange: submit,
+    }),
     h('label', { class: 'check' }, t('Hits'),
       h('input', { name: 'k', type: 'number', min: 1, required: true, value: current().k })),
     h('button', {}, t('Search')));
@@ -190,6 +193,23 @@ async function* list(name, caption, signal) {
   show(caption, [t('Vectors: {count}', { count }), t('Dimensions: {dim}', { dim }), METRICS[metric],
     unindexed && t('not indexed yet: {count}', { count: unindexed })].filter(Boolean).join(' · '));
   yield* session.db.vectors(name).list();
+}
+
+/**
+ * Yields up to `k` vectors that match a filter. Only a search takes a filter, so it searches for the zero vector.
+ * @param {{collection: string, dim: number}} about
+ * @param {Search} fields
+ * @param {{caption: HTMLElement, signal: AbortSignal}} output
+ * @returns {AsyncGenerator<Point, void>}
+ */
+async function* matching({ collection, dim }, { filter, k }, { caption, signal }) {
+  const hits = await session.db.vectors(collection).search({
+    vector: Array(dim).fill(0), k: Number(k), filter: parse(filter), exact: true, include_meta: true,
+  });
+  if (signal.aborted) return;
+  show(caption, t('Matches: {count}', { count: hits.length }),
+    hits.length === Number(k) && ` · ${t('There may be more: raise the number of hits')}`);
+  yield* hits.map(({ id, meta }) => ({ id, meta }));
 }
 
 /**
