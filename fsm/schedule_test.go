@@ -204,3 +204,66 @@ func TestDraftsOutlastAnUpgrade(t *testing.T) {
 	}
 	l.wantRows(opened(t, inMemory()), 0, "1")
 }
+
+// TestFullTextRevealsNothingOfItsConnection stores values that FTS5 derives from the state of a connection.
+func TestFullTextRevealsNothingOfItsConnection(t *testing.T) {
+	t.Parallel()
+	for _, query := range []string{"f FROM f", "f FROM f('*id')", "f FROM f('*reads')", "hex(fts5_locale('en', 'x'))"} {
+		l := newSQLLog(t)
+		asScript(l, l.format, "CREATE VIRTUAL TABLE f USING fts5(b); INSERT INTO f VALUES('x y')")
+		asScript(l, l.format, "SELECT * FROM f('x')")
+		cold, at := opened(t, inMemory()), len(l.entries)
+		restore(t, cold, snapshot(t, l.f))
+		if code := asScript(l, l.format, "INSERT INTO t SELECT "+query); code != "" {
+			t.Fatalf("%s is refused with %s", query, code)
+		}
+		l.wantRows(cold, at, l.list(l.f, 0))
+	}
+}
+
+func TestViewWithTheNameOfAShadowTable(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	if code := asScript(l, l.format, `CREATE VIRTUAL TABLE x USING fts5(a, content='docs_content');
+		CREATE VIEW docs_content AS SELECT rowid, a FROM t; ALTER TABLE x RENAME TO docs; CREATE TABLE z(a)`); code != "" {
+		t.Errorf("the script is refused with %s", code)
+	}
+}
+
+func TestSchemaChangeEndsTheSchedule(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	create, insert := l.call(sqlExec("CREATE TABLE u(a)"), 0), l.call(sqlExec("INSERT INTO t VALUES(1)"), 0)
+	if l.apply(create, insert); create.done() == nil || insert.done() != nil {
+		t.Errorf("the results are %+v and %+v", create.result, insert.result)
+	}
+}
+
+// TestCompilingCountsAlsoWhenCached runs deletes that take few steps, but each compile a trigger for every table.
+func TestCompilingCountsAlsoWhenCached(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	var schema, deletes strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&schema, `CREATE TABLE c%[1]d(u REFERENCES users ON DELETE CASCADE);
+			CREATE TRIGGER g%[1]d AFTER DELETE ON c%[1]d BEGIN INSERT INTO t VALUES(old.u); END;`, i)
+		fmt.Fprintf(&deletes, "DELETE FROM users WHERE id = %d;", i)
+	}
+	asScript(l, l.format, "CREATE TABLE users(id INTEGER PRIMARY KEY);"+schema.String())
+	for _, cache := range []string{"cold", "warm"} {
+		if c := l.do(sqlScript(t, deletes.String(), false)); c.done() != nil {
+			t.Errorf("with a %s cache, the script has run in apply", cache)
+		}
+		l.apply(l.advance())
+	}
+}
+
+func TestCommitNeedsAMeasuredCheckOfAllTables(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+	l.do(&record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(t, "PRAGMA foreign_keys=OFF; INSERT INTO t VALUES(1)", true))})
+	if res := l.do(sqlStep(id, record.StepCommit, "")).done(); !sqltx.IsUnsettled(res) {
+		t.Errorf("without the check, the commit has %+v", res)
+	}
+}

@@ -73,6 +73,9 @@ func inOpenTransaction(l *sqlLog, format uint64, script string) string {
 	if l.answer(id, step).Exceeded {
 		l.complete(format, sqlStep(id, record.StepRollback, ""))
 	}
+	if p, _ := l.f.SQLTransaction(id, nil).Wait(l.t.Context()); p.Unchecked && format >= record.FormatScheduled {
+		l.complete(format, sqlStep(id, record.StepCheck, ""))
+	}
 	if commit := l.complete(format, sqlStep(id, record.StepCommit, "")); res.Fault == nil {
 		return sqliteCode(commit)
 	}

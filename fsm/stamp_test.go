@@ -29,6 +29,10 @@ func TestStampExposesAnotherValue(t *testing.T) {
 		"virtual column": script("CREATE TABLE g(k PRIMARY KEY, v AS (1), b) WITHOUT ROWID; INSERT INTO g VALUES(1, 'good')"),
 		"created table":  script("CREATE TABLE c AS SELECT 'good' a"),
 		"full text":      script("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('good')"),
+		"contentless":    script("CREATE VIRTUAL TABLE f USING fts5(a, content=''); INSERT INTO f VALUES('good')"),
+		"R*Tree":         script("CREATE VIRTUAL TABLE r USING rtree(id, x0, x1); INSERT INTO r VALUES(1, 0, unicode('good'))"),
+		"unlisted key": script(`CREATE TABLE w(k PRIMARY KEY) WITHOUT ROWID; INSERT INTO w SELECT value FROM generate_series(1, 1100);
+			DELETE FROM w WHERE k = unicode('good')`),
 		"returned row":   script("INSERT INTO t VALUES(1) RETURNING 'good' a"),
 		"slow insert":    func(l *sqlLog) { asSlowScript(l, record.FormatVersioned, "INSERT INTO t VALUES('good')") },
 		"delayed result": func(l *sqlLog) { asSlowScript(l, record.FormatVersioned, "SELECT 'good' a") },

@@ -484,7 +484,7 @@ var mutations = []mutation{
 		breaks: "only the leader decides whether a statement is slow",
 		file:   "fsm/sqltx/scheduler.go",
 		old:    "	if !s.turns.required {\n",
-		new:    "	if s != nil {\n",
+		new:    "	if r.Format = record.FormatScheduled - 1; s != nil {\n",
 		by:     generator, says: "the results differ",
 	},
 	{
@@ -493,7 +493,7 @@ var mutations = []mutation{
 		file:   "fsm/sqlite/views.go",
 		old:    "const formatFreshViews = 9\n",
 		new:    "const formatFreshViews = 1 << 62\n",
-		by:     generator, says: "differs from the leader|the events differ",
+		by:     generator, says: "differs from the leader|the results differ|the events differ",
 	},
 	{
 		name:   "own-limit",

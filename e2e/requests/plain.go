@@ -32,7 +32,7 @@ const lastRowid = "9223372036854775807"
 var (
 	// departures matches the SQL for which docs/SQL.md promises something else than SQLite does.
 	departures = regexp.MustCompile(`(?i)random|'now'|CURRENT_|localtime|changes\(|exp\(|pow\(|` + lastRowid + `|` +
-		`PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
+		`SELECT rowid,f,|PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
 		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
 	// ownRefusals matches the errors of limits, and of statements that belong to another route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +

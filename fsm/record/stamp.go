@@ -43,6 +43,7 @@ func DecodeNoop(rec []byte) (Noop, error) {
 func (res *Result) AppendOutcome(dst []byte) []byte {
 	if res.Fault != nil {
 		dst = append(dst, byte(res.Kind), flagFault, byte(res.Fault.Code))
+		dst = AppendBytes(dst, res.Fault.SQLiteCode)
 		return AppendUint(dst, uint64(res.Fault.Operation))
 	}
 	if len(res.Batch) == 0 {

@@ -28,7 +28,7 @@ type changeLog struct {
 	temporary []string       // folded names of the tables that exist only within the record
 
 	digests    bool   // the values of written rows are hashed; see rowdigest.go
-	encodedRow []byte // a buffer for that
+	encodedRow []byte // the buffer in which a row is hashed
 
 	rowsCounted bool // the record may have written a table with fullText.countsRows
 
@@ -53,7 +53,7 @@ type changeLog struct {
 func (l *changeLog) begin(op operation) {
 	l.all = record.SQLChanges{}
 	l.keyed = op.format >= record.FormatSQLKeys
-	l.digests = op.format >= record.FormatStamps && !op.quota.rehearses()
+	l.digests = op.format >= record.FormatStamps
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
@@ -62,7 +62,7 @@ func (l *changeLog) begin(op operation) {
 
 func (l *changeLog) end() {
 	l.exact, l.drops, l.temporary = false, nil, nil
-	l.rowsCounted = false
+	l.rowsCounted, l.digests = false, false
 	l.c.db.PreUpdateHook(nil)
 }
 
@@ -88,15 +88,11 @@ func (l *changeLog) changes() *record.SQLChanges {
 
 // row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
-	if u.Schema == tempSchema {
-		return
+	if u.Schema == tempSchema || !slices.Contains(l.mayWrite, u.Table) {
+		return // a temporary or shadow table, or one of SQLite's own
 	}
-	listed := slices.Contains(l.mayWrite, u.Table)
-	if l.digests && (listed || storesFullText(u.Table)) {
+	if l.digests && !l.c.authorizer.quota.overdue() { // many rows may follow before a rehearsal is interrupted
 		l.digestChange(&u)
-	}
-	if !listed {
-		return // a shadow table, or one of SQLite's own
 	}
 	l.all.AddTable(u.Table)
 	if l.reported++; l.all.More {

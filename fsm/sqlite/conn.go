@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/ext/fts5"
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -60,7 +59,9 @@ type statement struct {
 	once        bool     // it must not be cached
 	listsTables bool     // it is PRAGMA table_list
 	params      int
-	bound       int // bytes of bound parameters
+	bound       int    // bytes of bound parameters
+	size        int    // bytes of its program; 0 until quota.compile has measured it
+	paidBy      *quota // the last quota that was charged for compiling it
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
@@ -108,7 +109,7 @@ func (c *conn) configure() error {
 	}
 	err := errors.Join(
 		c.host.enlargeStack(), c.host.functions(c.db, total), c.registerCatalog(),
-		sqlmath.Register(c.db), fts5.Register(c.db), rtree.Register(c.db),
+		sqlmath.Register(c.db), c.registerFullText(), rtree.Register(c.db),
 	)
 	if err != nil {
 		return err
@@ -121,7 +122,7 @@ func (c *conn) configure() error {
 	if err := c.host.verify(c.db); err != nil {
 		return err
 	}
-	c.host.meterFunctions()
+	c.host.wrapFunctions()
 	// Clients must not change the schema table or shadow tables.
 	if _, err := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true); err != nil {
 		return err

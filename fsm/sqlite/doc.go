@@ -55,13 +55,14 @@
 //  5. An interrupt and OR ROLLBACK roll the whole transaction back (rollback.go; TestRecordIsAtomic, TestBudget).
 //  6. PRAGMA writable_schema=RESET leaves the schema as a fresh connection loads it. FTS5 remembers its settings
 //     and a count of rows, but nothing else that it stores (writer.reloadSchema, fulltext.go;
-//     TestTwinAfterRestart).
+//     TestTwinAfterRestart). Its counters of cursors and reads are at fixed offsets, and it draws random bytes only
+//     when it is registered (TestFullTextRevealsNothingOfItsConnection).
 //  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
 //     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
 //  8. Compiling a DROP clears the cached columns of all views in its schema (views.go;
-//     TestQueryDoesNotFixTheColumnsOfAView).
+//     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable).
 //  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
-//     AS. FTS5 stores values in a shadow table whose name ends in _content (changelog.go, rowdigest.go; TestChanges,
+//     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,
 //     TestMirror, TestStampExposesAnotherValue).
 //  10. The authorizer sees every table that a statement may write, and every read of a root page (authorize.go;
 //     TestChangesOfCachedStatements, TestRootPageIsHidden).

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/ext/fts5"
 )
 
 // formatFullTextSettings is the format from which what a full-text table stores does not depend on
@@ -60,4 +61,51 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	}
 	l.loaded[name] = table
 	return table, nil
+}
+
+// formatFullTextCounters is the format from which a record cannot see the counters that FTS5 keeps for a connection.
+const formatFullTextCounters = 9
+
+// Offsets and constants of FTS5.
+const (
+	tableGlobal   = 24 // Fts5FullTable.pGlobal
+	globalNextID  = 32 // Fts5Global.iNextId
+	globalCursors = 52 // Fts5Global.pCsr
+	cursorPlan    = 24 // Fts5Cursor.ePlan
+	cursorSpecial = 64 // Fts5Cursor.iSpecial
+
+	planSpecial = 3 // FTS5_PLAN_SPECIAL
+)
+
+// registerFullText adds FTS5. The module draws a random prefix for the values of fts5_locale(), which has to be
+// the same in all connections.
+func (c *conn) registerFullText() error {
+	c.host.reseed(0)
+	defer c.host.unseed()
+	return fts5.Register(c.db)
+}
+
+// hidingCounters returns a wrapper of a method of FTS5 that would reveal what the connection has run before, or nil
+// for other functions. The column with the name of the table returns the serial number of the cursor, and the
+// query '*reads' returns the number of pages that were read.
+func (h *host) hidingCounters(name string, entry any) any {
+	if call, ok := entry.(func(int32, int32) int32); ok && name == "_fts5OpenMethod" {
+		return func(table, out int32) int32 {
+			global := h.get32(uint32(table) + tableGlobal)
+			if h.hidesCounters && h.get32(global+globalCursors) == 0 {
+				h.put64(int32(global+globalNextID), 0)
+			}
+			return call(table, out)
+		}
+	}
+	if call, ok := entry.(func(int32, int32, int32, int32, int32) int32); ok && name == "_fts5FilterMethod" {
+		return func(cursor, plan, text, n, args int32) int32 {
+			rc := call(cursor, plan, text, n, args)
+			if h.hidesCounters && h.get32(uint32(cursor)+cursorPlan) == planSpecial {
+				h.put64(cursor+cursorSpecial, 0)
+			}
+			return rc
+		}
+	}
+	return nil
 }

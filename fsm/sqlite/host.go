@@ -27,7 +27,10 @@ type host struct {
 
 	ioErr error // the first error of a file; see hookFiles
 
-	meter meter // counts the work of functions
+	meter         meter // counts the work of functions
+	hidesCounters bool  // see hidingCounters
+	// updated is called with the arguments of every xUpdate of a virtual table.
+	updated func(n, args int32)
 	// written is called for every page that is written to the WAL. Spurious calls are
 	// possible.
 	written func(page uint32)
@@ -54,6 +57,7 @@ const (
 	dbPostponed   = 544 // sqlite3.nDeferredImmCons
 
 	flagForeignKeys = 0x4000  // SQLITE_ForeignKeys
+	flagDefensive   = 1 << 28 // SQLITE_Defensive
 	flagDoomed      = 1 << 33 // SQLITE_CorruptRdOnly
 
 	// julianMS is the Unix epoch in SQLite's time: milliseconds since -4713-11-24.
@@ -115,13 +119,13 @@ func (h *host) clearViolations() {
 	h.put64(h.db+dbPostponed, 0)
 }
 
-// suspendForeignKeys turns foreign keys off for the statements that are compiled until resume is
+// suspend turns a flag of the connection off for the statements that are compiled until resume is
 // called. Unlike SQLite's API, it does not invalidate the others.
-func (h *host) suspendForeignKeys() (resume func()) {
+func (h *host) suspend(flag uint32) (resume func()) {
 	at := uint32(h.db) + dbFlags
-	enforced := h.get32(at) & flagForeignKeys
-	h.put32(at, h.get32(at)&^flagForeignKeys)
-	return func() { h.put32(at, h.get32(at)|enforced) }
+	before := h.get32(at) & flag
+	h.put32(at, h.get32(at)&^flag)
+	return func() { h.put32(at, h.get32(at)|before) }
 }
 
 // engineRandom returns a random number from the engine.

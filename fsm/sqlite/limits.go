@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -22,6 +21,9 @@ const (
 	// maxSteps is how many steps of SQLite's virtual machine a record may take: a few
 	// seconds of one core, or up to ten if it writes rows.
 	maxSteps = 100_000_000
+	// runawaySteps stops the node if an approved record takes far more than any meter can have approved. The node
+	// then runs something else than was measured, and would otherwise hang.
+	runawaySteps = 10 * maxSteps
 	// maxRepeated is how many steps an entry may repeat after rollbacks. Once it is exceeded,
 	// the remaining records of the entry are refused, if they are older than record.FormatScheduled.
 	maxRepeated = maxSteps / 5
@@ -102,9 +104,9 @@ func (w *writer) scaled(limit int) int {
 // setSteps replaces the number of steps that are left.
 func (b *budget) setSteps(steps int) { b.steps, b.checks = steps, steps/progressSteps+1 }
 
-// lift removes the limits on steps and growth.
+// lift removes the limits on steps and growth, except for runawaySteps.
 func (b *budget) lift() {
-	b.setSteps(math.MaxInt / 2)
+	b.setSteps(runawaySteps)
 	b.checkGrowth = nil
 }
 

@@ -9,9 +9,10 @@ import (
 // resultInterrupt is SQLITE_INTERRUPT, returned for a method that was skipped.
 const resultInterrupt = 9
 
-// meterFunctions makes h.meter count the work of all SQL functions and of the methods of
-// virtual tables that receive long values. It wraps them in the engine's function table.
-func (h *host) meterFunctions() {
+// wrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
+// host can count their work, observe their writes, and hide their counters.
+func (h *host) wrapFunctions() {
+	wrappers := []func(name string, entry any) any{h.metered, h.searching, h.reportingUpdates, h.hidingCounters}
 	h.stopMeter()
 	table := *h.env.X__indirect_function_table()
 	for i, entry := range table {
@@ -19,11 +20,10 @@ func (h *host) meterFunctions() {
 		if name == "" {
 			continue
 		}
-		if wrapper := h.metered(name, table[i]); wrapper != nil {
-			table[i] = wrapper
-		}
-		if wrapper := h.searching(name, table[i]); wrapper != nil {
-			table[i] = wrapper
+		for _, wrap := range wrappers {
+			if wrapper := wrap(name, table[i]); wrapper != nil {
+				table[i] = wrapper
+			}
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -65,6 +67,19 @@ func (q *quota) start(s *record.SQLStatement) error {
 		steps += quickSteps
 	}
 	return q.spend(steps)
+}
+
+// compile counts the work of compiling a statement by the size of its program. A rehearsal may find the statement
+// in its cache, while another node has to compile it within apply.
+func (q *quota) compile(s *statement) error {
+	if !q.rehearses() || s.paidBy == q {
+		return nil
+	}
+	if s.size == 0 {
+		s.size = s.Status(sqlite3.STMTSTATUS_MEMUSED, false)
+	}
+	s.paidBy = q
+	return q.spend(s.size / bytesPerStep)
 }
 
 // hidesWork reports whether a statement can process a whole table in a few steps.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 

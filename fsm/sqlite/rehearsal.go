@@ -39,8 +39,10 @@ func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 }
 
 // Full reports whether the rehearsal takes no more requests, because the entry has about 10 ms of work.
+// A change of the schema also ends it: a rollback would load the schema and its statistics again, which apply may
+// not do at the same request.
 func (h *Rehearsal) Full() bool {
-	return h.slow || h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
+	return h.slow || h.s.w.schema || h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
 }
 
 // Run rehearses a request. A request that meets a limit or a local failure counts as slow, so that the lane

@@ -125,7 +125,7 @@ func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	// The tables of clients may have foreign keys that name the replay log.
-	defer w.c.host.suspendForeignKeys()()
+	defer w.c.host.suspend(flagForeignKeys)()
 	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {
 		return err

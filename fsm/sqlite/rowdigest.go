@@ -1,8 +1,6 @@
 package sqlite
 
 import (
-	"strings"
-
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -11,25 +9,76 @@ import (
 // An SQL event names the rows that have changed, but not their values. The values reach the stamps through
 // record.SQLChanges.Digest, which is the sum of one hash for each written row.
 
-// storesFullText reports whether a table may be the shadow table in which FTS5 keeps the values of its rows. The
-// other shadow tables hold indexes, whose writes may depend on caches.
-func storesFullText(table string) bool { return strings.HasSuffix(table, "_content") }
-
-// digestChange adds a row that the preupdate hook reports to the digest.
+// digestChange adds a row that the preupdate hook reports to the digest: its old key and its new values.
 func (l *changeLog) digestChange(u *sqlite3.PreUpdateData) {
 	row := record.AppendBytes(l.encodedRow[:0], u.Table)
 	row = append(row, byte(u.Op))
-	if u.Op == sqlite3.AUTH_DELETE {
-		l.digestRow(record.AppendUint(row, uint64(u.OldRowID)))
-		return
+	if u.Op != sqlite3.AUTH_INSERT {
+		row = record.AppendUint(row, uint64(u.OldRowID))
+		if key := l.primaryKeys[u.Table]; key.withoutRowID {
+			for _, column := range key.columns {
+				row = appendColumn(row, u.Old, column.position)
+			}
+		}
 	}
-	row = record.AppendUint(row, uint64(u.NewRowID))
-	for column := range u.Count() {
-		if value, err := u.New(column); err == nil { // a virtual column has no value
-			row = record.AppendSQLValue(row, borrowValue(value))
+	if u.Op != sqlite3.AUTH_DELETE {
+		row = record.AppendUint(row, uint64(u.NewRowID))
+		for position := range u.Count() {
+			row = appendColumn(row, u.New, position)
 		}
 	}
 	l.digestRow(row)
+}
+
+func appendColumn(row []byte, column func(int) (sqlite3.Value, error), position int) []byte {
+	value, err := column(position)
+	if err != nil { // a virtual column has no value
+		return row
+	}
+	return record.AppendSQLValue(row, borrowValue(value))
+}
+
+// reportingUpdates returns a wrapper of the xUpdate of a virtual table that calls h.updated, or nil for other
+// functions. The writes to shadow tables are no substitute, because they depend on caches.
+func (h *host) reportingUpdates(name string, entry any) any {
+	call, ok := entry.(func(int32, int32, int32, int32) int32)
+	if !ok || name != "_fts5UpdateMethod" && name != "_rtreeUpdate" && name != "_geopolyUpdate" {
+		return nil
+	}
+	return func(table, n, args, row int32) int32 {
+		if h.updated != nil {
+			h.updated(n, args)
+		}
+		return call(table, n, args, row)
+	}
+}
+
+// digestUpdate adds the n arguments of an xUpdate to the digest.
+func (l *changeLog) digestUpdate(n, args int32) {
+	if !l.digests {
+		return
+	}
+	h, row := &l.c.host, l.encodedRow[:0]
+	for i := range n {
+		value := h.get32(uint32(args + 4*i))
+		row = record.AppendSQLValue(row, h.valueAt(value))
+	}
+	l.digestRow(row)
+}
+
+// valueAt is borrowValue for the address of a value. It leaves out the trailing zeros of a zeroblob.
+func (h *host) valueAt(value uint32) record.SQLValue {
+	switch sqlite3.Datatype(h.env.Xsqlite3_value_type(int32(value))) {
+	case sqlite3.INTEGER:
+		return record.SQLValue{Type: record.SQLInteger, Int: h.env.Xsqlite3_value_int64(int32(value))}
+	case sqlite3.FLOAT:
+		return record.SQLValue{Type: record.SQLReal, Real: h.env.Xsqlite3_value_double(int32(value))}
+	case sqlite3.TEXT, sqlite3.BLOB:
+		start, length := h.get32(value+valueBytes), h.get32(value+valueLength)
+		return record.SQLValue{Type: record.SQLBlob, Bytes: h.env.Buf[start : start+length]}
+	default:
+		return record.SQLValue{}
+	}
 }
 
 // digestTable adds the rows of a table that CREATE TABLE AS has filled, which the hook does not report.

@@ -90,6 +90,9 @@ func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 
 // startStatement makes s, the statement at index of a record, ready to run.
 func (w *writer) startStatement(op *operation, index int, s *statement) (err error) {
+	if err := op.quota.compile(s); err != nil {
+		return err
+	}
 	if err := s.bindAll(op.x.Statements[index].Params); err != nil {
 		return err
 	}

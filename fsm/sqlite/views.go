@@ -12,6 +12,7 @@ const formatFreshViews = 9
 // them when a table of another schema is dropped, or when a table is created that hides another one. It forgets
 // them for all views of a schema whenever it compiles a DROP in that schema.
 func (w *writer) forgetViewColumns() error {
+	defer w.c.host.suspend(flagDefensive)() // a view may have the name of a shadow table
 	schemas := []string{"main"}
 	if w.temporary {
 		schemas = append(schemas, tempSchema)

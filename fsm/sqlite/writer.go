@@ -129,6 +129,7 @@ func (w *writer) tryConnect() error {
 	})
 	c.host.written = func(page uint32) { w.uncommitted.Add(page - 1) }
 	w.c, w.maxPages, w.log, w.keys = c, 0, &changeLog{c: c}, foreignKeys{}
+	c.host.updated = w.log.digestUpdate
 	return w.begin()
 }
 
@@ -263,8 +264,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a := &c.authorizer
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary
-	a.quota = op.quota
-	defer func() { a.quota = nil }()
+	a.quota, c.host.hidesCounters = op.quota, op.format >= formatFullTextCounters
+	defer func() { a.quota, c.host.hidesCounters = nil, false }()
 	c.catalog.off = op.format < formatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < formatDeepStack {

@@ -98,7 +98,7 @@ func (h Handle) Done(withDrafts bool) record.Optional {
 	switch {
 	case t.format == 0:
 		return record.Some(uint64(p.Done))
-	case p.Excess != nil || uint64(p.Done) < last.Step:
+	case p.Excess != nil || p.Unchecked || uint64(p.Done) < last.Step:
 		return record.Some(0)
 	}
 	return record.Some(last.Chain)
