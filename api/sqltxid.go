@@ -26,7 +26,7 @@ const (
 type transactionID struct {
 	plain  string             // as node.SQLTransaction.ID returns it
 	marked bool               // there may be drafts, of which only Kiss-Step tells
-	floor  record.SQLPosition // of the last draft when the id was passed on; zero = none
+	floor  record.SQLPosition // the position of the last draft when the id was passed on; zero = none
 }
 
 // parseTransactionID parses the forms ID, 0ID and ID.POSITION. Any other text is taken for a plain id.

@@ -21,7 +21,7 @@ var floorPlan = map[string][]string{
 	"api": {
 		"api/access", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/wire", "fsm", "fsm/doc",
 		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/state", "fsm/vector",
-		"internal/fault", "node", "node/archive", "node/backup", "node/cluster",
+		"internal/fault", "internal/task", "node", "node/archive", "node/backup", "node/cluster",
 	},
 	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault"},
 	"api/client":            {},

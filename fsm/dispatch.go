@@ -118,6 +118,30 @@ func (s *staging) dispatch(rec []byte) (record.Result, error) {
 	case record.KindSelection:
 		_, err := record.DecodeSelection(rec)
 		return record.Result{Kind: record.KindSelection, Offset: c.Offset}, err
+	case record.KindSQLExec, record.KindSQLScript, record.KindSQLExpect:
+		return s.sql.Exec(c, index, rec)
+	case record.KindSQLBegin:
+		return f.sql.Table.Begin(c, index, rec)
+	case record.KindSQLStep:
+		return f.sql.Table.Step(c, index, rec)
+	case record.KindSQLAdvance:
+		return f.sql.Advance(c, index, rec)
+	case record.KindSQLAbort:
+		return f.sql.Abort(c, index, rec)
+	case record.KindBounds:
+		return stage(f, c, rec, record.DecodeBounds, setBounds)
+	case record.KindNoop:
+		_, err := record.DecodeNoop(rec)
+		return record.Result{Kind: record.KindNoop, Offset: c.Offset}, err
+	case record.KindChecksum:
+		return f.checksums.request(c, index, rec)
+	}
+	return dispatchVector(vectors, c, rec)
+}
+
+// dispatchVector passes a record to the store of the vectors.
+func dispatchVector(vectors *vector.Store, c *record.Change, rec []byte) (record.Result, error) {
+	switch record.KindOf(rec) {
 	case record.KindVectorCreate:
 		return tryStage(vectors, c, rec, record.DecodeVectorCreate, (*vector.Store).Create)
 	case record.KindVectorDrop:
@@ -136,23 +160,6 @@ func (s *staging) dispatch(rec []byte) (record.Result, error) {
 		return stage(vectors, c, rec, record.DecodeVectorPutBatch, (*vector.Store).PutBatch)
 	case record.KindVectorDeleteBatch:
 		return stage(vectors, c, rec, record.DecodeVectorDeleteBatch, (*vector.Store).DeleteBatch)
-	case record.KindSQLExec, record.KindSQLScript, record.KindSQLExpect:
-		return s.sql.Exec(c, index, rec)
-	case record.KindSQLBegin:
-		return f.sql.Table.Begin(c, index, rec)
-	case record.KindSQLStep:
-		return f.sql.Table.Step(c, index, rec)
-	case record.KindSQLAdvance:
-		return f.sql.Advance(c, index, rec)
-	case record.KindSQLAbort:
-		return f.sql.Abort(c, index, rec)
-	case record.KindBounds:
-		return stage(f, c, rec, record.DecodeBounds, setBounds)
-	case record.KindNoop:
-		_, err := record.DecodeNoop(rec)
-		return record.Result{Kind: record.KindNoop, Offset: c.Offset}, err
-	case record.KindChecksum:
-		return f.checksums.request(c, index, rec)
 	}
 	return record.Result{}, unknownKind(rec)
 }
