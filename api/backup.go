@@ -15,7 +15,8 @@ import (
 // backupHandlers serves /v1/backup and /v1/backups.
 type backupHandlers struct {
 	service *backup.Service
-	offset  func() uint64 // that the node has applied
+	offset  func() uint64   // that the node has applied
+	halted  context.Context // ends when the node halts
 	policy  streamPolicy
 }
 
@@ -75,6 +76,9 @@ func (h *backupHandlers) list(w *response, r *request) error {
 
 // start starts a full backup to the destination of the continuous one.
 func (h *backupHandlers) start(w *response, r *request) error {
+	if err := context.Cause(h.halted); err != nil {
+		return err
+	}
 	if err := h.service.Start(); err != nil {
 		return err
 	}

@@ -73,6 +73,15 @@ func (h *clusterHandlers) removeMember(w *response, r *request) error {
 	return w.sendJSON(http.StatusOK, deleteResult{true})
 }
 
+func (h *clusterHandlers) rebuildMember(w *response, r *request) error {
+	err := h.members.Rebuild(r.deadline(), r.id)
+	audit(w, r, err, "rebuild_member", r.id)
+	if err != nil {
+		return err
+	}
+	return w.sendJSON(http.StatusOK, okResult{true})
+}
+
 type leaderBody struct {
 	ID wire.OptionalText `json:"id"`
 }

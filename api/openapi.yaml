@@ -2380,6 +2380,41 @@ paths:
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Unknown'}
 
+  /v1/cluster/members/{id}/rebuild:
+    post:
+      tags: [cluster]
+      operationId: rebuildMember
+      summary: Replace the data of a member that has halted
+      description: |
+        The member moves its data to `DATA_DIR/halted-TIME`, and copies the data of the others in the background. 400 if it has not
+        halted, or if the voters that run and have not halted are no majority.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string}
+      responses:
+        '200':
+          description: The rebuild has begun.
+          headers:
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Backups'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+
   /v1/cluster/leader:
     post:
       tags: [cluster]
@@ -4294,7 +4329,7 @@ components:
               url: {type: string}
               address: {type: string}
               voter: {type: boolean}
-              role: {type: string}
+              role: {type: string, description: '`leader`, `follower`, `candidate`, `non-voter`, `halted` or `unknown`.'}
               reachable: {type: boolean}
               applied_offset: {$ref: '#/components/schemas/Uint64'}
               lag: {type: integer, minimum: 0, description: Offsets behind the leader.}

@@ -110,6 +110,7 @@ func (h *handlers) adminRoutes() []*route {
 		get("/v1/cluster", h.cluster.get, reads("cluster")),
 		post("/v1/cluster/members", h.cluster.addMember, writes("*"), takes(wire.ShapeOf[memberBody]())),
 		del("/v1/cluster/members/{id}", h.cluster.removeMember, writes("*")),
+		post("/v1/cluster/members/{id}/rebuild", h.cluster.rebuildMember, writes("*")),
 		post("/v1/cluster/leader", h.cluster.transferLeadership, writes("cluster"), takes(wire.ShapeOf[leaderBody]())),
 		get("/v1/cluster/checksum", h.cluster.listChecksums, reads("cluster")),
 		post("/v1/cluster/checksum", h.cluster.addChecksum, writes("cluster")),

@@ -24,7 +24,8 @@ import (
 type streamHandler struct {
 	source     streamSource
 	membership func() context.Context // ends when the node is removed
-	withheld   func() error           // is not nil while the node's data may be that of a second cluster
+	withheld   func() error           // is not nil while the node's data may differ from the cluster's
+	halted     context.Context        // ends when the node halts
 	missingKey func() error
 	limits     *limits
 	policy     streamPolicy
@@ -124,6 +125,7 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	defer release()
 	defer afterDone(h.policy.draining, stop)()
 	defer afterDone(h.membership(), stop)()
+	defer afterDone(h.halted, stop)()
 	defer afterDone(authorized, stop)()
 	h.clients.Inc()
 	defer h.clients.Dec()

@@ -20,10 +20,10 @@ import (
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
-// TestDivergedNodeIsRebuilt: a row that was changed in the file of a stopped node is a
+// TestDivergedNodeHalts: a row that was changed in the file of a stopped node is a
 // difference that no file checksum shows. The nodes find it when they compare their data, and
-// the node is rebuilt from the others.
-func TestDivergedNodeIsRebuilt(t *testing.T) {
+// the node halts until an operator has it rebuilt.
+func TestDivergedNodeHalts(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
 	n := c.Followers()[0]
@@ -41,8 +41,10 @@ func TestDivergedNodeIsRebuilt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	waitReadyz(t, n.Client, false, "has halted at offset")
+	n.command("cluster", "rebuild", n.ID, "--endpoints", n.URL)
 	clienttest.WaitFor(t, "the data to be set aside", func() error {
-		if aside, _ := filepath.Glob(filepath.Join(n.Dir, "damaged-*")); len(aside) != 1 {
+		if aside, _ := filepath.Glob(filepath.Join(n.Dir, "halted-*")); len(aside) != 1 {
 			return fmt.Errorf("%v", aside)
 		}
 		return nil

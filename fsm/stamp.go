@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -22,11 +23,34 @@ func (d *Disagreement) Error() string {
 		d.Own.Index, d.Leader.Offset, d.Leader.Hash, d.Own.Offset, d.Own.Hash)
 }
 
+// Disagrees reports whether err is caused by a *Disagreement, and the offset of this node at which it was found.
+func Disagrees(err error) (offset uint64, found bool) {
+	d, found := errors.AsType[*Disagreement](err)
+	if !found {
+		return 0, false
+	}
+	return d.Own.Offset, true
+}
+
+// AcceptDisagreement lets Apply continue after a *Disagreement, and report no other. It is for a node that has
+// halted, and replays what it had applied before its start. It returns the last entry that the SQL database
+// contains from that run, before which no snapshot can be taken; 0 = the database is not ahead.
+func (f *FSM) AcceptDisagreement() (index uint64) {
+	f.writer.lock()
+	defer f.writer.unlock()
+	if f.intact() {
+		f.failed = nil
+	}
+	f.agreement.waived = true
+	return f.view.SQL.ReplayEnd()
+}
+
 // agreement computes the stamps of this node and compares them with the stamps in the log. It is part of the
 // replicated state. See docs/decisions/0046-stamps.md.
 type agreement struct {
 	stamp    record.Stamp // the stamp of the last entry; zero before record.FormatStamps
 	verified uint64       // the offset of the last stamp that matched
+	waived   bool         // see FSM.AcceptDisagreement; not stored in snapshots
 }
 
 // check compares the stamp in an entry with the stamp of this node. current is false if the entry has no stamp
@@ -35,6 +59,9 @@ type agreement struct {
 func (a *agreement) check(leader record.Stamp) (current bool, err error) {
 	if leader.Index == 0 || leader.Index < a.stamp.Index {
 		return false, nil
+	}
+	if a.waived {
+		return true, nil
 	}
 	if leader != a.stamp {
 		return false, &Disagreement{Leader: leader, Own: a.stamp, Verified: a.verified}

@@ -41,6 +41,9 @@ const readyTimeout = time.Second
 // asks the leader: this node's view of the leader and the commit index may be
 // out of date, especially after a start.
 func (h *Health) Ready(ctx context.Context) []Check {
+	if h.replica.Halter.Err() != nil {
+		return h.LocalChecks()
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	err := h.replica.ReadIndex(ctx)
@@ -71,6 +74,9 @@ func (h *Health) Ready(ctx context.Context) []Check {
 
 // LocalChecks returns the checks of this machine, without asking other members.
 func (h *Health) LocalChecks() []Check {
+	if halt, halted := errors.AsType[*fault.Error](h.replica.Halter.Err()); halted {
+		return []Check{{Name: "data", Err: errors.New(halt.Message)}} // nothing else is measured any more
+	}
 	voters := Check{Name: "voters", Warning: h.replica.Members.MissingVotes()}
 	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
 	if h.apiKey.missing.Load() {

@@ -116,7 +116,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 	n.closeOnce.Do(func() {
 		n.loops.Cancel()
 		n.loops.Wait()
-		if n.failure.err() == nil {
+		if n.failure.err() == nil && n.replica.Halter.Err() == nil {
 			n.stamper.stamp(ctx, stampInterval)
 			n.Backups.Flush(ctx)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/node/cluster"
@@ -88,10 +89,21 @@ func (b *builder) open() (*Node, error) {
 	if b.apiKey.missing.Load() {
 		b.apiKey.poll(context.Background(), n.Members) // otherwise a single node would refuse its first requests
 	}
-	for _, loop := range b.loops(n) {
-		n.loops.Go(func() { loop(n.loops) })
-	}
+	b.start(n)
 	return n, nil
+}
+
+// start runs the background work of n.
+func (b *builder) start(n *Node) {
+	n.loops.Go(func() { n.failure.watch(n.loops, n.replica.Fatal(), b.disk, n.Integrity.ScheduleRebuild) })
+	if n.replica.Halter.Err() != nil {
+		return
+	}
+	working, stop := context.WithCancel(n.replica.Halter.Context())
+	context.AfterFunc(n.loops, stop)
+	for _, loop := range b.loops(n) {
+		n.loops.Go(func() { loop(working) })
+	}
 }
 
 // openData opens the data directory, the store and the log, in this order.
@@ -172,6 +184,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Machine:        h.Machine(b.store),
 		MachineVersion: fsm.Version,
 		LogEnds:        b.store.LogEnds,
+		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
 			Dial: h.Dial, Listen: h.Listen,
@@ -199,6 +212,15 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Tracer:    c.Tracer,
 		Failpoint: h.Failpoint,
 	}
+}
+
+// rebuild is called when an operator gives up the data of this node, which has halted.
+func (b *builder) rebuild(ctx context.Context) error {
+	n := b.node.Load()
+	if n == nil {
+		return fault.New(fault.NoLeader, "this node is starting")
+	}
+	return n.Integrity.RebuildHalted(ctx)
 }
 
 // admit is called on the leader before each entry. If it returns an error, nothing is written.
@@ -274,7 +296,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		NodeID: cfg.ID, Version: cfg.Version, Store: store, Log: replica.Backups,
 		Status:         replica.Status,
 		KeepLog:        replica.Snapshots.KeepLog,
-		Await:          func(ctx context.Context) error { return n.Await(ctx, Read{}) },
+		Await:          n.awaitBackup,
 		CaughtUp:       n.caughtUp,
 		Contested:      func() bool { return contested(store, replica) != nil },
 		LeaderProgress: members.LeaderBackup,
@@ -286,13 +308,10 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	return n
 }
 
-// loops returns the background work of n.
+// loops returns the background work of n, which ends if n halts.
 func (b *builder) loops(n *Node) []func(context.Context) {
 	expirer := &expirer{store: n.fsm, replica: n.replica, formats: n.formats, log: b.log, replicate: n.replicate}
 	loops := []func(context.Context){
-		func(ctx context.Context) {
-			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.ScheduleRebuild)
-		},
 		expirer.run,
 		n.sqlQueue.run,
 		n.stamper.run,

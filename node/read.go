@@ -30,13 +30,23 @@ type Read struct {
 // Await waits until this node may answer a read with the conditions of r. The caller
 // then reads data and offset in the same view.
 func (n *Node) Await(ctx context.Context, r Read) error {
-	if err := n.awaitLevel(ctx, r); err != nil {
+	err := n.awaitLevel(ctx, r)
+	if err = cmp.Or(n.replica.Halter.Err(), err); err != nil { // the node may have halted during the wait
 		return err
 	}
 	if err := n.viewWithin(ctx, r.Wait, func(*fsm.View) {}); err != nil {
 		return err
 	}
 	return beginScan(ctx, r.Meter)
+}
+
+// awaitBackup waits until this node may send a backup. A node that has halted sends the data that it has.
+func (n *Node) awaitBackup(ctx context.Context) error {
+	err := n.Await(ctx, Read{})
+	if _, halted := n.replica.Halter.Offset(); halted {
+		return nil
+	}
+	return err
 }
 
 // installing is why a node cannot answer while its data is dropped; see fsm.View.Dropped.
@@ -95,6 +105,7 @@ func (n *Node) awaitLevel(ctx context.Context, r Read) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
+	defer context.AfterFunc(n.replica.Halter.Context(), cancel)()
 	select {
 	case <-n.replica.Recovered():
 	case <-ctx.Done():

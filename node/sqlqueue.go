@@ -71,6 +71,7 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 		if ok {
 			return decodeResult(q.log, encoded)
 		}
+	case <-q.replica.Halter.Context().Done():
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.Canceled) { // a transaction would hold the lock for nobody
 			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})

@@ -21,6 +21,7 @@ type Backups struct {
 	raft     *consensus.Raft
 	storage  *storage.Store
 	applied  *machine.Watermark
+	halter   *Halter
 	inMemory bool
 	running  context.Context // ends when the replica stops
 }
@@ -50,6 +51,9 @@ func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Bac
 			return nil, err
 		}
 		return &Backup{content, index, files}, nil
+	}
+	if b.halter.Err() != nil {
+		take = func(context.Context) error { return b.halter.backup() }
 	}
 	if err := take(ctx); err != nil {
 		return nil, err

@@ -57,6 +57,8 @@ type Config struct {
 	MachineVersion string
 	// LogEnds is called by Open with the last index of the log, before Machine is used.
 	LogEnds func(index uint64)
+	// Divergence handles a Machine whose state differs from the leader's.
+	Divergence Divergence
 
 	Network   Network
 	Cluster   Cluster

@@ -40,12 +40,17 @@ func (r *Replica) serve() {
 		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
 		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
 		peer.MethodCopy:             r.membersOnly(peer.ServeJSON(r.Gossip.ServeCopy)),
+		peer.MethodHalted:           r.membersOnly(peer.ServeJSON(r.Halter.serveHalted)),
+		peer.MethodRebuild:          r.membersOnly(peer.ServeJSON(r.Halter.serveRebuild)),
 		peer.MethodHello:            peer.ServeJSON(r.Gossip.ServeHello),
 		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
 	} {
 		r.port.Handle(method, func(ctx context.Context, from string, req []byte) ([]byte, error) {
 			if !r.raft.Started() {
 				return nil, fault.New(fault.NoLeader, "this node is starting")
+			}
+			if err := r.Halter.Err(); err != nil && method != peer.MethodInfo && method != peer.MethodRebuild {
+				return nil, err
 			}
 			return handler(ctx, from, req)
 		})
@@ -90,6 +95,9 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 		if self.Founding == ([8]byte{}) || p.Founding != self.Founding {
 			return peer.StatusWrongCluster
 		}
+	}
+	if r.Halter.Err() != nil {
+		return peer.StatusHalted
 	}
 	if !r.raft.Started() {
 		return peer.StatusStarting

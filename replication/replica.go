@@ -1,8 +1,8 @@
 // Package replication keeps one log of opaque bytes equal on all members of a cluster, with
 // hashicorp/raft. It does not interpret the data; a StateMachine does.
 //
-// A Replica wires these packages together (replica.go, port.go), and gives access to backups
-// (backup.go). Each package uses only those in the rows below it.
+// A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go),
+// and halts if its data differs (halt.go). Each package uses only the packages in the rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log
 //	write, read, failover, membership  group commit; the read index; new leaders; members
@@ -54,6 +54,7 @@ type Replica struct {
 	Members   *membership.Admin  // listing and changing the members
 	Snapshots *snapshot.Manager  // taking snapshots, and freeing space
 	Backups   *Backups
+	Halter    *Halter
 	Disk      DiskStatus
 
 	cfg      Config
@@ -71,7 +72,10 @@ type Replica struct {
 
 	tasks *task.Group
 	fatal chan error
-	once  sync.Once // of Close
+	once  sync.Once // guards Close
+
+	// stopRaft ends raft and cancels all tasks, once. The peer port and the storage stay open.
+	stopRaft func() error
 }
 
 // DiskStatus reports on the log and the snapshots; see storage.Store.
@@ -89,6 +93,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 		return nil, err
 	}
 	r := &Replica{cfg: cfg, tasks: task.NewGroup(), fatal: make(chan error, 1)}
+	r.stopRaft = sync.OnceValue(r.shutdown)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.stop())
@@ -98,6 +103,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 	if err := r.openStorage(); err != nil {
 		return nil, err
 	}
+	r.Halter = newHalter(r)
 	r.Self = membership.NewSelf(r.identity, cfg.Network.Address, cfg.Logger, reroute.Notify)
 	if err := r.openMachine(); err != nil {
 		return nil, err
@@ -110,8 +116,19 @@ func Open(cfg Config) (_ *Replica, err error) {
 	if err := r.raft.Start(); err != nil {
 		return nil, err
 	}
+	if r.Halter.Err() == nil {
+		if err := r.takePart(); err != nil {
+			return nil, err
+		}
+	}
+	r.Halter.tasks.Go(r.Halter.run)
+	return r, nil
+}
+
+// takePart starts the work of a member.
+func (r *Replica) takePart() error {
 	if err := r.joiner.Prepare(); err != nil {
-		return nil, err
+		return err
 	}
 	r.Snapshots.Start()
 	r.tasks.Go(r.monitor.Run)
@@ -121,7 +138,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 	r.tasks.Go(r.joiner.Run)
 	r.tasks.Go(r.Gossip.Run)
 	r.tasks.Go(r.Members.Run)
-	return r, nil
+	return nil
 }
 
 func (r *Replica) openStorage() (err error) {
@@ -175,7 +192,7 @@ func (r *Replica) openMachine() error {
 	r.machine = machine.New(r.cfg.Machine, machine.Config{
 		Cluster: r.identity.Cluster(), FirstIndex: first, Traced: r.cfg.Tracer != nil,
 		OnCluster: r.Self.AdoptCluster, OnConfiguration: r.Self.Configured, OnRestore: r.restored,
-		OnApplied: r.storage.Applied.Note, Fatal: r.fail, Failpoint: r.cfg.Failpoint,
+		OnApplied: r.storage.Applied.Note, Fatal: r.Halter.applyFailed, Failpoint: r.cfg.Failpoint,
 	})
 	return nil
 }
@@ -218,7 +235,7 @@ func (r *Replica) wire(reroute task.Signal) {
 		Self: r.Self, Identity: r.identity,
 		Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Applied: applied,
 		LastStored: r.storage.Log.Last, SnapshotTurn: func() int32 { return r.Snapshots.Turn() },
-		HandOver: r.handover.To, OnConfirmed: r.monitor.Confirmed, Tasks: r.tasks, Logger: log,
+		HandOver: r.handover.To, OnConfirmed: r.monitor.Confirmed, Halted: r.Halter.Err, Tasks: r.tasks, Logger: log,
 	}
 	r.Gossip = membership.NewGossip(members)
 	r.Members = membership.NewAdmin(members, r.Gossip)
@@ -229,7 +246,9 @@ func (r *Replica) wire(reroute task.Signal) {
 		Cost: cfg.Machine.SnapshotCost, DiskNearlyFull: cfg.Disk.NearlyFull, Members: r.Members.List,
 		Tasks: r.tasks, Logger: log,
 	})
-	r.Backups = &Backups{raft: r.raft, storage: r.storage, applied: applied, inMemory: cfg.Dir == "", running: r.tasks}
+	r.Backups = &Backups{
+		raft: r.raft, storage: r.storage, applied: applied, halter: r.Halter, inMemory: cfg.Dir == "", running: r.tasks,
+	}
 	r.Disk = r.storage
 
 	r.writer = write.New(write.Config{
@@ -254,7 +273,7 @@ func (r *Replica) wire(reroute task.Signal) {
 }
 
 // Refusal returns an error while this node neither reads nor writes.
-func (r *Replica) Refusal() error { return cmp.Or(r.Self.Removed(), r.Withheld()) }
+func (r *Replica) Refusal() error { return cmp.Or(r.Halter.Err(), r.Self.Removed(), r.Withheld()) }
 
 // Withheld returns an error while this node must not act for its cluster, even as its leader. See
 // membership.Joiner.Withheld.
@@ -294,7 +313,12 @@ func (r *Replica) StepDown(ctx context.Context) error { return r.handover.StepDo
 
 // Resign gives up the vote of a node that is a member only while it runs. A process should call it
 // before it stops. See membership.Joiner.Resign.
-func (r *Replica) Resign(ctx context.Context) error { return r.joiner.Resign(ctx) }
+func (r *Replica) Resign(ctx context.Context) error {
+	if _, halted := r.Halter.Offset(); halted {
+		return nil // it does not use its vote
+	}
+	return r.joiner.Resign(ctx)
+}
 
 // Fatal delivers the error after which this node must stop serving and exit.
 func (r *Replica) Fatal() <-chan error { return r.fatal }
@@ -320,7 +344,9 @@ func (r *Replica) Close(ctx context.Context) (err error) {
 		if err := r.StepDown(handover); err != nil {
 			r.cfg.Logger.Info("leadership could not be handed over", "error", err)
 		}
-		r.Gossip.AnnounceStop(ctx)
+		if r.Halter.Err() == nil {
+			r.Gossip.AnnounceStop(ctx)
+		}
 		r.writer.Close()
 		err = r.stop()
 	})
@@ -332,11 +358,20 @@ func (r *Replica) stop() error {
 	r.tasks.Cancel()
 	var errs []error
 	if r.raft != nil { // then the port is open, too
-		errs = append(errs, r.raft.CloseTransport(), r.port.Close(), r.raft.Shutdown())
+		errs = append(errs, r.raft.CloseTransport(), r.port.Close(), r.stopRaft())
+	}
+	if r.Halter != nil {
+		r.Halter.close()
 	}
 	r.tasks.Wait()
 	if r.storage != nil {
 		errs = append(errs, r.storage.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// shutdown is called through stopRaft.
+func (r *Replica) shutdown() error {
+	r.tasks.Cancel()
+	return errors.Join(r.raft.CloseTransport(), r.raft.Shutdown())
 }

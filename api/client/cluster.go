@@ -123,6 +123,16 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.manage(ctx, http.MethodDelete, route, nil, nil)
 }
 
+// RebuildMember makes a node that has halted set its data aside and copy the data of the others. It returns
+// when the rebuild has begun.
+func (c *Client) RebuildMember(ctx context.Context, id string) error {
+	route, err := path("cluster", "members", id, "rebuild")
+	if err != nil {
+		return err
+	}
+	return c.manage(ctx, http.MethodPost, route, nil, nil)
+}
+
 // MoveLeader transfers leadership to the member id or, if id is empty, to the member with
 // the longest log.
 func (c *Client) MoveLeader(ctx context.Context, id string) error {

@@ -119,6 +119,7 @@ export const spanish = {
   'not reachable': 'inaccesible',
   'leader': 'líder',
   'follower': 'seguidor',
+  'halted': 'detenido',
   'read replica': 'réplica de lectura',
   'Offset': 'Offset',
   'Free disk': 'Disco libre',

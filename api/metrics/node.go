@@ -93,6 +93,10 @@ func (c nodeCollector) collectHealth(out samples) {
 		"1 if the members have different data and no majority agrees, otherwise 0.")
 	out.gauge("kissvdb_data_rebuilding", boolValue(data.Rebuilding),
 		"1 while this node replaces its damaged data with a copy from the other members, otherwise 0.")
+	out.gauge("kissvdb_halted", boolValue(data.Halted),
+		"1 if this node has halted because its data differs, otherwise 0.")
+	out.gauge("kissvdb_halted_offset", float64(data.HaltedAt),
+		"Offset at which this node has found that its data differs, or 0 if it has not halted.")
 	for _, check := range c.node.Health.LocalChecks() {
 		out.gauge("kissvdb_warning", boolValue(check.Err != nil || check.Warning != ""),
 			"1 if the health check needs the attention of an operator, otherwise 0. /readyz gives the reason.",

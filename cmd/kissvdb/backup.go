@@ -104,6 +104,9 @@ func (c *createBackup) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	defer node.Close()
+	if len(c.Endpoints) == 1 { // the data of this node may be wanted, as after a halt
+		node = node.At(c.Endpoints[0])
+	}
 	to := c.target(c.To)
 	if c.To != "-" && to.IsRepository() {
 		return addBackup(ctx, to, p.Stdout, node)

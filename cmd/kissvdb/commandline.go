@@ -88,9 +88,10 @@ type queueCommands struct {
 
 // clusterCommands are the commands for members.
 type clusterCommands struct {
-	Add    clientCommand[commands.AddMember]    `cmd:"" help:"Add a node."`
-	Remove clientCommand[commands.RemoveMember] `cmd:"" help:"Remove a node for good."`
-	Lead   clientCommand[commands.MoveLeader]   `cmd:"" help:"Make another node the leader."`
+	Add     clientCommand[commands.AddMember]     `cmd:"" help:"Add a node."`
+	Remove  clientCommand[commands.RemoveMember]  `cmd:"" help:"Remove a node for good."`
+	Rebuild clientCommand[commands.RebuildMember] `cmd:"" help:"Replace the data of a node that has halted."`
+	Lead    clientCommand[commands.MoveLeader]    `cmd:"" help:"Make another node the leader."`
 }
 
 // run is implemented by every command.

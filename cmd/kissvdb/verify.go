@@ -15,6 +15,8 @@ import (
 const (
 	verifyTimeout = 30 * time.Second
 	verifyPause   = 100 * time.Millisecond
+
+	roleHalted = "halted" // a member with this role computes no more checksums
 )
 
 // verifyCommand makes all nodes hash their data at the same index of the log, and
@@ -59,6 +61,8 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		switch {
 		case !m.Reachable:
 			status = "not reachable"
+		case m.Role == roleHalted && m.Checksum.Index != want.Index:
+			status = "DIFFERENT: it has halted"
 		case m.Checksum.Index < want.Index:
 			status = "did not reach that place of the log in time"
 		case m.Checksum != want:
@@ -93,7 +97,7 @@ func waitChecksums(ctx context.Context, node *client.Client, index uint64) ([]cl
 			index = max(index, m.Checksum.Index)
 		}
 		for _, m := range view.Members {
-			lagging = lagging || m.Reachable && m.Checksum.Index < index
+			lagging = lagging || m.Reachable && m.Role != roleHalted && m.Checksum.Index < index
 		}
 		if end, _ := ctx.Deadline(); !lagging || time.Until(end) < callTimeout {
 			return view.Members, nil

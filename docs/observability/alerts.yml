@@ -60,6 +60,13 @@ groups:
           summary: The nodes of {{ $labels.job }} have different data, and none of the versions has a majority
           description: Compare the nodes with kissvdb verify, and replace those that are wrong.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/RELIABILITY.md#damaged-data
+      - alert: KissVDBNodeHalted
+        expr: kissvdb_halted_offset and kissvdb_halted == 1
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has halted, because its data differs at offset {{ $value | printf "%.0f" }}'
+          description: It keeps its data and serves only backups. Back up each node before you choose which data stays.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#a-node-has-halted
       - alert: KissVDBRequestsFail
         expr: |
           sum by (job, instance) (rate(kissvdb_http_requests_total{route=~"/v1/.*", code=~"5.."}[5m]))

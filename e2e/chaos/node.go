@@ -113,8 +113,7 @@ type server struct {
 	hooks   node.Hooks
 	address string // of the API
 	listen  func(network, address string) (net.Listener, error)
-	opened  func()      // called when the node is open
-	damaged func(error) // called before the node restarts to replace its data
+	opened  func() // called when the node is open
 }
 
 func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, error) {
@@ -152,7 +151,7 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		}
 	}
 	return &server{
-		node: cfg, hooks: hooks, address: c.Listen, listen: net.Listen, opened: func() {}, damaged: func(error) {},
+		node: cfg, hooks: hooks, address: c.Listen, listen: net.Listen, opened: func() {},
 	}, nil
 }
 
@@ -164,7 +163,6 @@ func (s *server) run(ctx, abort context.Context) error {
 		if !errors.Is(err, integrity.ErrDamaged) {
 			return err
 		}
-		s.damaged(err)
 	}
 	return nil
 }
@@ -196,6 +194,8 @@ func (s *server) serve(ctx, abort context.Context) error {
 		_ = n.Members.Resign(resigning) // the others may need its vote
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
+	case <-n.Members.Halted().Done():
+		err = fmt.Errorf("nodes differ: %w", n.Members.Withheld())
 	case err = <-served:
 	}
 	shutdown, cancel := context.WithTimeout(abort, 4*time.Second)

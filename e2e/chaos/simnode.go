@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/metrics"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -25,7 +24,6 @@ type simulator struct {
 	outside    *simnet.Host // of the clients and the links
 	delays     delays
 	invariants *invariants
-	tampers    bool       // a fault of the run changes the content of files
 	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
 	compacting sync.Mutex // held by compactDuringStall
 	orphaning  sync.Mutex // held by orphanEntry
@@ -121,11 +119,6 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	server.opened = func() {
 		if path := m.cache.stillDirty(inherited); path != "" && n.running() {
 			s.invariants.violate("%s has started with entries in %s that are not on its disk", c.ID, path)
-		}
-	}
-	server.damaged = func(err error) { // the rebuild would hide it
-		if !s.tampers && n.running() && strings.Contains(err.Error(), "differs from the majority") {
-			s.invariants.violate("nodes differ: %s: %w", c.ID, err)
 		}
 	}
 	go func() { n.exit(server.run(serving, n.alive)) }()

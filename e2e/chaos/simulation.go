@@ -112,7 +112,6 @@ func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(
 		}
 		p.Dir, p.Out = dir, out
 		s := p.Platform.(*simulator)
-		s.tampers = slices.ContainsFunc(p.Faults, func(f fault) bool { return f.name == "flip" || f.name == "tear" })
 		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v\n",
 			p.Nodes, p.Clients, p.Tuning, p.Workload, s.delays)
 		exit(r.execute(p))

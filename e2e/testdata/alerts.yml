@@ -141,12 +141,15 @@ tests:
     input_series:
       - {series: 'kissvdb_build_info{job="a"}', values: 1x100}
       - {series: 'kissvdb_data_differs{job="a", instance="i1"}', values: 0x9 1x9 0x80}
+      - {series: 'kissvdb_halted{job="a", instance="i1"}', values: 0x21 1x5 0x72}
+      - {series: 'kissvdb_halted_offset{job="a", instance="i1"}', values: 0x21 884212x5 0x72}
       - {series: 'kissvdb_data_rebuilding{job="a", instance="i1"}', values: 0x29 1x9 0x60}
       - {series: 'kissvdb_backup_age_seconds{job="a", instance="i1"}', values: 1x49 0+60x50}
       - {series: 'kissvdb_backup_age_seconds{job="a", instance="i2"}', values: 5000x100} # it cannot ask the leader
     promql_expr_test:
       - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}'}
       - {eval_time: 15m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBDataDiffers"}', value: 1}]}
+      - {eval_time: 25m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBNodeHalted"}', value: 1}]}
       - {eval_time: 35m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBDataRebuilding"}', value: 1}]}
       - {eval_time: 70m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBBackupOld"}', value: 1}]}
 

@@ -200,6 +200,9 @@ func (s *Store) SetLogEnd(index uint64) { s.logEnd = index }
 // It must not be read until the log was replayed or a snapshot restored.
 func (s *Store) Replaying() bool { return s.replaying.Load() }
 
+// ReplayEnd returns the entry with which Replaying ends, or 0. It must be called between entries.
+func (s *Store) ReplayEnd() uint64 { return s.replayUntil }
+
 // CheckCorruption reports whether err means that the database file is corrupt. If so, the node
 // must stop: Close quarantines the file, and the next start restores the database from a
 // snapshot and the log.

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -122,6 +123,9 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 	}
 	var head uint64
 	for _, m := range ms.Poll(ctx) {
+		if m.HaltedInfo != nil {
+			m.Reachable, m.Info = true, m.HaltedInfo
+		}
 		i := DecodeInfo(m.Info)
 		c.Members = append(c.Members, Member{
 			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
@@ -167,13 +171,22 @@ func (ms *Members) Remove(ctx context.Context, id string) error {
 	return fault.From(ms.replica.Members.Remove(ctx, id))
 }
 
+// Rebuild makes a member that has halted set its data aside and copy the data of the others.
+func (ms *Members) Rebuild(ctx context.Context, id string) error {
+	return ms.replica.Halter.Rebuild(ctx, id)
+}
+
+// Halted returns a context that ends when this node halts because its data differs. Its cause is a
+// *fault.Error. The node serves only backups from then on.
+func (ms *Members) Halted() context.Context { return ms.replica.Halter.Context() }
+
 // Membership returns a context that ends when this node is removed from the cluster.
 // Its cause is a *fault.Error. The node serves no data from then on.
 func (ms *Members) Membership() context.Context { return ms.replica.Self.Membership() }
 
 // Withheld returns an error while this node serves no data although it is a member, as when it waits
-// for its peers after a restore.
-func (ms *Members) Withheld() error { return ms.replica.Withheld() }
+// for its peers after a restore, or has halted.
+func (ms *Members) Withheld() error { return cmp.Or(ms.replica.Halter.Err(), ms.replica.Withheld()) }
 
 // TransferLeadership makes the member id the leader. If id is empty, the member with
 // the longest log becomes the leader.

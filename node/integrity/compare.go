@@ -3,7 +3,6 @@ package integrity
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -54,14 +53,14 @@ func (c *comparer) changedSinceChecksum() bool {
 	return len(sums) == 0 || sums[len(sums)-1].Offset != c.Store.Offset()
 }
 
-// compare compares each checksum of this node with those of the others. It returns an error
-// when a majority has other data, and nil when the node closes.
-func (c *comparer) compare(ctx context.Context) error {
+// compare compares each checksum of this node with the checksums of the others, until ctx ends. It halts
+// the node if a majority has other data.
+func (c *comparer) compare(ctx context.Context) {
 	var last uint64
 	for {
 		sum, err := c.Store.NextChecksum(ctx, last)
 		if ctx.Err() != nil || errors.Is(err, fsm.ErrClosed) {
-			return nil //nolint:nilerr // the node is closing
+			return
 		}
 		if err != nil {
 			c.OnChecksumError(err)
@@ -73,7 +72,8 @@ func (c *comparer) compare(ctx context.Context) error {
 			c.differs.Store(false)
 			c.verified.Store(sum.Offset)
 		case otherHash:
-			return fmt.Errorf("at offset %d the data of this node differs from the majority", sum.Offset)
+			c.Replica.Halter.Halt(sum.Offset, errors.New("the checksum of its data differs from the majority"))
+			return
 		case noMajority:
 			c.differs.Store(true)
 			c.Logger.Error(

@@ -1,5 +1,5 @@
 // Package integrity finds damage in the data of a node, and replaces that data with a copy from the
-// other members.
+// other members. Data that is whole but differs is replaced only at the request of an operator.
 //
 //	integrity.go   the Monitor, which decides on a rebuild
 //	compare.go     checksums of all members
@@ -10,6 +10,7 @@ package integrity
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -17,13 +18,14 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
 // ErrDamaged is wrapped by the error of a node that stopped because its data is
-// damaged. Opening the node again starts the rebuild.
+// damaged, or was given up by an operator. Opening the node again starts the rebuild.
 var ErrDamaged = errors.New("the data of this node is damaged")
 
 // IsDamage reports whether err means that a file does not contain what was written.
@@ -74,6 +76,8 @@ type Status struct {
 	Verified   uint64    // the newest offset at which a majority had the same data
 	Differs    bool      // the members have different data, and there is no majority
 	Rebuilding bool      // damaged data is being replaced with a copy from the others
+	Halted     bool      // the data differs, and the node waits for an operator
+	HaltedAt   uint64    // the offset at which it has found that
 }
 
 // Status returns the known condition of the data.
@@ -83,6 +87,7 @@ func (in *Monitor) Status() Status {
 		Differs:    in.comparer.differs.Load(),
 		Rebuilding: in.cfg.Rebuilder.Running() != nil,
 	}
+	s.HaltedAt, s.Halted = in.cfg.Replica.Halter.Offset()
 	if at := in.scrubber.intactAt.Load(); at > 0 {
 		s.Checked = time.Unix(0, at)
 	}
@@ -93,7 +98,7 @@ func (in *Monitor) Status() Status {
 func (in *Monitor) Loops() []func(context.Context) {
 	return []func(context.Context){
 		in.comparer.requestChecksums,
-		in.watchDivergence,
+		in.comparer.compare,
 		in.scrubber.run,
 		in.watchDamagedFiles,
 		func(ctx context.Context) { in.cfg.Rebuilder.finish(ctx, in.cfg.Replica) },
@@ -106,13 +111,6 @@ func (in *Monitor) ReportDamage(err error) error {
 		in.cfg.Damaged.Report(err)
 	}
 	return err
-}
-
-// watchDivergence stops the node for a rebuild if a majority has other data.
-func (in *Monitor) watchDivergence(ctx context.Context) {
-	if err := in.comparer.compare(ctx); err != nil {
-		in.cfg.Stop.Report(in.ScheduleRebuild(ctx, err))
-	}
 }
 
 // quorumPollInterval is how often a member with damaged files checks whether the others have a
@@ -148,6 +146,28 @@ func (in *Monitor) watchDamagedFiles(ctx context.Context) {
 func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
 	others := contacts(in.cfg.Members.Poll(ctx), in.cfg.Members.Self())
 	return in.cfg.Rebuilder.Schedule(others, staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter), reason)
+}
+
+// replyTime is how long a node continues to run after RebuildHalted, so that the operator gets the response.
+const replyTime = 200 * time.Millisecond
+
+// RebuildHalted schedules the rebuild of this node, which has halted, and stops it. It refuses if the other
+// voters could not admit the node again.
+func (in *Monitor) RebuildHalted(ctx context.Context) error {
+	members, self := in.cfg.Members.Poll(ctx), in.cfg.Members.Self()
+	if !othersHaveQuorum(members, self) {
+		return fault.New(fault.InvalidArgument, "%s keeps its data, because a rebuild needs a majority of the voters "+
+			"that run and have not halted: start them, or restore the cluster from a backup of one node", self)
+	}
+	p := &Plan{
+		Reason:   "the node had halted, and an operator has requested the rebuild",
+		Contacts: contacts(members, self), NonVoter: !in.cfg.Replica.Status().Voter, Aside: asideName(haltedPrefix),
+	}
+	if err := p.save(in.cfg.Rebuilder.dir); err != nil {
+		return err
+	}
+	time.AfterFunc(replyTime, func() { in.cfg.Stop.Report(fmt.Errorf("%w: %s", ErrDamaged, p.Reason)) })
+	return nil
 }
 
 // contacts returns the peer addresses of the other members. There are none if no other

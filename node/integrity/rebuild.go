@@ -28,9 +28,13 @@ import (
 // continues after a crash.
 
 const (
-	rebuildFile = "REBUILD"
-	asidePrefix = "damaged-"
+	rebuildFile  = "REBUILD"
+	asidePrefix  = "damaged-"
+	haltedPrefix = "halted-" // such a directory may have acknowledged writes, so only an operator removes it
 )
+
+// asideName returns the name of a directory for the data that is replaced.
+func asideName(prefix string) string { return prefix + time.Now().UTC().Format("20060102T150405.000") }
 
 // Plan is the content of the rebuild file.
 type Plan struct {
@@ -90,8 +94,7 @@ func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) err
 		return fmt.Errorf("no other voter has a copy, so nothing was changed: "+
 			"restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
 	}
-	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter}
-	p.Aside = asidePrefix + time.Now().UTC().Format("20060102T150405.000")
+	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(asidePrefix)}
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}

@@ -152,6 +152,24 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
+// Finish applies the entries of log up to index last, after raft has been shut down. It first forgets an earlier
+// failure, so the state machine decides whether it can continue.
+func (m *Machine) Finish(log raft.LogStore, last uint64) error {
+	m.failed = false
+	for index := m.Applied.Index() + 1; index <= last; index++ {
+		var l raft.Log
+		err := log.GetLog(index, &l)
+		if err == nil && l.Type == raft.LogCommand {
+			_, err = m.apply(&l)
+		}
+		if err != nil {
+			return fmt.Errorf("apply entry %d: %w", index, err)
+		}
+		m.Applied.advance(session.Position{Index: index, Term: l.Term})
+	}
+	return nil
+}
+
 func (m *Machine) fail(err error) {
 	m.failed = true
 	if m.cfg.Fatal != nil {

@@ -37,6 +37,20 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	}, nil
 }
 
+// WriteSnapshot writes the state, without raft, as a snapshot with the position and members of meta.
+func (m *Machine) WriteSnapshot(s raft.SnapshotStore, meta *raft.SnapshotMeta) (id string, err error) {
+	frozen, err := m.Snapshot()
+	if err != nil {
+		return "", err
+	}
+	defer frozen.Release()
+	sink, err := s.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
+	if err != nil {
+		return "", err
+	}
+	return sink.ID(), frozen.Persist(sink)
+}
+
 // Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
 // It refuses a snapshot that is older than what is applied.
 func (m *Machine) Restore(rc io.ReadCloser) error {

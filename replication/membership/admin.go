@@ -55,12 +55,19 @@ func (a *Admin) Run() {
 type Status struct {
 	peer.Member
 	Voter        bool
-	Role         string // leader, follower, candidate, non-voter, or unknown when it does not answer
-	Reachable    bool
+	Role         string // leader, follower, candidate, non-voter, halted, or unknown when it does not answer
+	Reachable    bool   // it answers and has not halted
 	Applied      uint64 // index
 	Info         []byte // from its Settings.Info
 	SnapshotTurn int32  // see package snapshot
+
+	// HaltedInfo replaces Info for a member that has halted. It is for display: the other members decide as
+	// if that member were down.
+	HaltedInfo []byte
 }
+
+// RoleHalted is the role of a member that has halted because its data differs.
+const RoleHalted = "halted"
 
 // info is the reply of peer.MethodInfo.
 type info struct {
@@ -82,7 +89,11 @@ func (a *Admin) List(ctx context.Context) []Status {
 		m := &all[i]
 		*m = Status{Member: a.cfg.Roster.Member(s), Voter: s.Suffrage == raft.Voter, Role: "unknown"}
 		wg.Go(func() {
-			if in, err := a.askInfo(ctx, m.Member); err == nil {
+			switch in, err := a.askInfo(ctx, m.Member); {
+			case err != nil:
+			case in.Role == RoleHalted:
+				m.Role, m.HaltedInfo = in.Role, in.Info
+			default:
 				m.Reachable = true
 				m.Role, m.Applied, m.Info, m.SnapshotTurn = in.Role, in.Applied, in.Info, in.SnapshotTurn
 			}
@@ -101,6 +112,9 @@ func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 
 // ServeInfo serves peer.MethodInfo.
 func (a *Admin) ServeInfo(context.Context, string, struct{}) (info, error) {
+	if a.cfg.Halted() != nil {
+		return info{Role: RoleHalted, Info: a.cfg.Info()}, nil //nolint:nilerr // the halt is the status
+	}
 	return info{
 		Role: a.cfg.Roster.Role(), Applied: a.cfg.Applied.Index(),
 		Info: a.cfg.Info(), SnapshotTurn: a.cfg.SnapshotTurn(),
@@ -152,6 +166,9 @@ func (a *Admin) TransferLeadership(ctx context.Context, id string) error {
 // onLeader runs req on the leader, wherever it is.
 func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
 	for {
+		if err := a.cfg.Halted(); err != nil {
+			return err
+		}
 		if removed := a.cfg.Self.Removed(); removed != nil {
 			if req.Op == opRemove && req.Member.ID == a.cfg.ID {
 				return nil // this node was asked to remove itself
@@ -254,6 +271,9 @@ func (a *Admin) addUnpromoted(ctx context.Context, m peer.Member, voter bool) (p
 func (a *Admin) waitCaughtUp(ctx context.Context, m peer.Member) error {
 	for {
 		in, err := a.askInfo(ctx, m)
+		if in.Role == RoleHalted {
+			return fault.New(fault.InvalidArgument, "%s has halted, and gets no vote until it is rebuilt", m.ID)
+		}
 		if err == nil && a.caughtUp(in.Applied) {
 			return nil
 		}

@@ -108,6 +108,7 @@ type Config struct {
 	LastStored   func() uint64                              // index of the last entry on this node's disk
 	SnapshotTurn func() int32                               // returns the Status.SnapshotTurn of this node
 	HandOver     func(ctx context.Context, to string) error // transfers the leadership; empty = to any voter
+	Halted       func() error                               // is not nil once this node has halted
 	OnConfirmed  func()                                     // this node may now stand for election
 
 	Tasks  *task.Group

@@ -32,6 +32,10 @@ const (
 
 	// Version 0.3 lacks this one.
 	MethodCopy = 12 // reports that a refused copy of a member's directory runs
+
+	// Version 0.4 lacks these.
+	MethodHalted  = 13 // reports that the caller has halted
+	MethodRebuild = 14 // asks a member that has halted to replace its data
 )
 
 var errMalformed = errors.New("replication: malformed message")

@@ -61,6 +61,7 @@ const (
 	StatusStarting // not ready to answer
 	statusStopping
 	statusTooManyConns // too many connections
+	StatusHalted       // its data differs, so it runs no raft
 )
 
 var statusNames = [...]string{
@@ -71,6 +72,7 @@ var statusNames = [...]string{
 	statusWrongVersion:  "another protocol version: the older node has to be updated",
 	statusBusy:          "it is starting or stopping, or has too many connections",
 	StatusStarting:      "it is starting",
+	StatusHalted:        "it has halted",
 	statusStopping:      "it is stopping",
 	statusTooManyConns:  "it has too many connections from this node",
 	StatusWrongMachine:  "another version, whose data may differ",

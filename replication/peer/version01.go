@@ -2,7 +2,9 @@ package peer
 
 // busy lists the statuses that version 0.1 lacks. They are sent as statusBusy,
 // with a word in the preface's want.
-var busy = map[string]Status{"starting": StatusStarting, "stopping": statusStopping, "crowded": statusTooManyConns}
+var busy = map[string]Status{
+	"starting": StatusStarting, "stopping": statusStopping, "crowded": statusTooManyConns, "halted": StatusHalted,
+}
 
 // toWire returns a status as it is sent, and the word that goes with it.
 func (s Status) toWire() (sent Status, word string) {

@@ -156,7 +156,7 @@ func Found(dir, cluster string, sm machine.StateMachine, index uint64, log *slog
 	})
 	// It has no members: whoever opens it is the first (storage.Config.Self).
 	meta := &raft.SnapshotMeta{Version: 1, Index: index, Term: storage.FoundingTerm, ConfigurationIndex: index}
-	_, err = writeSnapshot(s.Snapshots, meta, m)
+	_, err = m.WriteSnapshot(s.Snapshots, meta)
 	return err
 }
 

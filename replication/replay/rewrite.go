@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
@@ -39,23 +37,9 @@ func RewriteSnapshot(dir string, sm machine.StateMachine, log *slog.Logger, chan
 	if err := change(); err != nil {
 		return err
 	}
-	id, err := writeSnapshot(s, meta, m)
+	id, err := m.WriteSnapshot(s, meta)
 	if err != nil {
 		return err
 	}
 	return s.RemoveOthers(id)
-}
-
-// writeSnapshot writes the state of m as a snapshot with the position and members of meta.
-func writeSnapshot(s raft.SnapshotStore, meta *raft.SnapshotMeta, m *machine.Machine) (id string, err error) {
-	frozen, err := m.Snapshot()
-	if err != nil {
-		return "", err
-	}
-	defer frozen.Release()
-	sink, err := s.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
-	if err != nil {
-		return "", err
-	}
-	return sink.ID(), frozen.Persist(sink)
 }

@@ -158,7 +158,7 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	small := SmallLog(logBytes)
 	room := 2 * segmentBytes(logBytes) // for the next segment, and for what is written in the meantime
-	if s.segments.bytes() <= small-room {
+	if s.segments.bytes() <= small-room || s.Halt() != nil {
 		return nil
 	}
 	newest, older, err := s.SnapshotIndexes()

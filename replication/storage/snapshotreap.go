@@ -112,11 +112,11 @@ func (s *Snapshots) remove(id string) error {
 	return os.RemoveAll(path + snapshotTmp)
 }
 
-// hide renames the directory unless it is pinned.
+// hide renames the directory unless it is pinned or the node has halted.
 func (s *Snapshots) hide(id, path string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pins[id] > 0 {
+	if s.pins[id] > 0 || s.halt.Load() != nil {
 		return false, nil
 	}
 	delete(s.warned, id)

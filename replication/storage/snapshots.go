@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -60,6 +61,7 @@ type Snapshots struct {
 	log    *slog.Logger
 	free   func(dir string) (uint64, error) // bytes left on the disk
 	self   raft.Configuration               // the configuration of a snapshot without members
+	halt   atomic.Pointer[Halt]             // nil = the node has not halted
 
 	mu         sync.Mutex      // guards what follows
 	oldestKept snapshotName    // older ones are removed
@@ -125,7 +127,7 @@ func (s *Snapshots) names() ([]snapshotName, error) {
 	}
 	var names []snapshotName
 	for _, e := range entries {
-		if n, ok := parseSnapshotName(e.Name()); ok && e.IsDir() {
+		if n, ok := parseSnapshotName(e.Name()); ok && e.IsDir() && !s.afterHalt(n) {
 			names = append(names, n)
 		}
 	}

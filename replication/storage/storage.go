@@ -7,6 +7,7 @@
 //	obsoletelog.go              a log that a snapshot has replaced
 //	stablestore.go              term, vote and identity
 //	applied.go                  how far the log was applied
+//	halt.go                     the mark of a node whose data differs
 //	snapshots.go                the snapshots; snapshotsink.go writes one,
 //	                            snapshotreader.go reads it, snapshotreap.go removes it
 //	memorysnapshots.go          those of data in memory
@@ -122,6 +123,9 @@ func (s *Store) open(dir string) error {
 	}
 	s.disk.self.Servers = []raft.Server{s.cfg.Self}
 	s.Snapshots, s.disk.failpoint = s.disk, s.cfg.Failpoint
+	if err := s.loadHalt(); err != nil {
+		return err
+	}
 	return s.dropObsoleteLog()
 }
 

@@ -521,6 +521,11 @@ export class KissVDB {
     /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
+     * Makes a node that has halted set its data aside and copy the data of the others.
+     * @param {string} id
+     */
+    rebuildMember(id: string): Promise<void>;
+    /**
      * Yields the changes of the store in order, until the loop exits:
      *
      *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {

@@ -2975,6 +2975,12 @@ export class KissVDB {
   cluster() { return this.call('GET', '/v1/cluster'); }
 
   /**
+   * Makes a node that has halted set its data aside and copy the data of the others.
+   * @param {string} id
+   */
+  async rebuildMember(id) { await this.call('POST', path`/v1/cluster/members/${id}/rebuild`); }
+
+  /**
    * Yields the changes of the store in order, until the loop exits:
    *
    *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {

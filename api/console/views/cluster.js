@@ -130,10 +130,11 @@ function card(id) {
   const update = member => {
     const { reachable, url, applied_offset, version, disk_free, memory, memory_limit } = member;
     const leads = member.role === 'leader';
+    const halted = member.role === 'halted';
     element.classList.toggle('down', !reachable);
-    role.textContent = !reachable ? t('not reachable')
+    role.textContent = !reachable ? t('not reachable') : halted ? t('halted')
       : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
-    role.className = `role ${!reachable ? 'bad' : leads ? 'leader' : ''}`;
+    role.className = `role ${!reachable || halted ? 'bad' : leads ? 'leader' : ''}`;
     if (url) link.textContent = url.replace(/^https?:\/\//, ''); // only a reachable node reports it
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
     /** @type {[string, string | number | undefined][]} */

@@ -42,6 +42,25 @@ func (c *RemoveMember) Run(ctx context.Context, s *Session) error {
 	return s.Out.Note(map[string]string{"removed": c.ID}, "%s: removed", c.ID)
 }
 
+// RebuildMember replaces the data of a node that has halted.
+type RebuildMember struct {
+	ID string `arg:"" name:"id" help:"NODE_ID of the node."`
+}
+
+// Help returns the long text of --help.
+func (*RebuildMember) Help() string {
+	return "The node moves its data to DATA_DIR/halted-TIME and copies the data of the others. Example:\n\n" +
+		"  kissvdb cluster rebuild n3"
+}
+
+// Run starts the rebuild.
+func (c *RebuildMember) Run(ctx context.Context, s *Session) error {
+	if err := s.Client.RebuildMember(ctx, c.ID); err != nil {
+		return err
+	}
+	return s.Out.Note(map[string]string{"rebuilding": c.ID}, "%s: copying the data of the other nodes", c.ID)
+}
+
 // MoveLeader transfers leadership.
 type MoveLeader struct {
 	ID string `arg:"" name:"id" optional:"" help:"NODE_ID of the next leader. Without it, the node with the longest log."`

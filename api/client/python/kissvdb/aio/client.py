@@ -465,6 +465,10 @@ class AsyncClient(AsyncCaller):
         """Remove a node permanently."""
         await self._manage("DELETE", path("cluster", "members", id))
 
+    async def rebuild_member(self, id: str) -> None:
+        """Make a node that has halted set its data aside and copy the data of the others."""
+        await self._manage("POST", path("cluster", "members", id, "rebuild"))
+
     async def move_leader(self, id: Optional[str] = None) -> None:
         """Transfer leadership to a member, by default the one with the longest log."""
         await self._manage("POST", "/v1/cluster/leader", **omit_none(id=id))

@@ -466,6 +466,10 @@ class Client(Caller):
         """Remove a node permanently."""
         self._manage("DELETE", path("cluster", "members", id))
 
+    def rebuild_member(self, id: str) -> None:
+        """Make a node that has halted set its data aside and copy the data of the others."""
+        self._manage("POST", path("cluster", "members", id, "rebuild"))
+
     def move_leader(self, id: Optional[str] = None) -> None:
         """Transfer leadership to a member, by default the one with the longest log."""
         self._manage("POST", "/v1/cluster/leader", **omit_none(id=id))

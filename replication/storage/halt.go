@@ -1,0 +1,45 @@
+package storage
+
+import "path/filepath"
+
+// haltFile exists once the node has halted.
+const haltFile = "HALTED"
+
+// Halt records that the data of a node differs from the data of the other members. A Store with a Halt
+// removes no snapshot.
+type Halt struct {
+	Offset uint64 `json:"offset"` // the state machine's offset at which the difference was found
+	Reason string `json:"reason"`
+	// Index is the last entry that the node has applied; 0 = it may still be applying. A later snapshot has
+	// come from a leader, and is ignored.
+	Index uint64 `json:"index,omitempty"`
+}
+
+// Halt returns the stored Halt, or nil. The caller must not change it.
+func (s *Store) Halt() *Halt {
+	if s.disk == nil {
+		return nil
+	}
+	return s.disk.halt.Load()
+}
+
+// SetHalt stores h durably. It takes effect in this process even if that fails. The Store must be on disk.
+func (s *Store) SetHalt(h Halt) error {
+	s.disk.halt.Store(&h)
+	return smallFile(filepath.Join(s.cfg.Dir, haltFile)).write(h)
+}
+
+func (s *Store) loadHalt() error {
+	var h Halt
+	exists, err := smallFile(filepath.Join(s.cfg.Dir, haltFile)).read(&h)
+	if exists {
+		s.disk.halt.Store(&h)
+	}
+	return err
+}
+
+// afterHalt reports whether a snapshot is newer than the data with which the node has halted.
+func (s *Snapshots) afterHalt(n snapshotName) bool {
+	h := s.halt.Load()
+	return h != nil && h.Index > 0 && n.index > h.Index
+}
