@@ -26,7 +26,7 @@ var floorPlan = map[string][]string{
 	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault"},
 	"api/client":            {},
 	"api/client/clienttest": {"api", "api/client", "fsm/event", "internal/ports", "node"},
-	"api/client/sqldriver":  {"api/client"},
+	"api/client/sqldriver":  {"api/client", "internal/sqltext"},
 	"api/coding":            {"api/wire", "internal/fault"},
 	"api/hrana":             {"fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
 	"api/httpd":             {"internal/fault"},
@@ -60,6 +60,7 @@ var floorPlan = map[string][]string{
 		"node/offline", "replication/failpoint", "replication/identity", "replication/peer", "replication/replay",
 	},
 	"e2e/check":    {},
+	"e2e/clients":  {},
 	"e2e/compose":  {"api/client"},
 	"e2e/corpus":   {},
 	"e2e/disk":     {},
@@ -71,6 +72,7 @@ var floorPlan = map[string][]string{
 	},
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/simnet":           {},
+	"e2e/sqldriver":        {},
 
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
@@ -112,6 +114,7 @@ var floorPlan = map[string][]string{
 	"internal/fault":     {},
 	"internal/ports":     {},
 	"internal/rawzstd":   {},
+	"internal/sqltext":   {},
 	"internal/task":      {},
 	"internal/testenv":   {"fsm/vector/memory"},
 	"internal/watermark": {},
@@ -194,11 +197,8 @@ var floorPlan = map[string][]string{
 // testImports lists what the tests of a package may import in addition. All may import
 // internal/testenv.
 var testImports = map[string][]string{
-	"api": {"fsm/sqlite", "fsm/sqlite/syntax"},
-	"api/client": {
-		"api", "api/access", "api/client/clienttest", "internal/fault", "internal/ports", "node",
-	},
-	"api/client/sqldriver": {"api/client/clienttest", "fsm/sqlite/syntax", "node"},
+	"api":                  {"fsm/sqlite", "fsm/sqlite/syntax"},
+	"api/client":           {"internal/fault", "internal/ports"},
 	"api/coding":           {"api/wire", "internal/fault"},
 	"api/hrana":            {"node/nodetest"},
 	"cmd/kissvdb":          {"internal/ports"},
@@ -208,6 +208,10 @@ var testImports = map[string][]string{
 		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
 		"e2e/requests/grammar", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
 		"replication", "replication/failpoint",
+	},
+	"e2e/clients": {"api", "api/access", "api/client", "api/client/clienttest", "internal/ports", "node"},
+	"e2e/sqldriver": {
+		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
 	"fsm":          {"fsm/sqlite/syntax"},
 	"fsm/doc":      {"e2e/corpus"},
@@ -291,17 +295,18 @@ func inModule(paths []string) (names []string) {
 	return names
 }
 
-// TestClientHasNoDependencies: a program that imports the client gets the standard
-// library and nothing else.
+// TestClientHasNoDependencies checks that a program that imports the client or the driver needs no
+// other module. The tests of these packages count, because go mod tidy downloads their imports.
 func TestClientHasNoDependencies(t *testing.T) {
 	t.Parallel()
-	const client = module + "api/client"
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", client).Output()
-	if err != nil {
-		t.Fatal(err)
+	list := func(args ...string) []string {
+		return strings.Fields(output(t, exec.Command("go", append([]string{"list", "-deps"}, args...)...)))
 	}
-	if got := strings.Fields(string(out)); len(got) != 1 || got[0] != client {
-		t.Errorf("the client depends on %v", got)
+	imported := list("-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"api/client/sqldriver")
+	const otherModule = "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"
+	if others := list(append([]string{"-test", "-f", otherModule}, imported...)...); len(others) > 0 {
+		slices.Sort(others)
+		t.Errorf("%v or their tests depend on %v", imported, slices.Compact(others))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}}) // such as http://127.0.0.1:9917
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}}) // such as http://127.0.0.1:9917
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func Example() {
 // conflicting write. It takes effect once, even if a node fails before it responds.
 func ExampleClient_Update() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func ExampleClient_Update() {
 // exactly there, on any node, even after a crash.
 func ExampleClient_Stream() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func ExampleClient_Stream() {
 
 func ExampleDocuments_Find() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func ExampleDocuments_Find() {
 
 func ExampleVectors_Search() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func ExampleVectors_Search() {
 
 func ExampleClient_Query() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func ExampleClient_Query() {
 // sees a part of it.
 func ExampleClient_Commit() {
 	ctx := context.Background()
-	c, err := client.Open(client.Config{Endpoints: []string{url}})
+	c, err := client.Open(client.Config{Endpoints: []string{nodeURL()}})
 	if err != nil {
 		log.Fatal(err)
 	}

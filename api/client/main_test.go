@@ -2,25 +2,69 @@ package client_test
 
 import (
 	"fmt"
+	"log"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// url is the address of a node for the examples.
-var url string
+// cleanups undo the work of startNode.
+var cleanups []func()
 
 func TestMain(m *testing.M) {
-	testenv.Setup(3) // with many more clusters at once, elections time out on a busy machine
-	var stop func()
-	var err error
-	if url, stop, err = clienttest.Serve(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	m.Run()
+	for _, cleanup := range slices.Backward(cleanups) {
+		cleanup()
 	}
-	code := m.Run()
-	stop()
-	os.Exit(code)
+}
+
+// nodeURL returns the address of the node that the examples share.
+var nodeURL = sync.OnceValue(func() string {
+	url, err := startNode()
+	if err != nil {
+		log.Fatal(err)
+	}
+	return url
+})
+
+// startNode runs a node as a process. If a test imported the server, go mod tidy would download the
+// server's dependencies for every user of the client. Tests with clusters are in e2e/clients.
+func startNode() (url string, err error) {
+	dir, err := os.MkdirTemp("", "kissvdb-examples")
+	if err != nil {
+		return "", err
+	}
+	cleanups = append(cleanups, func() { _ = os.RemoveAll(dir) })
+	program := filepath.Join(dir, "kissvdb")
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", program, "../../cmd/kissvdb")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build: %w\n%s", err, out)
+	}
+	port, release, err := ports.Claim(1)
+	if err != nil {
+		return "", err
+	}
+	node := exec.Command(program, "serve", "--sqlite-enabled", "--port", strconv.Itoa(port))
+	node.Env = []string{"TMPDIR=" + dir} // no settings are inherited
+	if err := node.Start(); err != nil {
+		return "", err
+	}
+	cleanups = append(cleanups, release, func() {
+		_ = node.Process.Kill()
+		_ = node.Wait()
+	})
+	return "http://" + ports.Address(port), nil // a client retries until the node listens
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

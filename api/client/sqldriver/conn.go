@@ -37,11 +37,11 @@ func (s *statement) kind() kind {
 	case "PRAGMA":
 		return s.pragmaKind()
 	case "VACUUM":
-		if len(s.tokens) <= 2 { // without INTO
+		if len(s.Tokens) <= 2 { // without INTO
 			return vacuum
 		}
 	}
-	if actions[s.word(0)] != "" {
+	if actions[s.Word(0)] != "" {
 		return control
 	}
 	return write
@@ -192,7 +192,7 @@ func drain(r *rows) error {
 func batchLen(all []statement) (n int) {
 	bytes := 0
 	for ; n < min(len(all), maxBatch) && bytes < maxBatchBytes && all[n].kind() == write; n++ {
-		bytes += len(all[n].sql)
+		bytes += len(all[n].SQL)
 	}
 	return n
 }
@@ -200,7 +200,7 @@ func batchLen(all []statement) (n int) {
 func (c *conn) query(ctx context.Context, s *statement) (*rows, error) {
 	c.carryRowID(s)
 	s.replaceCalls("changes", "CAST("+strconv.FormatInt(c.changes, 10)+" AS INTEGER)")
-	cursor, err := c.runner().QueryCursor(ctx, s.sql, s.params...)
+	cursor, err := c.runner().QueryCursor(ctx, s.SQL, s.params...)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 		if guard {
 			request = append(request, keysOff)
 		}
-		at[i], request = len(request), append(request, client.Statement{SQL: s.sql, Params: s.params})
+		at[i], request = len(request), append(request, client.Statement{SQL: s.SQL, Params: s.params})
 		if guard {
 			request = append(request, keysOn)
 		}
@@ -250,7 +250,7 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 // dropsTable reports whether s must run with foreign keys off. Programs rebuild tables without
 // turning them off, because that is SQLite's default, and DROP TABLE would delete the rows
 // that refer to the table.
-func (s *statement) dropsTable() bool { return s.word(0) == "DROP" && s.word(1) == "TABLE" }
+func (s *statement) dropsTable() bool { return s.Word(0) == "DROP" && s.Word(1) == "TABLE" }
 
 // sendKeySettings sends the settings to the open transaction. Without one, it returns them
 // as the first statements of the request.
@@ -279,7 +279,7 @@ func (c *conn) count(s *statement, r *client.Result) {
 
 // carryRowID makes last_insert_rowid() outlast a commit, at which the nodes reset it to 0.
 func (c *conn) carryRowID(s *statement) {
-	if verb := s.word(0); c.lastInsertID != 0 && verb != "CREATE" && verb != "ALTER" { // their text is stored
+	if verb := s.Word(0); c.lastInsertID != 0 && verb != "CREATE" && verb != "ALTER" { // their text is stored
 		id := strconv.FormatInt(c.lastInsertID, 10)
 		s.replaceCalls("last_insert_rowid", "coalesce(nullif(last_insert_rowid(), 0), "+id+")")
 	}

@@ -42,7 +42,7 @@ var nameToken = regexp.MustCompile(`^(?:[\w[:^ascii:]].*|\[[^]]*]|("[^"]*")+|('[
 // command parses a statement of the kind control. ../testdata/transaction_control.json has the cases.
 func (s *statement) command() (command, error) {
 	p := parser{statement: s, next: 1}
-	c := command{action: actions[s.word(0)]}
+	c := command{action: actions[s.Word(0)]}
 	if c.action == actBegin {
 		c.mode = client.Deferred
 		if !p.accept("DEFERRED") && (p.accept("IMMEDIATE") || p.accept("EXCLUSIVE")) {
@@ -64,7 +64,7 @@ func (s *statement) command() (command, error) {
 	if !p.acceptName() {
 		return c, p.syntaxError()
 	}
-	c.name = foldName(s.tokens[p.next-1].text)
+	c.name = foldName(s.Tokens[p.next-1].Text)
 	return c, p.end()
 }
 
@@ -75,7 +75,7 @@ type parser struct {
 }
 
 func (p *parser) accept(keyword string) bool {
-	if p.word(p.next) != keyword {
+	if p.Word(p.next) != keyword {
 		return false
 	}
 	p.next++
@@ -83,7 +83,7 @@ func (p *parser) accept(keyword string) bool {
 }
 
 func (p *parser) acceptName() bool {
-	if word := p.word(p.next); word == "TO" || !nameToken.MatchString(word) {
+	if word := p.Word(p.next); word == "TO" || !nameToken.MatchString(word) {
 		return false
 	}
 	p.next++
@@ -92,17 +92,17 @@ func (p *parser) acceptName() bool {
 
 // end returns an error if tokens are left.
 func (p *parser) end() error {
-	if p.next < len(p.tokens) {
+	if p.next < len(p.Tokens) {
 		return p.syntaxError()
 	}
 	return nil
 }
 
 func (p *parser) syntaxError() error {
-	if p.next == len(p.tokens) {
+	if p.next == len(p.Tokens) {
 		return refuse("incomplete input")
 	}
-	return refuse(`near "` + p.tokens[p.next].text + `": syntax error`)
+	return refuse(`near "` + p.Tokens[p.next].Text + `": syntax error`)
 }
 
 // foldName returns a name as SQLite compares it: without quotes, and with ASCII letters in lower case.

@@ -40,10 +40,10 @@ func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 // is in upper case.
 func (s *statement) pragma() (name, value string, set bool) {
 	i := 1
-	if s.word(2) == "." {
+	if s.Word(2) == "." {
 		i = 3
 	}
-	return strings.ToLower(s.name(i)), s.name(i + 2), len(s.tokens) > i+2
+	return strings.ToLower(s.name(i)), s.name(i + 2), len(s.Tokens) > i+2
 }
 
 // pragmaKind returns how a PRAGMA is run.

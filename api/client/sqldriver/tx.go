@@ -112,7 +112,7 @@ func (c *conn) control(ctx context.Context, s *statement) error {
 func (c *conn) savepoint(ctx context.Context, s *statement, cmd command) error {
 	if c.tx == nil {
 		if cmd.action != actSavepoint {
-			return refuse("no such savepoint: " + s.tokens[len(s.tokens)-1].text)
+			return refuse("no such savepoint: " + s.Tokens[len(s.Tokens)-1].Text)
 		}
 		if err := c.begin(ctx, client.Deferred); err != nil {
 			return err
@@ -120,7 +120,7 @@ func (c *conn) savepoint(ctx context.Context, s *statement, cmd command) error {
 		c.tx.implicit = true
 	}
 	t := c.tx
-	_, err := t.Exec(ctx, s.sql)
+	_, err := t.Exec(ctx, s.SQL)
 	if err == nil {
 		t.track(cmd)
 	}

@@ -1,4 +1,4 @@
-package sqldriver
+package sqldriver_test
 
 import (
 	"database/sql"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 	_ "github.com/ncruces/go-sqlite3/driver"
+
+	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 )
 
 const twinSchema = `
@@ -53,7 +55,7 @@ func randomStatement(r *rand.Rand) (text string, args []any) {
 // observe returns all that a program learns from a statement.
 func observe(t *testing.T, c *sql.Conn, text string, args []any) string {
 	outcome, err := tryStatement(t, c, text, args)
-	if ours, ok := errors.AsType[*Error](err); ok {
+	if ours, ok := errors.AsType[*sqldriver.Error](err); ok {
 		return fmt.Sprint("error ", ours.ExtendedCode)
 	}
 	var code sqlite3.ExtendedErrorCode

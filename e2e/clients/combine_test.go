@@ -1,4 +1,4 @@
-package client_test
+package clients_test
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package sqldriver
+package sqldriver_test
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -190,7 +191,7 @@ func TestErrors(t *testing.T) {
 	c.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE, n NOT NULL CHECK (n > 0), p REFERENCES t); INSERT INTO t VALUES (1, 1, 1, 1)")
 	for values, code := range map[string]int{"1, 2, 1, 1": 1555, "2, 1, 1, 1": 2067, "2, 2, NULL, 1": 1299, "2, 2, 0, 1": 275, "2, 2, 1, 9": 787} {
 		err := c.fails("constraint failed", "INSERT INTO t VALUES ("+values+")")
-		if e, ok := errors.AsType[*Error](err); !ok || e.Code != 19 || e.ExtendedCode != code || !errors.Is(err, client.ErrSQLite) {
+		if e, ok := errors.AsType[*sqldriver.Error](err); !ok || e.Code != 19 || e.ExtendedCode != code || !errors.Is(err, client.ErrSQLite) {
 			t.Errorf("%s: %#v", values, err)
 		}
 	}
@@ -236,7 +237,7 @@ func TestTransactionStatements(t *testing.T) {
 	other.exec("BEGIN")
 	other.want("[]", list)
 	c.exec("END")
-	if e, ok := errors.AsType[*Error](other.fails("has changed", "DELETE FROM t")); !ok || e.Code != 5 {
+	if e, ok := errors.AsType[*sqldriver.Error](other.fails("has changed", "DELETE FROM t")); !ok || e.Code != 5 {
 		t.Errorf("%#v", e)
 	}
 	other.exec("ROLLBACK")

@@ -1,4 +1,4 @@
-package client_test
+package clients_test
 
 import (
 	"os"
@@ -17,7 +17,7 @@ func TestPython(t *testing.T) {
 	}
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
 	cmd := exec.CommandContext(t.Context(), "python3", "-W", "ignore", "-m", "unittest")
-	cmd.Dir = "python"
+	cmd.Dir = clientDir + "python"
 	cmd.Env = append(os.Environ(), "KISSVDB_URL="+cluster.Leader().URL)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

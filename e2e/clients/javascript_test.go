@@ -1,4 +1,4 @@
-package client_test
+package clients_test
 
 import (
 	"bufio"
@@ -16,7 +16,7 @@ import (
 func TestConsoleScript(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	if out, err := exec.CommandContext(t.Context(), "node", "../console/script.test.mjs").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "node", "../../api/console/script.test.mjs").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -34,7 +34,7 @@ func TestJavaScript(t *testing.T) {
 	nodes := startGateways(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", append([]string{"js/test.js", casesKey}, nodes.urls()...)...)
+	cmd := exec.CommandContext(ctx, "node", append([]string{clientDir + "js/test.js", casesKey}, nodes.urls()...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	done, err := cmd.StdinPipe()

@@ -1,4 +1,4 @@
-package sqldriver
+package sqldriver_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package client_test
+package clients_test
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ import (
 // casesKey is the API key of the cluster.
 const casesKey = "0123456789abcdef0123456789abcdef"
 
-// A driver runs the calls of the cases with one client; see testdata/README.md.
+// A driver runs the calls of the cases with one client; see api/client/testdata/README.md.
 type driver struct {
 	name    string
 	command []string // nil = the Go client, in this process
@@ -34,18 +34,18 @@ type driver struct {
 
 var drivers = []driver{
 	{name: "go"},
-	{name: "javascript", command: []string{"node", "js/driver.js"}},
-	{name: "python", command: []string{"python3", "python/driver.py"}},
-	{name: "python async", command: []string{"python3", "python/driver.py", "async"}},
+	{name: "javascript", command: []string{"node", clientDir + "js/driver.js"}},
+	{name: "python", command: []string{"python3", clientDir + "python/driver.py"}},
+	{name: "python async", command: []string{"python3", clientDir + "python/driver.py", "async"}},
 }
 
-// TestCases runs testdata/cases.json with the client of each language.
+// TestCases runs api/client/testdata/cases.json with the client of each language.
 func TestCases(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes several elections")
 	}
-	text, err := os.ReadFile("testdata/cases.json")
+	text, err := os.ReadFile(clientDir + "testdata/cases.json")
 	must(t, err)
 	var cases []struct {
 		Name  string

@@ -1,4 +1,4 @@
-package sqldriver
+package sqldriver_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 )
 
 // TestPoolAfterFailure: the insert that follows a failure on the pool's only connection is committed.
@@ -77,7 +78,7 @@ func TestAbandonedBegin(t *testing.T) {
 	})
 	c, err := client.Open(client.Config{Endpoints: []string{serve(t)}, HTTP: &http.Client{Transport: transport}})
 	must(t, err)
-	db := sql.OpenDB(NewConnector(c))
+	db := sql.OpenDB(sqldriver.NewConnector(c))
 	if _, err := db.BeginTx(ctx, nil); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
@@ -96,7 +97,7 @@ func TestBusyTimeout(t *testing.T) {
 	holder.exec("CREATE TABLE t (a); BEGIN IMMEDIATE")
 	wantBusy := func(err error) {
 		t.Helper()
-		busy, ok := errors.AsType[*Error](err)
+		busy, ok := errors.AsType[*sqldriver.Error](err)
 		if !ok || busy.ExtendedCode != 5 || !strings.HasPrefix(err.Error(), "database is locked") || !errors.Is(err, client.ErrOverloaded) {
 			t.Fatalf("got %#v", err)
 		}

@@ -1,0 +1,30 @@
+// The tests of the Go, JavaScript and Python clients that need nodes.
+package clients_test
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+)
+
+// clientDir has the source of the clients.
+const clientDir = "../../api/client/"
+
+// url is the address of a node for the benchmarks.
+var url string
+
+func TestMain(m *testing.M) {
+	testenv.Setup(3) // with many more clusters at once, elections time out on a busy machine
+	var stop func()
+	var err error
+	if url, stop, err = clienttest.Serve(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	stop()
+	os.Exit(code)
+}

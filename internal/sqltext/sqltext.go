@@ -1,0 +1,99 @@
+// Package sqltext splits SQL into statements and tokens for the database/sql driver. Unlike
+// fsm/sqlite/syntax, it needs only the standard library. FuzzSplit in e2e/sqldriver compares the two.
+package sqltext
+
+import (
+	"slices"
+	"strings"
+)
+
+// A Token is a word, a quoted text, a parameter or another character.
+type Token struct {
+	Text string
+	At   int // its offset in the statement
+}
+
+// A Statement is one statement of a text.
+type Statement struct {
+	SQL    string // without the semicolon
+	Tokens []Token
+}
+
+// Split returns the statements of a text. It leaves all errors to the node.
+func Split(text string) (all []Statement) {
+	var s Statement
+	start := 0
+	for at := 0; at < len(text); {
+		n, blank := scan(text[at:])
+		switch word := text[at : at+n]; {
+		case blank:
+		case word != ";" || s.inTrigger():
+			if s.Tokens == nil {
+				start = at
+			}
+			s.SQL, s.Tokens = text[start:at+n], append(s.Tokens, Token{word, at - start})
+		case s.Tokens != nil:
+			all, s = append(all, s), Statement{}
+		}
+		at += n
+	}
+	if s.Tokens != nil {
+		all = append(all, s)
+	}
+	return all
+}
+
+// scan returns the length of the token, space or comment that text starts with.
+func scan(text string) (n int, blank bool) {
+	through := func(skip int, end string) int {
+		if i := strings.Index(text[skip:], end); i >= 0 {
+			return skip + i + len(end)
+		}
+		return len(text)
+	}
+	switch c := text[0]; {
+	case strings.HasPrefix(text, "--"):
+		return through(2, "\n"), true
+	case strings.HasPrefix(text, "/*"):
+		return through(2, "*/"), true
+	case strings.HasPrefix(text, "\ufeff"):
+		return len("\ufeff"), true
+	case c == '\'' || c == '"' || c == '`':
+		for n < len(text) && text[n] == c { // a doubled quotation mark continues the token
+			n = through(n+1, text[:1])
+		}
+		return n, false
+	case c == '[':
+		return through(1, "]"), false
+	case c == '?':
+		return len(text) - len(strings.TrimLeft(text[1:], "0123456789")), false
+	case c == ':' || c == '@' || inWord(c):
+		for n = 1; n < len(text) && inWord(text[n]); {
+			n++
+		}
+		return n, false
+	default:
+		return 1, strings.IndexByte(" \t\r\n\f", c) >= 0
+	}
+}
+
+func inWord(c byte) bool {
+	return c >= 0x80 || c == '_' || c == '$' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
+}
+
+// Word returns token i in upper case, or "" if there is none.
+func (s *Statement) Word(i int) string {
+	if i < 0 || i >= len(s.Tokens) {
+		return ""
+	}
+	return strings.ToUpper(s.Tokens[i].Text)
+}
+
+// inTrigger reports whether s is a CREATE TRIGGER that still lacks its "; END".
+func (s *Statement) inTrigger() bool {
+	i, n := 0, len(s.Tokens)
+	for slices.Contains([]string{"EXPLAIN", "QUERY", "PLAN", "CREATE", "TEMP", "TEMPORARY"}, s.Word(i)) {
+		i++
+	}
+	return i > 0 && s.Word(i) == "TRIGGER" && (s.Word(n-2) != ";" || s.Word(n-1) != "END")
+}
