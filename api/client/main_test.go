@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
@@ -59,7 +61,19 @@ func startNode() (url string, err error) {
 		_ = node.Process.Kill()
 		_ = node.Wait()
 	})
-	return "http://" + ports.Address(port), nil // a client retries until the node listens
+	url = "http://" + ports.Address(port)
+	return url, awaitNode(url)
+}
+
+// awaitNode returns when the node at url accepts writes.
+func awaitNode(url string) error {
+	c, err := client.Open(client.Config{Endpoints: []string{url}, WaitForNodes: true})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Delete(context.Background(), "absent")
+	return err
 }
 
 func must(t *testing.T, err error) {
