@@ -8,7 +8,6 @@ import os
 import random
 import socket
 import ssl
-import threading
 import time
 from dataclasses import dataclass, field, replace
 from typing import (
@@ -35,10 +34,12 @@ from .core import (
     Watchdog,
     clock_skew,
 )
+from .credential import APIKey, current
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
 from .nodes import Endpoint
+from .process import ForkSafe
 from .request import Kind, Request
 
 T = TypeVar("T")
@@ -56,6 +57,7 @@ PROXY_CODES = {
     401: "unauthorized",
     403: "unauthorized",
     407: "unauthorized",
+    413: "payload_too_large",
     429: "overloaded",
     503: "overloaded",
     502: "timeout",
@@ -76,17 +78,16 @@ INCONCLUSIVE = {
     "unauthorized",
     "forbidden",
     "drafts_missing",
-    NOT_A_NODE,
 }
 
 
-class Session:
+class Session(ForkSafe):
     """Tracks the highest offset seen, which later reads must reflect."""
 
     def __init__(self, offset: int = 0) -> None:
+        super().__init__()
         self.offset = offset
         self._cluster = ""
-        self._lock = threading.Lock()
 
     def observe(self, cluster: str, offset: int) -> None:
         """Record the offset of a response. Another cluster, such as a restored one, resets it."""
@@ -104,6 +105,7 @@ class Options:
 
     session: Session
     timeout: float
+    api_key: APIKey = field(repr=False)
     consistency: str = "session"
     min_offset: int = 0
     page_size: int = 100
@@ -114,6 +116,10 @@ class Options:
     # Only calls with the same options share requests: `replace` creates other combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
+
+    def credential(self) -> str:
+        """Return the API key or token for the next request."""
+        return current(self.api_key)
 
     def required_offset(self) -> int:
         """Return the offset that a read must reflect."""
@@ -135,6 +141,7 @@ class Call:
         self.offset = 0  #: of the last response
         self.deadline = time.monotonic() + options.timeout
         self._key = options.key or new_key(core.skew)
+        self._credential = ""  # of the last attempt
         self._rekeyed = False
         self._unknown = False  # an attempt may have taken effect
         self._unresponsive: List[Endpoint] = []  # those that failed before any node was reached
@@ -159,6 +166,11 @@ class Call:
             raise new_error("unreachable", f"the answer was cut off: {error}") from error
         finally:
             self.core.release(response.connection)
+
+    def repetition(self, timeout: float) -> Call:
+        """Return a call with the same idempotency key and credential, which any thread may run."""
+        options = replace(self.options, timeout=timeout, key=self._key, api_key=self._credential)
+        return Call(self.core, options, self.request)
 
     async def _retry(self, attempt: Callable[[Endpoint], Awaitable[T]]) -> T:
         leader = self.request.kind is not Kind.READ or self.options.consistency == "linearizable"
@@ -192,9 +204,11 @@ class Call:
     async def _open(self, e: Endpoint) -> Response:
         interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
         probed = None if self.options.only else e
-        deadline = self.deadline + self.request.grace
-        self._watchdog = Watchdog(self.core, probed, deadline, interval)
+        self._watchdog = Watchdog(self.core, probed, self.deadline, interval)
         request, headers = self._with_consistency(), self._attempt_headers()
+        self._credential = self.options.credential()
+        if self._credential:
+            request = replace(request, credential=self._credential)
         response = await self.core.open(e, request, headers, self._watchdog)
         try:
             await self.check(e, response)
@@ -248,7 +262,7 @@ class Call:
         if self._limited:
             e, self._limited = self._limited, None
             return e, False
-        self.core.discover()
+        self.core.discover(self.options.api_key)
         untried = self._untried()
         return (untried[0], False) if untried else self.core.nodes.pick(leader)
 
@@ -262,7 +276,7 @@ class Call:
             delay = self._backoff(healthy)
             if time.monotonic() + delay < self.deadline:
                 return delay
-        if self._unknown and (not isinstance(error, Error) or error.code in INCONCLUSIVE):
+        if self._unknown and _inconclusive(error):
             message = f"the write may have taken effect: {error}"
             raise UnknownOutcome("unknown_outcome", message) from error
         if isinstance(error, Error):
@@ -346,7 +360,7 @@ class Call:
         if self.options.only is None:
             log.info("%s failed: %s", e.url, error)
             self.core.nodes.mark_down(e)
-            self.core.discover(now=True)
+            self.core.discover(self.options.api_key, now=True)
 
     def _can_fail_over(self) -> bool:
         return self.options.only is None and self.core.nodes.pick(False)[1]
@@ -369,6 +383,14 @@ class Call:
 def deadline_after(timeout: Optional[TTL]) -> float:
     """Return when a timeout ends, by the monotonic clock. None = never."""
     return FOREVER if timeout is None else time.monotonic() + seconds(timeout)
+
+
+def _inconclusive(error: Exception) -> bool:
+    """Report whether an error leaves open what earlier attempts did. A proxy cannot know that."""
+    if not isinstance(error, Error):
+        return True
+    from_proxy = error.status != 0 and not error.node
+    return from_proxy or error.code in INCONCLUSIVE
 
 
 def _untrusted(error: Exception) -> bool:

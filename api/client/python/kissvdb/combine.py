@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import sys
+import time
 from copy import copy
 from dataclasses import replace
 from functools import partial
@@ -27,7 +29,7 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
 
     The response to a read in a group is the item of its key.
     """
-    if not request.shares or not options.combine or options.key or core.strays.before(request):
+    if not _may_share(options, request) or core.strays.before(request):
         return await _send_alone(core, options, request)
     combiner = options.reads if request.kind is Kind.READ else options.writes
     if combiner.enter(id(request)):
@@ -38,11 +40,10 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
     element = _element(request)
     if len(element) > MAX_ELEMENT:
         return await _send_alone(core, options, request)
-    credential = core.credential()  # it may depend on the caller's thread or context
     send = partial(_send_group, core, options, request.kind)
     stray = partial(core.strays.add, request)
     try:
-        result = await combiner.join(core.net, element, credential, send, stray)
+        result = await combiner.join(core.net, element, options.api_key, send, stray)
     except Error as error:
         raise copy(error) from error.__cause__  # each caller has its own traceback
     if result is SEND_ALONE:
@@ -50,6 +51,13 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
     if isinstance(result, Call):
         raise result.not_found("document" if request.path.startswith("/v1/doc/") else "key")
     return result
+
+
+def _may_share(options: Options, request: Request) -> bool:
+    """Report whether a call keeps its guarantees in a group."""
+    if not request.shares or not options.combine or options.key:
+        return False
+    return not sys.is_finalizing()  # The threads that send groups no longer run then.
 
 
 async def _send_alone(core: Core, options: Options, request: Request) -> Any:
@@ -76,10 +84,12 @@ class GroupCall(Call):
     def __init__(self, core: Core, options: Options, kind: Kind, group: Group) -> None:
         reads = kind is Kind.READ
         at = "/v1/state/batch_get" if reads else "/v1/tx"
-        super().__init__(core, options, Request("POST", at, kind=kind, credential=group.credential))
+        shared = replace(options, api_key=lambda: group.credential.value)
+        super().__init__(core, shared, Request("POST", at, kind=kind))
         self.combiner = options.reads if reads else options.writes
         self.elements: Dict[object, bytes] = {}  #: by call, of those that the request has
         self._group = group
+        self._renews = callable(options.api_key)
         self._fixed = False  # An attempt may have taken effect, so the request must not change.
 
     async def read(self) -> bytes:
@@ -90,6 +100,8 @@ class GroupCall(Call):
         await super().check(e, response)
 
     async def _attempt(self, e: Endpoint) -> bytes:
+        if self._renews and self.attempts > 1 and self._group.elements:
+            await self._group.credential.renew(self.deadline - time.monotonic())
         if not self._fixed:
             self._offer()
         if not self._group.elements:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from typing import Any, Awaitable, Callable, Coroutine, Dict, Optional
 
+from .credential import APIKey, SharedCredential, current
+from .process import CannotStart, ForkSafe
 from .transport import Net, Signal
 
 # The numbers of requests in flight at which further calls wait, and form a group. A write that
@@ -27,7 +28,7 @@ class Group:
     def __init__(
         self, net: Net, credential: str, run: Callable[[Group], Coroutine[Any, Any, Results]]
     ) -> None:
-        self.credential = credential  #: of all its calls
+        self.credential = SharedCredential(net, credential)
         self.elements: Dict[object, bytes] = {}  #: by call, of the callers that have not left
         #: exists while attempts may apply the calls, and is set when that ends
         self.offer: Optional[Signal] = None
@@ -36,12 +37,15 @@ class Group:
         self.job = net.start(run(self))
 
 
-class Combiner:
+class Combiner(ForkSafe):
     """Collects calls into groups. It may be used by several threads."""
 
     def __init__(self, max_in_flight: int) -> None:
+        super().__init__()
         self._max_in_flight = max_in_flight
-        self._lock = threading.Lock()
+
+    def _reset(self) -> None:
+        super()._reset()
         self._in_flight: Dict[object, int] = {}  # the number of calls of each request
         self._crowded = False  # when the last group was sent
         self._open: Optional[Group] = None  # that calls can join
@@ -69,7 +73,7 @@ class Combiner:
         self,
         net: Net,
         element: bytes,
-        credential: str,
+        api_key: APIKey,
         send: SendGroup,
         stray: Callable[[Signal], None],
     ) -> Any:
@@ -79,16 +83,21 @@ class Combiner:
         has it, `stray` gets the signal of its end. A request is cancelled when its last caller has
         left.
         """
-        call = object()
+        call, credential = object(), current(api_key)
         with self._lock:
             if not self._open or self._open.context != net.context():
-                self._open = Group(net, credential, lambda group: self._run(group, send))
+                try:
+                    self._open = Group(net, credential, lambda group: self._run(group, send))
+                except CannotStart:
+                    return SEND_ALONE
             group = self._open
-            if group.credential != credential:
+            if group.credential.value != credential:
                 return SEND_ALONE
             group.elements[call] = element
             self._send_if_due()
         try:
+            if callable(api_key):
+                await group.credential.serve(api_key)
             return (await group.job.result())[call]
         except BaseException:
             self._leave(group, call, stray)
@@ -140,5 +149,6 @@ class Combiner:
                     self._send_if_due()
             return await send(group)
         finally:
+            group.credential.close()
             self.settle(group)
             self.exit(group)

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import json
 import ssl
-import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
-from typing import Callable, Dict, List, Mapping, Optional, Set, Tuple, Union
+from typing import Dict, List, Mapping, Optional, Set, Tuple
 from urllib.parse import urlencode
 from weakref import WeakSet
 
+from .credential import APIKey, current
 from .http import Address, Connection, Response, UnexpectedEOF
 from .nodes import Endpoint, Nodes
-from .request import Kind, Request
+from .process import CannotStart, ForkSafe
+from .request import Kind, Request, as_text, query_values
 from .strays import Strays
 from .transport import Net, Signal
 
@@ -28,7 +29,7 @@ LONG_CHECK_INTERVAL = 5.0  # the same for streams, and for calls that cannot be 
 DISCOVERY_INTERVAL = 30.0  # while all nodes are healthy
 DISCOVERY_MIN_BACKOFF, DISCOVERY_MAX_BACKOFF = 0.1, 5.0  # after a failure, or without a leader
 DISCOVERY_TIMEOUT = 5.0  # the node queries its peers before it responds
-DISCOVERY_LEASE = 15.0  # after which an unfinished round counts as lost, for example to a fork
+DISCOVERY_LEASE = 15.0  # after which an unfinished round counts as lost, as with its event loop
 PROBE_TIMEOUT = 1.5  # a node needs a second to notice that it is isolated
 PROBE_TTL = 0.25  # how long a successful probe is reused
 
@@ -79,57 +80,66 @@ class Watchdog:
             raise ConnectionError("the node no longer works, another does")
 
 
-class Core:
+class Core(ForkSafe):
     """The state shared by a client and those derived from it: connections and endpoints."""
 
     def __init__(
         self,
         net: Net,
         urls: List[str],
-        api_key: Union[str, Callable[[], str]],
+        api_key: APIKey,
         tls: Optional[ssl.SSLContext],
         wait_for_nodes: bool = False,
     ) -> None:
+        super().__init__()
         self.net = net
         self.nodes = Nodes(urls)
         self.strays = Strays(net)
         self.skew = 0.0  #: how far the nodes' clock is ahead of the local one
         self.closed = False
         self.wait_for_nodes = wait_for_nodes  #: also set once an endpoint has responded
-        self.api_key = api_key
+        self._api_key = api_key  # for probes and discovery; calls use the key in their options
         self._tls = tls
         self._idle: Dict[Address, List[Connection]] = {}
         self._busy: Set[Connection] = set()
-        self._signals: WeakSet[Signal] = WeakSet()
-        self._signals_lock = threading.Lock()
+        self._max_idle = IDLE_CONNECTIONS
         self._discovery_at = 0.0  # when the next round is due
-        self._discovery_until = 0.0  # when the lease of the running round ends; 0 = none is running
         self._discovery_backoff = DISCOVERY_MIN_BACKOFF
+
+    def _reset(self) -> None:
+        super()._reset()
+        self._signals: WeakSet[Signal] = WeakSet()
+        self._discovery_until = 0.0  # when the lease of the running round ends; 0 = none is running
 
     def close(self) -> None:
         self.closed = True
         self.net.close()
         for connection in list(self._busy):
             connection.transport.interrupt()
-        for idle in list(self._idle.values()):  # a copy: discovery may run in its thread
-            while idle:
-                idle.pop().transport.close()
-        with self._signals_lock:
+        self.close_pool()
+        with self._lock:
             for signal in self._signals:
                 signal.set()
 
     def signal(self) -> Signal:
         """Return a signal that is also set when the client is closed."""
         signal = self.net.signal()
-        with self._signals_lock:
+        with self._lock:
             self._signals.add(signal)
         return signal
 
-    def credential(self) -> str:
-        """Return the API key or token for the next request."""
-        return self.api_key() if callable(self.api_key) else self.api_key
-
     # Connections
+
+    def close_pool(self) -> None:
+        """Close the idle connections, and keep none in the future.
+
+        Finalizers call this instead of `close`, because a `__del__` method or an exit handler that
+        runs after them may still make calls.
+        """
+        self._max_idle = 0
+        for idle in list(self._idle.values()):  # a copy: discovery may run in its thread
+            while idle:
+                idle.pop().transport.close()
 
     async def _connect(
         self, e: Endpoint, fresh: bool, watchdog: Watchdog
@@ -154,7 +164,7 @@ class Core:
         """Return a connection to the pool if its response was read completely, or close it."""
         self._busy.discard(connection)
         idle = self._idle.setdefault(connection.address, [])
-        if connection.idle and not self.closed and len(idle) < IDLE_CONNECTIONS:
+        if connection.idle and len(idle) < self._max_idle:
             idle.append(connection)
         else:
             connection.transport.close()
@@ -189,19 +199,17 @@ class Core:
             sent = True  # the node had closed the idle connection; retry on a new one
 
     def _encode(self, e: Endpoint, r: Request, headers: Mapping[str, str]) -> bytes:
-        target = e.path + r.path + ("?" + urlencode(r.query) if r.query else "")
-        lines = [f"{r.method} {target} HTTP/1.1", f"Host: {e.authority}"]
-        # A discovered URL may lead to some other server, so its probe carries no credential.
-        credential = self.credential() if r.credential is None else r.credential
-        if credential and (e.configured or r.path != "/readyz"):
-            lines.append(f"Authorization: Bearer {credential}")
+        target = e.path + r.path + ("?" + urlencode(query_values(r.query)) if r.query else "")
+        lines = [f"{as_text(r.method)} {target} HTTP/1.1", f"Host: {e.authority}"]
+        if r.credential:
+            lines.append(f"Authorization: Bearer {as_text(r.credential)}")
         if r.strict:
             lines.append("Kiss-Strict: 1")
         if r.body is not None:
             lines.append("Content-Type: application/json")
         if r.body is not None or r.method != "GET":
             lines.append(f"Content-Length: {len(r.body or b'')}")
-        lines += [f"{name}: {value}" for name, value in {**r.headers, **headers}.items()]
+        lines += [f"{name}: {as_text(value)}" for name, value in {**r.headers, **headers}.items()]
         if any("\r" in line or "\n" in line for line in lines):
             raise ValueError("an API key or idempotency key contains a line end")
         return ("\r\n".join(lines) + "\r\n\r\n").encode() + (r.body or b"")
@@ -224,7 +232,10 @@ class Core:
             return True
         watchdog = Watchdog(self, None, time.monotonic() + timeout)
         try:
-            response = await self.exchange(e, Request("GET", "/readyz"), {}, watchdog)
+            # A discovered URL may lead to some other server, so its probe carries no credential.
+            credential = current(self._api_key) if e.configured else ""
+            request = Request("GET", "/readyz", credential=credential)
+            response = await self.exchange(e, request, {}, watchdog)
         except (OSError, ValueError):
             return False
         if response.status != 200 or not self.nodes.mark_up(e, response.headers):
@@ -241,19 +252,23 @@ class Core:
                 return True
         return False
 
-    def discover(self, now: bool = False) -> None:
-        """Start a round of discovery in the background, if one is due or `now` is set."""
+    def discover(self, api_key: APIKey, now: bool = False) -> None:
+        """Start a round of discovery in the background, if one is due or `now` is set.
+
+        It uses the caller's `api_key` if the client was created without a key.
+        """
         at = time.monotonic()
         if now:
             self._discovery_backoff, self._discovery_at = DISCOVERY_MIN_BACKOFF, at
         if at >= max(self._discovery_at, self._discovery_until) and not self.closed:
             self._discovery_until = at + DISCOVERY_LEASE
-            self.net.spawn(self._discover())
+            with suppress(CannotStart):
+                self.net.spawn(self._discover(self._api_key or api_key))
 
-    async def _discover(self) -> None:
+    async def _discover(self, api_key: APIKey) -> None:
         try:
             await self._probe_unverified()
-            healthy = await self._refresh_members()
+            healthy = await self._refresh_members(api_key)
             await self._probe_unverified()  # the members just discovered
         finally:
             self._discovery_until = 0.0
@@ -268,14 +283,15 @@ class Core:
         for e in self.nodes.unverified():
             await self.probe(e)
 
-    async def _refresh_members(self) -> bool:
+    async def _refresh_members(self, api_key: APIKey) -> bool:
         """Fetch the membership from a healthy node, and report whether the cluster is healthy."""
         e, healthy = self.nodes.pick(False)
         if not healthy:
             return False
         watchdog = Watchdog(self, None, time.monotonic() + DISCOVERY_TIMEOUT)
         try:
-            response = await self.exchange(e, Request("GET", "/v1/cluster"), {}, watchdog)
+            request = Request("GET", "/v1/cluster", credential=current(api_key))
+            response = await self.exchange(e, request, {}, watchdog)
             if response.status != 200:
                 return response.status == 403  # the token may not read the membership
             self.skew = clock_skew(response.headers) or self.skew

@@ -8,7 +8,7 @@ from dataclasses import replace
 from .call import Call, Options
 from .core import Core
 from .models import Filter, encode
-from .request import write_request
+from .request import as_text, write_request
 
 
 async def delete_matching(core: Core, options: Options, at: str, filter: Filter) -> int:
@@ -26,4 +26,4 @@ async def delete_matching(core: Core, options: Options, at: str, filter: Filter)
             return deleted
         rounds += 1
         if key:
-            options = replace(options, key=f"{key}/{rounds}")
+            options = replace(options, key=f"{as_text(key)}/{rounds}")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from contextlib import contextmanager
 from typing import Any, Dict, Iterator, List, Optional
@@ -10,6 +9,7 @@ from typing import Any, Dict, Iterator, List, Optional
 from .call import FOREVER, MAX_BACKOFF, Options, uuid7
 from .core import Core
 from .models import TTL, View, literal, store_time
+from .process import ForkSafe
 from .stream import selection
 from .transport import Signal
 from .watch import Watch
@@ -17,12 +17,12 @@ from .watch import Watch
 MIN_RECHECK = 0.02  # after a claim that has found nothing although the view has a job that is due
 
 
-class JobIDs:
+class JobIDs(ForkSafe):
     """Makes ids that ascend, so that jobs of one millisecond keep their order."""
 
     def __init__(self) -> None:
+        super().__init__()
         self._last = 0  # in 4096ths of a millisecond
-        self._lock = threading.Lock()
 
     def __call__(self) -> str:
         with self._lock:
@@ -39,7 +39,7 @@ def new_job(id: str, payload: Any, delay: TTL) -> Dict[str, Any]:
     return {"filter": {"$id": id}, "set": job, "upsert": True}
 
 
-class Waiters:
+class Waiters(ForkSafe):
     """The callers that wait for a job of one queue. It is thread-safe.
 
     They share a view of the job that is due next, which is open while anybody waits. Only the first
@@ -47,10 +47,13 @@ class Waiters:
     """
 
     def __init__(self, core: Core, options: Options, queue: str) -> None:
+        super().__init__()
         self._core, self._options = core, options
         self._wanted = selection(collection=queue, filter={"due": {"$gte": 0}}, sort="due", limit=1)
         self._wanted["consistency"] = "linearizable"  # for the time of the claim that just failed
-        self._lock = threading.Lock()
+
+    def _reset(self) -> None:
+        super()._reset()
         self._signals: List[Signal] = []
         self._watch: Optional[Watch] = None
         self._due = FOREVER  # when the first waiter should claim, by the monotonic clock

@@ -13,7 +13,7 @@ from .call import Call, Options, log
 from .core import Core
 from .errors import AccessDenied, Error, InvalidRequest, NotFound
 from .models import View, encode, milliseconds
-from .request import Request, path, read_request, write_request
+from .request import Request, document_key, path, read_request, write_request
 from .stream import selection
 from .watch import Watch
 
@@ -37,7 +37,7 @@ class Lease:
 
     @property
     def key(self) -> str:
-        return f"doc:{LOCKS}:{self.id}"
+        return document_key(LOCKS, self.id)
 
     def remaining(self) -> float:
         """Return how long the document is certain to exist. Once it is 0, it stays so."""

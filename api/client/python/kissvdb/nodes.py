@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from typing import Any, Dict, Iterable, List, Mapping, Optional, Set, Tuple
 from urllib.parse import urlsplit
+
+from .process import ForkSafe
 
 
 class Endpoint:
@@ -31,11 +32,11 @@ class Endpoint:
         self.ready_at = 0.0  #: time of the last successful probe; 0 = never
 
 
-class Nodes:
+class Nodes(ForkSafe):
     """All known endpoints. It is thread-safe."""
 
     def __init__(self, urls: Iterable[str]) -> None:
-        self._lock = threading.Lock()
+        super().__init__()
         self._all = [Endpoint(url) for url in urls]
         self._cluster = ""
         self._leader = ""

@@ -62,8 +62,7 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
     strict: bool = True  #: the node refuses unknown parameters and members
     tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
-    grace: float = 0  #: how long after the deadline a pending attempt may go on
-    credential: Optional[str] = None  #: None = the client's current one
+    credential: str = field(default="", repr=False)  #: is set for each attempt
     sql: Optional[SQLCall] = None
     #: lets it share a request: the key that it reads, or its operation without the body
     shares: Union[str, Mapping[str, Any], None] = None
@@ -96,11 +95,25 @@ def item_request(
 
 
 def query_values(query: Mapping[str, Any]) -> Dict[str, str]:
-    return {
-        name: "true" if value is True else str(value)
-        for name, value in query.items()
-        if value is not None
-    }
+    return {name: as_text(value) for name, value in query.items() if value is not None}
+
+
+def as_text(value: object) -> str:
+    """Return an argument as it appears in a URL, a header or a key.
+
+    As in JSON, a subclass of str or int stands for its value. `str` and f-strings would give the
+    name of an enum's member.
+    """
+    if isinstance(value, str):
+        return str.__str__(value)
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    return int.__repr__(value) if isinstance(value, int) else str(value)
+
+
+def document_key(collection: str, id: str) -> str:
+    """Return the key under which a document is stored."""
+    return f"doc:{as_text(collection)}:{as_text(id)}"
 
 
 def path(*names: str) -> str:

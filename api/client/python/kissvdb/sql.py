@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Dict, Mapping, Optional
@@ -13,6 +12,7 @@ from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .journal import DRAFTS_MARK, Journal
 from .models import TTL, encode, milliseconds, omit_none
+from .process import CannotStart
 from .request import Request, SQLCall, read_request, write_request
 
 ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
@@ -52,56 +52,21 @@ class Statements:
         return await self._write("exec", {**body, **self._members}, self._options)
 
     async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
-        """Begin a transaction. If the caller leaves before it has begun, it is rolled back.
-
-        Only the response has the id by which the write lock can be released, so the request runs
-        in the background.
-        """
+        """Begin a transaction. If the caller leaves before it has begun, it is rolled back."""
         self._options.refuse_key("a transaction")
         body = encode(omit_none(mode=mode, timeout_ms=milliseconds(timeout)))
+        sql = SQLCall(self.busy_timeout)
         request = write_request("POST", "/v1/sql/begin", body)
-        request = replace(request, grace=BEGIN_GRACE, credential=self._core.credential())
+        request = replace(request, sql=sql)
         if self._options.drafts:
             request = replace(request, headers={"Kiss-Drafts": "allow"})
-        begun: Future[TransactionStatements] = Future()
-        answered = self._core.signal()
-
-        async def send() -> None:
-            try:
-                transaction = await self._send_begin(request, mode)
-            except Exception as error:  # raised below
-                with suppress(InvalidStateError):
-                    begun.set_exception(error)
-            else:
-                try:
-                    begun.set_result(transaction)
-                except InvalidStateError:  # the caller has left
-                    await transaction.rollback()
-            answered.set()
-
-        self._core.net.spawn(send())
-        try:
-            await answered.wait(self._options.timeout)
-        except BaseException:
-            if not begun.cancel() and not begun.exception():
-                await begun.result().rollback()
-            raise
-        if begun.cancel():
-            raise _late()
-        return begun.result()
-
-    async def _send_begin(self, request: Request, mode: str) -> TransactionStatements:
-        call = SQLCall(self.busy_timeout)
-        try:
-            body = await Call(self._core, self._options, replace(request, sql=call)).read()
-        except UnknownOutcome as error:  # a transaction whose id is lost writes nothing
-            raise _late() from error
+        id = await _begin(Call(self._core, self._options, request))
         # Its queries pass through the log or follow its drafts, so the leader answers them soonest.
         options = replace(self._options, consistency="linearizable")
-        members = {**self._members, "transaction": json.loads(body)["transaction"]}
+        members = {**self._members, "transaction": id}
         transaction = TransactionStatements(self._core, options, **members)
         transaction.busy_timeout, transaction._mode = self.busy_timeout, mode
-        transaction._journal.note(call.answer, b"")
+        transaction._journal.note(sql.answer, b"")
         return transaction
 
     async def _write(self, route: str, body: Mapping[str, Any], options: Options) -> Any:
@@ -183,5 +148,32 @@ def _write_request(route: str, body: Mapping[str, Any]) -> Request:
     return write_request("POST", "/v1/sql/" + route, encode(body))
 
 
-def _late() -> Unavailable:
-    return Unavailable("timeout", "the transaction could not begin in time")
+async def _begin(call: Call) -> str:
+    """Send a begin, and return the id of its transaction."""
+    try:
+        return str(json.loads(await call.read())["transaction"])
+    except UnknownOutcome as error:  # A transaction whose id is lost writes nothing.
+        _abandon(call)
+        raise Unavailable("timeout", "the transaction could not begin in time") from error
+    except (Error, GeneratorExit):  # Nothing has begun, or the event loop is gone.
+        raise
+    except BaseException:
+        _abandon(call)
+        raise
+
+
+def _abandon(begin: Call) -> None:
+    """Roll back, in the background, the transaction that an unanswered begin may have opened.
+
+    Only the response has the id by which the write lock can be released, so the begin is repeated.
+    """
+    call = begin.repetition(BEGIN_GRACE)
+
+    async def roll_back() -> None:
+        with suppress(Error, ValueError):
+            id = json.loads(await call.read())["transaction"]
+            options = replace(call.options, key="")
+            await TransactionStatements(call.core, options, transaction=id).rollback()
+
+    with suppress(CannotStart):  # The transaction is left to its timeout.
+        call.core.net.spawn(roll_back())

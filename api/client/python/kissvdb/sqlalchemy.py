@@ -109,7 +109,7 @@ class Dialect(SQLiteDialect):
         key = (*endpoints, api_key, tls)
         if key not in self._clients:
             client = self._clients.setdefault(key, Client(endpoints, api_key, tls=tls))
-            weakref.finalize(self, client.close)
+            weakref.finalize(self, client._core.close_pool)
         return dbapi.connect(self._clients[key], **options)
 
     def _get_server_version_info(self, connection: Any) -> Tuple[int, ...]:

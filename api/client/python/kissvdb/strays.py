@@ -8,7 +8,7 @@ from typing import Any, List, Mapping, NamedTuple, Set
 from urllib.parse import unquote
 
 from .errors import Unavailable
-from .request import Kind, Request
+from .request import Kind, Request, document_key
 from .transport import Net, Signal
 
 
@@ -83,4 +83,4 @@ def _target_of(operation: Mapping[str, Any]) -> Target:
 
 def _document(collection: str, id: str) -> Target:
     """Return the target of a document, or that of the whole collection if `id` is empty."""
-    return Target(f"doc:{collection}:{id}", is_prefix=not id)
+    return Target(document_key(collection, id), is_prefix=not id)

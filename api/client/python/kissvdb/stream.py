@@ -14,7 +14,7 @@ from .core import CHECK_INTERVAL, LONG_CHECK_INTERVAL, Core, DeadlineExceeded, W
 from .errors import AccessDenied, Error
 from .http import Connection, split
 from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
-from .request import Request
+from .request import Request, as_text
 
 IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
 
@@ -65,7 +65,7 @@ def selection(
         filter=None if filter is None else encode(filter).decode(),
         tables=comma_list(tables),
         sort=comma_list(sort),
-        limit=None if limit is None else str(limit),
+        limit=None if limit is None else as_text(limit),
     )
 
 
@@ -93,7 +93,7 @@ async def stream(
         probed = None if options.only else e
         watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT)
         try:
-            credential = core.credential()
+            credential = options.credential()
             query = {"progress": "1", **wanted, **cursor.query(options.required_offset())}
             attempt = replace(request, query=query, credential=credential)
             response = await core.open(e, attempt, {}, watchdog)
@@ -104,7 +104,7 @@ async def stream(
                 cluster = response.headers.get("kiss-cluster", "")
                 cursor.opened(call.offset, cluster, credential)
                 async for kind, id, data in frames(split(response.parts())):
-                    if kind == "expired" and callable(core.api_key):
+                    if kind == "expired" and callable(options.api_key):
                         raise Reopen
                     event = cursor.advance(kind, id, data)
                     if event is None:

@@ -7,9 +7,11 @@ coroutines never suspend, so that `run` can call them like functions.
 from __future__ import annotations
 
 import asyncio
+import codecs
 import os
 import socket
 import ssl
+import sys
 import threading
 import time
 from concurrent.futures import Future
@@ -19,6 +21,7 @@ from typing import (
     AsyncContextManager,
     AsyncGenerator,
     Awaitable,
+    Callable,
     Coroutine,
     Generic,
     Iterator,
@@ -28,10 +31,14 @@ from typing import (
     TypeVar,
 )
 
+from .process import CannotStart, start_thread
+
 T = TypeVar("T")
 R = TypeVar("R", covariant=True)
 
 RECEIVE_SIZE = 1 << 18
+
+codecs.lookup("idna")  # Connecting needs this codec, and cannot load it while Python exits.
 
 
 class IOTimeout(Exception):
@@ -101,7 +108,7 @@ class Net(Protocol):
         """Return a lock for threads or tasks."""
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
-        """Run a job in the background."""
+        """Run a job in the background, or raise CannotStart."""
 
     def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
         """Run work in the background. Unlike a spawned job, it is not cancelled by `close`."""
@@ -203,10 +210,18 @@ class BlockingMutex:
         self._lock.release()
 
 
+def _run_in_thread(runner: Callable[[Any], object], work: Coroutine[Any, Any, Any]) -> None:
+    try:
+        start_thread(lambda: runner(work))
+    except CannotStart:
+        work.close()
+        raise
+
+
 class BlockingJob(Generic[T]):
     def __init__(self, work: Coroutine[Any, Any, T]) -> None:
         self._future: Future[T] = Future()
-        threading.Thread(target=self._run, args=(work,), name="kissvdb", daemon=True).start()
+        _run_in_thread(self._run, work)
 
     def _run(self, work: Coroutine[Any, Any, T]) -> None:
         try:
@@ -243,7 +258,7 @@ class BlockingNet:
         return BlockingMutex()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
-        threading.Thread(target=run, args=(job,), name="kissvdb", daemon=True).start()
+        _run_in_thread(run, job)
 
     def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
         return BlockingJob(work)
@@ -255,11 +270,32 @@ class BlockingNet:
         pass  # its jobs end by themselves
 
 
-async def with_timeout(timeout: float, work: Awaitable[T]) -> T:
-    try:
-        return await asyncio.wait_for(work, timeout)
-    except asyncio.TimeoutError:  # before Python 3.11, it is no OSError
-        raise TimeoutError(f"no answer within {timeout:.3g} s") from None
+async def with_timeout(
+    timeout: float, work: Awaitable[T], discard: Optional[Callable[[T], object]] = None
+) -> T:
+    """Return the result of `work`, or cancel it and raise TimeoutError.
+
+    Before Python 3.12, asyncio.wait_for ignores a cancellation that coincides with the result. Here
+    the cancellation wins, and `discard` gets the result.
+    """
+    if sys.version_info >= (3, 12):
+        with suppress(TimeoutError):
+            return await asyncio.wait_for(work, timeout)
+    else:
+        task = asyncio.ensure_future(work)
+        timer = asyncio.get_running_loop().call_later(timeout, task.cancel)
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            task.cancel()
+            if discard and task.done() and not task.cancelled() and not task.exception():
+                discard(task.result())
+            raise
+        finally:
+            timer.cancel()
+        if not task.cancelled():
+            return task.result()
+    raise TimeoutError(f"no answer within {timeout:.3g} s")
 
 
 class AsyncTransport:
@@ -269,7 +305,8 @@ class AsyncTransport:
 
     async def send(self, data: memoryview, timeout: float) -> int:
         try:
-            await with_timeout(timeout, self._writer.drain())
+            if self._writer.is_closing() or self._writer.transport.get_write_buffer_size():
+                await with_timeout(timeout, self._writer.drain())
         except TimeoutError:
             raise IOTimeout from None
         self._writer.write(data)
@@ -344,12 +381,12 @@ class AsyncNet:
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
     ) -> Transport:
-        name = host if tls else None
-        return AsyncTransport(
-            *await with_timeout(
-                timeout, asyncio.open_connection(host, port, ssl=tls, server_hostname=name)
-            )
-        )
+        async def open() -> Transport:
+            name = host if tls else None
+            streams = await asyncio.open_connection(host, port, ssl=tls, server_hostname=name)
+            return AsyncTransport(*streams)
+
+        return await with_timeout(timeout, open(), lambda transport: transport.close())
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

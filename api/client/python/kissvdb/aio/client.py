@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import warnings
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import (
@@ -22,6 +23,7 @@ from typing import (
 from ..call import Options, Session
 from ..caller import AsyncCaller
 from ..core import Core
+from ..credential import is_token
 from ..errors import Error, new_error
 from ..models import (
     TTL,
@@ -64,6 +66,8 @@ from .queue import AsyncQueue
 from .sql import AsyncSQLTransaction
 from .vectors import AsyncVectors
 
+_SAME_KEY: Any = object()  # Not None, so that a missing token never selects the client's own key.
+
 
 class AsyncClient(AsyncCaller):
     """A client of a cluster.
@@ -105,7 +109,9 @@ class AsyncClient(AsyncCaller):
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(AsyncNet(), urls, api_key, tls, wait_for_nodes)
         page_size = min(page_size, 1000)
-        options = Options(Session(), timeout, page_size=page_size, combine=combine, drafts=drafts)
+        options = Options(
+            Session(), timeout, api_key, page_size=page_size, combine=combine, drafts=drafts
+        )
         super().__init__(core, options)
 
     async def __aenter__(self) -> AsyncClient:
@@ -131,6 +137,7 @@ class AsyncClient(AsyncCaller):
         min_offset: Optional[int] = None,
         key: Optional[str] = None,
         node: Optional[str] = None,
+        api_key: Union[str, Callable[[], str]] = _SAME_KEY,
     ) -> AsyncClient:
         """Return a client with different options that shares this one's connections.
 
@@ -145,13 +152,22 @@ class AsyncClient(AsyncCaller):
         the result of the first. The cluster remembers a key for a day, or less under heavy load.
 
         `node` is the URL to which all requests are sent, without failover.
+
+        `api_key` replaces the API key, token or token function. An empty string means none.
         """
         if consistency not in (None, "session", "linearizable", "local"):
             raise ValueError(f"consistency is session, linearizable or local, not {consistency!r}")
+        if callable(key) or isinstance(key, str) and is_token(key):
+            message = "key is an idempotency key and does not limit access; pass a token as api_key"
+            warnings.warn(message, stacklevel=2)
         only = None if node is None else Endpoint(node)
         changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
+        if isinstance(api_key, str) or callable(api_key):
+            changes["api_key"] = api_key
+        elif api_key is not _SAME_KEY:
+            raise TypeError(f"api_key is a string or a function, not {type(api_key).__name__}")
         return self._with(replace(self._options, **changes) if changes else self._options)
 
     def session(self, offset: int = 0) -> AsyncClient:

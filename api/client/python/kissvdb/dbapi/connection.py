@@ -53,8 +53,9 @@ class Connection:
     ) -> None:
         """Create a connection. It does not contact a node until the first statement.
 
-        `endpoints`, `api_key`, `tls` and `timeout` are those of `Client`. Instead of the first
-        three, several connections may share a client. `transaction_timeout` is the `timeout` of
+        `endpoints`, `api_key`, `tls` and `timeout` are those of `Client`. Several connections may
+        share a client, which takes the place of `endpoints` and `tls`; an `api_key` then replaces
+        the client's key for this connection. `transaction_timeout` is the `timeout` of
         `Client.sql_transaction`. `busy_timeout` limits the wait for the write lock, in
         milliseconds. `consistency` is that of `Client.using`; by default a query sees the commits
         of all connections. `drafts=False` is that of `Client`, for this connection. The rest are
@@ -69,6 +70,8 @@ class Connection:
         shared = isinstance(endpoints, Client)
         client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
         client = client.using(timeout=timeout, consistency=consistency)
+        if api_key:
+            client = client.using(api_key=api_key)
         self.row_factory: Optional[RowFactory] = None
         self._detect_types = detect_types
         options = replace(client._options, drafts=drafts and client._options.drafts)
@@ -78,7 +81,9 @@ class Connection:
         self._functions = Functions()
         self._lock = threading.RLock()
         self._closed = False
-        self._release = None if shared else weakref.finalize(self, client.close)
+        self._release = None if shared else client.close
+        if not shared:
+            weakref.finalize(self, client._core.close_pool)
         self.isolation_level, self.autocommit = isolation_level, autocommit
 
     def _check(self) -> None:

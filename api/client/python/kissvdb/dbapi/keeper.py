@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import threading
 import time
+from contextlib import suppress
 from typing import Callable, Optional
 
 from ..models import TTL, seconds
+from ..process import CannotStart, start_thread
 from ..sql import TransactionStatements
 from ..transport import run
 
@@ -27,5 +29,6 @@ def keep_alive(
             if busy():
                 run(transaction.ping())
 
-    threading.Thread(target=keep, name="kissvdb", daemon=True).start()
+    with suppress(CannotStart):  # Each statement still restarts the timeout.
+        start_thread(keep)
     return ended

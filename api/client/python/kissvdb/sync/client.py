@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import ssl
+import warnings
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import (
@@ -23,6 +24,7 @@ from typing import (
 from ..call import Options, Session
 from ..caller import Caller
 from ..core import Core
+from ..credential import is_token
 from ..errors import Error, new_error
 from ..models import (
     TTL,
@@ -65,6 +67,8 @@ from .queue import Queue
 from .sql import SQLTransaction
 from .vectors import Vectors
 
+_SAME_KEY: Any = object()  # Not None, so that a missing token never selects the client's own key.
+
 
 class Client(Caller):
     """A client of a cluster.
@@ -106,7 +110,9 @@ class Client(Caller):
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(BlockingNet(), urls, api_key, tls, wait_for_nodes)
         page_size = min(page_size, 1000)
-        options = Options(Session(), timeout, page_size=page_size, combine=combine, drafts=drafts)
+        options = Options(
+            Session(), timeout, api_key, page_size=page_size, combine=combine, drafts=drafts
+        )
         super().__init__(core, options)
 
     def __enter__(self) -> Client:
@@ -132,6 +138,7 @@ class Client(Caller):
         min_offset: Optional[int] = None,
         key: Optional[str] = None,
         node: Optional[str] = None,
+        api_key: Union[str, Callable[[], str]] = _SAME_KEY,
     ) -> Client:
         """Return a client with different options that shares this one's connections.
 
@@ -146,13 +153,22 @@ class Client(Caller):
         the result of the first. The cluster remembers a key for a day, or less under heavy load.
 
         `node` is the URL to which all requests are sent, without failover.
+
+        `api_key` replaces the API key, token or token function. An empty string means none.
         """
         if consistency not in (None, "session", "linearizable", "local"):
             raise ValueError(f"consistency is session, linearizable or local, not {consistency!r}")
+        if callable(key) or isinstance(key, str) and is_token(key):
+            message = "key is an idempotency key and does not limit access; pass a token as api_key"
+            warnings.warn(message, stacklevel=2)
         only = None if node is None else Endpoint(node)
         changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
+        if isinstance(api_key, str) or callable(api_key):
+            changes["api_key"] = api_key
+        elif api_key is not _SAME_KEY:
+            raise TypeError(f"api_key is a string or a function, not {type(api_key).__name__}")
         return self._with(replace(self._options, **changes) if changes else self._options)
 
     def session(self, offset: int = 0) -> Client:

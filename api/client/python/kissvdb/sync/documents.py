@@ -26,7 +26,15 @@ from ..models import (
     read_item,
     update_members,
 )
-from ..request import Request, get_request, item_request, path, read_request, write_request
+from ..request import (
+    Request,
+    document_key,
+    get_request,
+    item_request,
+    path,
+    read_request,
+    write_request,
+)
 from ..search import SearchResult, read_search_result
 from ..update import update
 
@@ -45,7 +53,7 @@ class Documents(Caller):
     def get(self, id: str) -> Document:
         """Return a document, or raise NotFound."""
         at = path("doc", self._name, id)
-        key = f"doc:{self._name}:{id}" if USUAL_DOCUMENT.fullmatch(at) else None
+        key = document_key(self._name, id) if USUAL_DOCUMENT.fullmatch(at) else None
         found = self._do(get_request(at, key))
         if "value" in found:  # it was read as a key
             found.update(id=id, doc=found["value"])
@@ -77,7 +85,7 @@ class Documents(Caller):
 
     def touch(self, id: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
         """Let a document expire `ttl` seconds from now. See `Client.touch`."""
-        at = path("state", f"doc:{self._name}:{id}", "touch")
+        at = path("state", document_key(self._name, id), "touch")
         request = write_request("POST", at, encode(put_options(ttl, if_revision)))
         return read_item(self._do(request))
 
@@ -97,7 +105,7 @@ class Documents(Caller):
 
         # Nodes of version 0.2 report the expiry of a document only for its key, which may be
         # longer than MAX_KEY_LEN.
-        paths = [path("state", f"doc:{self._name}:{id}"), at]
+        paths = [path("state", document_key(self._name, id)), at]
         work = update(self._core, self._options, paths, change, default, ttl, write)
         response, _ = self._run(work)
         return read_document(response)
