@@ -826,6 +826,10 @@ export type Call = {
     reads?: boolean | undefined;
     accept?: string | undefined;
     /**
+     * asks for a response without compression; browsers ignore it
+     */
+    uncompressed?: boolean | undefined;
+    /**
      * parses the response, unless the client has its own `parse`
      */
     parse?: ((text: string) => any) | undefined;
@@ -1022,7 +1026,7 @@ export type TransactionOptions = {
      * when the transaction takes the write lock: at once, which is the
      * default, at its first write, or never
      */
-    mode?: "immediate" | "deferred" | "read" | undefined;
+    mode?: "read" | "immediate" | "deferred" | undefined;
     /**
      * how long it may be idle; 5,000 by default, at most 60,000
      */

@@ -64,6 +64,24 @@ export class KissVDBError extends Error {
   }
 }
 
+/** Statuses with which a proxy reports that it has not reached a node. */
+const PROXY_STATUSES = [429, 502, 503, 504];
+
+/** A response that does not come from a node. */
+class ProxyError extends KissVDBError {
+  /**
+   * @param {string} url
+   * @param {number} status
+   */
+  constructor(url, status) {
+    const error = status === 413 ? 'payload_too_large' : 'unreachable';
+    const message = `${url} answers ${status}, but not as a node of KissVDB`;
+    super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
+    /** Whether the request was certainly not passed on. */
+    this.refused = status >= 400 && status < 500;
+  }
+}
+
 /** @param {string} message */
 const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
 
@@ -137,6 +155,8 @@ class Combiner {
   #limit = MAX_IN_FLIGHT;
   /** @type {Group | undefined} */ #open;
   #pausedUntil = 0;
+  /** The mean length of the results of the last group. */
+  resultLength = Infinity;
 
   /** Whether the next call is to join a group. */
   get busy() { return this.#inFlight.size >= this.#limit && performance.now() >= this.#pausedUntil; }
@@ -209,6 +229,166 @@ class Combiner {
     const inFlight = [...this.#inFlight.values()].reduce((sum, calls) => sum + calls);
     this.#limit = inFlight >= CROWD ? MAX_CROWDED : MAX_IN_FLIGHT;
   }
+}
+
+// The renewal of a token that several calls share.
+
+/**
+ * Returns the token function of a group. It returns `token` first, and then the fresh tokens of the same bearer.
+ * Idempotency keys belong to a bearer, so a write that another bearer repeats could take effect twice.
+ * @param {string} token
+ * @param {() => string | Promise<string>} key is called in the asynchronous context in which `renewing` was called
+ */
+function renewing(token, key) {
+  const fresh = inThisContext(async () => key());
+  let calls = 0;
+  return async () => {
+    if (calls++ === 0) return token;
+    const next = await fresh().catch(() => token); // The failure of one caller must not end the other calls.
+    if (bearerOf(next) === bearerOf(token)) token = next;
+    return token;
+  };
+}
+
+/** Binds a function to the current asynchronous context, which the callbacks of a promise keep.
+ *  @type {(work: () => Promise<string>) => () => Promise<string>} */
+function inThisContext(work) {
+  let start = () => {};
+  /** @type {() => Promise<string>} */
+  const prepare = () => new Promise(resolve => { start = () => resolve(undefined); }).then(() => {
+    result = prepare();
+    return work();
+  });
+  let result = prepare();
+  return () => {
+    start();
+    return result;
+  };
+}
+
+/** Returns a string that is equal for credentials that the nodes take for the same bearer.
+ *  @type {(credential: string) => string} */
+function bearerOf(credential) {
+  try {
+    const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
+    return JSON.stringify([sub, read, write, rules]);
+  } catch {
+    return credential;
+  }
+}
+
+// Single HTTP requests.
+
+/** How long a connection may take to open, and may stay idle, in ms. */
+const SOCKET_TIMEOUT = 10_000;
+
+/** The size of the largest response that node:http reads, in bytes. */
+const MAX_RESPONSE = 2 ** 30;
+/** The headers that Node's fetch adds to a request for an `http:` URL. */
+const FETCH_HEADERS = {
+  accept: '*/*',
+  'accept-encoding': 'gzip, deflate',
+  'accept-language': '*',
+  'sec-fetch-mode': 'cors',
+  'user-agent': 'node',
+};
+
+/** @type {any} */
+const host = globalThis;
+const http = host.process?.getBuiltinModule?.('node:http');
+const zlib = host.process?.getBuiltinModule?.('node:zlib');
+const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
+
+/** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
+/** @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>}} Answer */
+
+/** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
+ *  @type {(url: string, init: Init) => Promise<Response>} */
+function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
+
+/** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
+ *  node:http stops reading after `limit` bytes, and `text` then rejects, as it does for a body that fits no string.
+ *  @type {(url: string, init: Init, limit?: number) => Promise<Answer>} */
+function fetchWhole(url, init, limit = MAX_RESPONSE) {
+  if (!http || !url.startsWith('http:') || !isUsual(init) || isCustomized()) return fetchStream(url, init);
+  return new Promise((resolve, reject) => {
+    const { method, signal } = init;
+    signal.throwIfAborted();
+    /** @type {Record<string, string>} */
+    const headers = Object.assign({}, FETCH_HEADERS);
+    for (const [name, value] of init.headers) headers[name] = value;
+    // With a string as the body, node:http would encode the headers in UTF-8 too. fetch encodes them in Latin-1.
+    const body = init.body === undefined ? undefined : host.Buffer.from(init.body);
+    // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
+    if (body !== undefined) headers['content-length'] = `${body.length}`;
+    const request = http.request(url, { method, agent, headers });
+    const fail = (/** @type {Error} */ cause) => {
+      reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause }));
+    };
+    const abort = () => request.destroy(new Error('aborted'));
+    signal.addEventListener('abort', abort);
+    request.on('close', () => signal.removeEventListener('abort', abort));
+    request.on('error', fail);
+    request.on('timeout', () => {
+      if (!request.socket.connecting) return;
+      request.destroy(Object.assign(new Error('connecting timed out'), { code: 'UND_ERR_CONNECT_TIMEOUT' }));
+    });
+    request.on('response', (/** @type {any} */ response) => {
+      /** @type {Uint8Array[]} */ const parts = [];
+      const answer = () => resolve(answerOf(response, parts, limit));
+      let size = 0;
+      response.on('error', fail);
+      response.on('end', answer);
+      response.on('data', (/** @type {Uint8Array} */ part) => {
+        parts.push(part);
+        size += part.length;
+        if (size <= limit) return;
+        answer();
+        response.destroy();
+      });
+    });
+    request.end(body);
+  });
+}
+
+/** Returns whether node:http and fetch treat the method and the body of a request alike.
+ *  @type {(init: Init) => boolean} */
+function isUsual({ method, body }) {
+  if (method === 'GET') return body === undefined;
+  return ['PUT', 'POST', 'PATCH', 'DELETE'].includes(method);
+}
+
+/** Returns whether the program has replaced fetch or configured its dispatcher, for example for a mock or a proxy. */
+function isCustomized() {
+  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
+  return !String(fetch).includes('internal/deps/undici') || (dispatcher !== undefined && !isDefaultAgent(dispatcher));
+}
+
+/** Returns whether a dispatcher is an Agent of undici without options, interceptors or listeners. undici has no public
+ *  way to tell, so an Agent with unknown internals counts as configured.
+ *  @type {(dispatcher: any) => boolean} */
+function isDefaultAgent(dispatcher) {
+  const { constructor, dispatch } = dispatcher;
+  if (constructor?.name !== 'Agent' || dispatch !== constructor.prototype.dispatch) return false;
+  const symbols = Object.getOwnPropertySymbols(dispatcher);
+  const field = (/** @type {string} */ name) => dispatcher[symbols.find(symbol => symbol.description === name) ?? name];
+  const options = field('options');
+  if (!options || field('factory')?.name !== 'defaultFactory' || dispatcher.eventNames().length > 0) return false;
+  return Object.values(options).every(value => value === undefined || value === Infinity);
+}
+
+/** As with fetch, a body that cannot be decoded makes `text` reject.
+ *  @type {(response: {statusCode: number, headers: Record<string, string>}, parts: Uint8Array[], limit: number)
+ *    => Answer} */
+function answerOf({ statusCode: status, headers }, parts, limit) {
+  const get = (/** @type {string} */ name) => headers[name.toLowerCase()] ?? null;
+  const text = async () => {
+    const body = parts.length === 1 ? parts[0] : host.Buffer.concat(parts);
+    if (body.length > limit) throw new RangeError(`the response exceeds ${limit} bytes`);
+    const compressed = /gzip|deflate/i.test(headers['content-encoding'] ?? '');
+    return (compressed ? zlib.unzipSync(body, { maxOutputLength: limit }) : body).toString();
+  };
+  return { status, ok: status >= 200 && status < 300, headers: { get }, text };
 }
 
 // Ids that are ordered by time.
@@ -331,8 +511,13 @@ function parseCounters(text) {
 
 // Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
 
-/** The length above which a call goes alone. */
+/** The number of bytes above which a call goes alone. A full group stays below 1 MiB, the usual limit of proxies. */
 const MAX_ELEMENT = 8_000;
+/** The length up to which nodes do not compress a response. For a group of such results, compression would cost more
+ *  time than it saves. */
+const SMALL_RESULT = 1_024;
+/** The size of a response, in bytes, above which the reads of a group may start over alone. */
+const MAX_ITEMS = 16 * 2 ** 20;
 /** How long calls go alone after a node has refused a shared request as such, in ms. */
 const REFUSAL_PAUSE = 1_000;
 
@@ -356,11 +541,12 @@ async function combine(caller, call, alone) {
 
   const json = stringify(body); // at once, since the caller may change the value afterwards
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
-  if (!element || element.length > MAX_ELEMENT) return alone(call);
+  if (!element || isLarge(element)) return alone(call);
   const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
   signal?.throwIfAborted();
+  const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
   /** @type {SendGroup} */
-  const send = (offer, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, offer);
+  const send = (offer, signal) => sendGroup(caller.with({ key: groupKey, signal }), combiner, reads, offer);
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
@@ -369,6 +555,13 @@ async function combine(caller, call, alone) {
   const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
   if (result !== SEND_ALONE) return result ?? undefined;
   return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns whether an element exceeds MAX_ELEMENT in UTF-8, where a code unit takes at most three bytes.
+ *  @type {(element: string) => boolean} */
+function isLarge(element) {
+  if (element.length > MAX_ELEMENT) return true;
+  return 3 * element.length > MAX_ELEMENT && new TextEncoder().encode(element).length > MAX_ELEMENT;
 }
 
 /** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
@@ -407,8 +600,11 @@ async function sendGroup(caller, combiner, reads, offer) {
     body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
     retract: () => offer.settle(),
   };
+  const call = { reads, group, uncompressed: combiner.resultLength <= SMALL_RESULT };
+  /** @type {typeof fetchWhole} */
+  const fetcher = (url, init) => fetchWhole(url, init, reads ? MAX_ITEMS : undefined);
   try {
-    const { results } = await caller.callAlone('POST', path, { reads, group });
+    const results = await caller.send('POST', path, call, fetcher, answer => resultsOf(answer, combiner, reads));
     if (results.length === offer.calls.length) return results;
     const message = `${offer.calls.length} calls have ${results.length} results`;
     throw new KissVDBError({ error: 'unknown_outcome', message });
@@ -420,7 +616,22 @@ async function sendGroup(caller, combiner, reads, offer) {
   }
 }
 
-/** Returns the response of a node if the request certainly had no effect, and its calls may fare better alone.
+/** Returns the results of a group. The items of its reads may exceed MAX_ITEMS or the longest string. Engines report
+ *  that differently, so any failure to read them counts as a refusal of the group.
+ *  @type {(answer: Answer, combiner: Combiner, reads: boolean) => Promise<any[]>} */
+async function resultsOf(answer, combiner, reads) {
+  try {
+    const text = await answer.text();
+    const { results } = parseCounters(text);
+    combiner.resultLength = text.length / results.length;
+    return results;
+  } catch (cause) {
+    if (!reads) throw cause;
+    throw new KissVDBError({ error: 'payload_too_large', message: 'the response cannot be read' }, { cause });
+  }
+}
+
+/** Returns the refusal if the request certainly had no effect, and its calls may fare better alone.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
   if (!(error instanceof KissVDBError)) return undefined;
@@ -430,68 +641,6 @@ function refusalOfGroup(error) {
     return forbidden && cause.operation !== undefined ? cause : undefined;
   }
   return !error.retryable || error.code === 'insufficient_storage' ? error : undefined;
-}
-
-// Single HTTP requests.
-
-/** How long a connection may take to open, and may stay idle, in ms. */
-const SOCKET_TIMEOUT = 10_000;
-
-/** @type {any} */
-const host = globalThis;
-const http = host.process?.getBuiltinModule?.('node:http');
-const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
-
-/** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
-/** @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>}} Answer */
-
-/** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
- *  @type {(url: string, init: Init) => Promise<Response>} */
-function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
-
-/** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
- *  @type {(url: string, init: Init) => Promise<Answer>} */
-function fetchWhole(url, init) {
-  if (!http || !url.startsWith('http:') || isCustomized()) return fetchStream(url, init);
-  return new Promise((resolve, reject) => {
-    const { method, body, signal } = init;
-    signal.throwIfAborted();
-    const headers = Object.fromEntries(init.headers);
-    // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
-    if (body !== undefined) headers['content-length'] = `${host.Buffer.byteLength(body)}`;
-    const request = http.request(url, { method, agent, headers });
-    const fail = (/** @type {Error} */ cause) => {
-      reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause }));
-    };
-    const abort = () => request.destroy(new Error('aborted'));
-    signal.addEventListener('abort', abort);
-    request.on('close', () => signal.removeEventListener('abort', abort));
-    request.on('error', fail);
-    request.on('timeout', () => {
-      if (!request.socket.connecting) return;
-      request.destroy(Object.assign(new Error('connecting timed out'), { code: 'UND_ERR_CONNECT_TIMEOUT' }));
-    });
-    request.on('response', (/** @type {any} */ response) => {
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('error', fail);
-      response.on('data', (/** @type {string} */ part) => { text += part; });
-      response.on('end', () => resolve(answerOf(response, text)));
-    });
-    request.end(body);
-  });
-}
-
-/** Returns whether the program has replaced fetch or its dispatcher, for example by a mock or for a proxy. */
-function isCustomized() {
-  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
-  return !/undici/i.test(String(fetch)) || (dispatcher !== undefined && dispatcher.constructor.name !== 'Agent');
-}
-
-/** @type {(response: {statusCode: number, headers: Record<string, string>}, text: string) => Answer} */
-function answerOf({ statusCode: status, headers }, text) {
-  const get = (/** @type {string} */ name) => headers[name.toLowerCase()] ?? null;
-  return { status, ok: status >= 200 && status < 300, headers: { get }, text: async () => text };
 }
 
 // Checks of arguments, before anything is sent.
@@ -731,9 +880,6 @@ const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 const MAX_BACKOFF = 1_000;
 
-/** Statuses with which a proxy reports that it has not reached a node. */
-const PROXY_STATUSES = [429, 502, 503, 504];
-
 /** Node.js error codes of a request that was certainly not sent. */
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
@@ -769,6 +915,7 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {any} [body]
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
+ * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
@@ -829,13 +976,13 @@ class Caller {
 
   /** @type {(method: string, path: string, call: Call) => Promise<any>} */
   #dispatch(method, path, call) {
-    if (!call.shares) return this.callAlone(method, path, call);
-    return combine(this, call, alone => this.callAlone(method, path, alone));
+    if (!call.shares) return this.#callAlone(method, path, call);
+    return combine(this, call, alone => this.#callAlone(method, path, alone));
   }
 
   /** Sends a call at once, in a request of its own.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
-  callAlone(method, path, call) {
+  #callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
@@ -887,7 +1034,7 @@ class Caller {
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept, step }, idempotencyKey) {
+  async request(method, path, { query, body, reads = method === 'GET', accept, uncompressed, step }, idempotencyKey) {
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -901,6 +1048,7 @@ class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (uncompressed) headers.set('Accept-Encoding', 'identity');
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
@@ -919,10 +1067,7 @@ class Caller {
     const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
     this.nodes.reached = true;
-    if (headers.get('Kiss-Node') === null) { // perhaps a proxy
-      const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
-      throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
-    }
+    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status);
     if (step) step.answer = headers;
     // The offsets of another cluster do not carry over.
     if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
@@ -956,7 +1101,8 @@ class Caller {
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
       const reason = cause.cause?.code; // browsers do not report it
-      unknown ||= writes && !NOT_CONNECTED.includes(reason)
+      const fromProxy = error instanceof ProxyError;
+      unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
@@ -969,7 +1115,7 @@ class Caller {
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
-      if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
+      if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
       }
@@ -1159,7 +1305,7 @@ export class Documents {
   /** Creates or replaces a document.
    *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
   put(id, doc, options = {}) {
-    const shares = { op: 'doc.put', collection: this.name, id: `${id}` };
+    const shares = { op: 'doc.put', collection: `${this.name}`, id: `${id}` };
     return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc, shares });
   }
 
@@ -1195,7 +1341,7 @@ export class Documents {
   /** Removes a document, and returns whether it existed.
    *  @type {(id: string, options?: Condition) => Promise<boolean>} */
   async delete(id, options = {}) {
-    const call = { query: options, shares: { op: 'doc.delete', collection: this.name, id: `${id}` } };
+    const call = { query: options, shares: { op: 'doc.delete', collection: `${this.name}`, id: `${id}` } };
     return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, call)).deleted;
   }
 

@@ -3,6 +3,7 @@ import { deepEqual, equal, rejects } from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
+import { httpTests } from './http.test.js';
 import { KissVDB, storeTime } from './kissvdb.js';
 
 const [key, ...endpoints] = process.argv.slice(2);
@@ -98,6 +99,8 @@ const beginWithDraft = () => watchDrafts(async drafters => {
 const committedRows = async () => (await stored(db.with({ consistency: 'linearizable' }))).length;
 
 const tests = {
+  ...httpTests,
+
   async 'node:http is used unless fetch is replaced'() {
     const paths = [], note = ({ request }) => paths.push(request.path.split('?')[0]);
     subscribe('http.client.request.start', note);

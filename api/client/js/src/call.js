@@ -1,6 +1,6 @@
 // Requests and their retries.
 
-import { KissVDBError, invalid } from './error.js';
+import { KissVDBError, ProxyError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
@@ -25,9 +25,6 @@ const MIN_CONTACT_ATTEMPTS = 3;
 const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 export const MAX_BACKOFF = 1_000;
-
-/** Statuses with which a proxy reports that it has not reached a node. */
-const PROXY_STATUSES = [429, 502, 503, 504];
 
 /** Node.js error codes of a request that was certainly not sent. */
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
@@ -64,6 +61,7 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {any} [body]
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
+ * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
@@ -124,13 +122,13 @@ export class Caller {
 
   /** @type {(method: string, path: string, call: Call) => Promise<any>} */
   #dispatch(method, path, call) {
-    if (!call.shares) return this.callAlone(method, path, call);
-    return combine(this, call, alone => this.callAlone(method, path, alone));
+    if (!call.shares) return this.#callAlone(method, path, call);
+    return combine(this, call, alone => this.#callAlone(method, path, alone));
   }
 
   /** Sends a call at once, in a request of its own.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
-  callAlone(method, path, call) {
+  #callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
@@ -182,7 +180,7 @@ export class Caller {
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept, step }, idempotencyKey) {
+  async request(method, path, { query, body, reads = method === 'GET', accept, uncompressed, step }, idempotencyKey) {
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -196,6 +194,7 @@ export class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (uncompressed) headers.set('Accept-Encoding', 'identity');
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
@@ -214,10 +213,7 @@ export class Caller {
     const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
     this.nodes.reached = true;
-    if (headers.get('Kiss-Node') === null) { // perhaps a proxy
-      const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
-      throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
-    }
+    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status);
     if (step) step.answer = headers;
     // The offsets of another cluster do not carry over.
     if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
@@ -251,7 +247,8 @@ export class Caller {
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
       const reason = cause.cause?.code; // browsers do not report it
-      unknown ||= writes && !NOT_CONNECTED.includes(reason)
+      const fromProxy = error instanceof ProxyError;
+      unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
@@ -264,7 +261,7 @@ export class Caller {
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
-      if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
+      if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
       }

@@ -1,16 +1,24 @@
 // Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
 
 import { Combiner, SEND_ALONE } from './combiner.js';
+import { renewing } from './credential.js';
 import { KissVDBError } from './error.js';
-import { Literal, stringify } from './json.js';
+import { fetchWhole } from './http.js';
+import { Literal, parseCounters, stringify } from './json.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./combiner.js').Offer} Offer */
 /** @typedef {import('./combiner.js').SendGroup} SendGroup */
+/** @typedef {import('./http.js').Answer} Answer */
 
-/** The length above which a call goes alone. */
+/** The number of bytes above which a call goes alone. A full group stays below 1 MiB, the usual limit of proxies. */
 const MAX_ELEMENT = 8_000;
+/** The length up to which nodes do not compress a response. For a group of such results, compression would cost more
+ *  time than it saves. */
+const SMALL_RESULT = 1_024;
+/** The size of a response, in bytes, above which the reads of a group may start over alone. */
+const MAX_ITEMS = 16 * 2 ** 20;
 /** How long calls go alone after a node has refused a shared request as such, in ms. */
 const REFUSAL_PAUSE = 1_000;
 
@@ -34,11 +42,12 @@ export async function combine(caller, call, alone) {
 
   const json = stringify(body); // at once, since the caller may change the value afterwards
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
-  if (!element || element.length > MAX_ELEMENT) return alone(call);
+  if (!element || isLarge(element)) return alone(call);
   const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
   signal?.throwIfAborted();
+  const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
   /** @type {SendGroup} */
-  const send = (offer, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, offer);
+  const send = (offer, signal) => sendGroup(caller.with({ key: groupKey, signal }), combiner, reads, offer);
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
@@ -47,6 +56,13 @@ export async function combine(caller, call, alone) {
   const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
   if (result !== SEND_ALONE) return result ?? undefined;
   return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns whether an element exceeds MAX_ELEMENT in UTF-8, where a code unit takes at most three bytes.
+ *  @type {(element: string) => boolean} */
+function isLarge(element) {
+  if (element.length > MAX_ELEMENT) return true;
+  return 3 * element.length > MAX_ELEMENT && new TextEncoder().encode(element).length > MAX_ELEMENT;
 }
 
 /** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
@@ -85,8 +101,11 @@ async function sendGroup(caller, combiner, reads, offer) {
     body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
     retract: () => offer.settle(),
   };
+  const call = { reads, group, uncompressed: combiner.resultLength <= SMALL_RESULT };
+  /** @type {typeof fetchWhole} */
+  const fetcher = (url, init) => fetchWhole(url, init, reads ? MAX_ITEMS : undefined);
   try {
-    const { results } = await caller.callAlone('POST', path, { reads, group });
+    const results = await caller.send('POST', path, call, fetcher, answer => resultsOf(answer, combiner, reads));
     if (results.length === offer.calls.length) return results;
     const message = `${offer.calls.length} calls have ${results.length} results`;
     throw new KissVDBError({ error: 'unknown_outcome', message });
@@ -98,7 +117,22 @@ async function sendGroup(caller, combiner, reads, offer) {
   }
 }
 
-/** Returns the response of a node if the request certainly had no effect, and its calls may fare better alone.
+/** Returns the results of a group. The items of its reads may exceed MAX_ITEMS or the longest string. Engines report
+ *  that differently, so any failure to read them counts as a refusal of the group.
+ *  @type {(answer: Answer, combiner: Combiner, reads: boolean) => Promise<any[]>} */
+async function resultsOf(answer, combiner, reads) {
+  try {
+    const text = await answer.text();
+    const { results } = parseCounters(text);
+    combiner.resultLength = text.length / results.length;
+    return results;
+  } catch (cause) {
+    if (!reads) throw cause;
+    throw new KissVDBError({ error: 'payload_too_large', message: 'the response cannot be read' }, { cause });
+  }
+}
+
+/** Returns the refusal if the request certainly had no effect, and its calls may fare better alone.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
   if (!(error instanceof KissVDBError)) return undefined;

@@ -60,6 +60,8 @@ export class Combiner {
   #limit = MAX_IN_FLIGHT;
   /** @type {Group | undefined} */ #open;
   #pausedUntil = 0;
+  /** The mean length of the results of the last group. */
+  resultLength = Infinity;
 
   /** Whether the next call is to join a group. */
   get busy() { return this.#inFlight.size >= this.#limit && performance.now() >= this.#pausedUntil; }

@@ -101,7 +101,7 @@ export class Documents {
   /** Creates or replaces a document.
    *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
   put(id, doc, options = {}) {
-    const shares = { op: 'doc.put', collection: this.name, id: `${id}` };
+    const shares = { op: 'doc.put', collection: `${this.name}`, id: `${id}` };
     return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc, shares });
   }
 
@@ -137,7 +137,7 @@ export class Documents {
   /** Removes a document, and returns whether it existed.
    *  @type {(id: string, options?: Condition) => Promise<boolean>} */
   async delete(id, options = {}) {
-    const call = { query: options, shares: { op: 'doc.delete', collection: this.name, id: `${id}` } };
+    const call = { query: options, shares: { op: 'doc.delete', collection: `${this.name}`, id: `${id}` } };
     return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, call)).deleted;
   }
 

@@ -46,6 +46,24 @@ export class KissVDBError extends Error {
   }
 }
 
+/** Statuses with which a proxy reports that it has not reached a node. */
+const PROXY_STATUSES = [429, 502, 503, 504];
+
+/** A response that does not come from a node. */
+export class ProxyError extends KissVDBError {
+  /**
+   * @param {string} url
+   * @param {number} status
+   */
+  constructor(url, status) {
+    const error = status === 413 ? 'payload_too_large' : 'unreachable';
+    const message = `${url} answers ${status}, but not as a node of KissVDB`;
+    super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
+    /** Whether the request was certainly not passed on. */
+    this.refused = status >= 400 && status < 500;
+  }
+}
+
 /** @param {string} message */
 export const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
 

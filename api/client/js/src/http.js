@@ -3,9 +3,21 @@
 /** How long a connection may take to open, and may stay idle, in ms. */
 const SOCKET_TIMEOUT = 10_000;
 
+/** The size of the largest response that node:http reads, in bytes. */
+const MAX_RESPONSE = 2 ** 30;
+/** The headers that Node's fetch adds to a request for an `http:` URL. */
+const FETCH_HEADERS = {
+  accept: '*/*',
+  'accept-encoding': 'gzip, deflate',
+  'accept-language': '*',
+  'sec-fetch-mode': 'cors',
+  'user-agent': 'node',
+};
+
 /** @type {any} */
 const host = globalThis;
 const http = host.process?.getBuiltinModule?.('node:http');
+const zlib = host.process?.getBuiltinModule?.('node:zlib');
 const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
 
 /** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
@@ -16,15 +28,20 @@ const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT 
 export function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
 
 /** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
- *  @type {(url: string, init: Init) => Promise<Answer>} */
-export function fetchWhole(url, init) {
-  if (!http || !url.startsWith('http:') || isCustomized()) return fetchStream(url, init);
+ *  node:http stops reading after `limit` bytes, and `text` then rejects, as it does for a body that fits no string.
+ *  @type {(url: string, init: Init, limit?: number) => Promise<Answer>} */
+export function fetchWhole(url, init, limit = MAX_RESPONSE) {
+  if (!http || !url.startsWith('http:') || !isUsual(init) || isCustomized()) return fetchStream(url, init);
   return new Promise((resolve, reject) => {
-    const { method, body, signal } = init;
+    const { method, signal } = init;
     signal.throwIfAborted();
-    const headers = Object.fromEntries(init.headers);
+    /** @type {Record<string, string>} */
+    const headers = Object.assign({}, FETCH_HEADERS);
+    for (const [name, value] of init.headers) headers[name] = value;
+    // With a string as the body, node:http would encode the headers in UTF-8 too. fetch encodes them in Latin-1.
+    const body = init.body === undefined ? undefined : host.Buffer.from(init.body);
     // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
-    if (body !== undefined) headers['content-length'] = `${host.Buffer.byteLength(body)}`;
+    if (body !== undefined) headers['content-length'] = `${body.length}`;
     const request = http.request(url, { method, agent, headers });
     const fail = (/** @type {Error} */ cause) => {
       reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause }));
@@ -38,24 +55,59 @@ export function fetchWhole(url, init) {
       request.destroy(Object.assign(new Error('connecting timed out'), { code: 'UND_ERR_CONNECT_TIMEOUT' }));
     });
     request.on('response', (/** @type {any} */ response) => {
-      let text = '';
-      response.setEncoding('utf8');
+      /** @type {Uint8Array[]} */ const parts = [];
+      const answer = () => resolve(answerOf(response, parts, limit));
+      let size = 0;
       response.on('error', fail);
-      response.on('data', (/** @type {string} */ part) => { text += part; });
-      response.on('end', () => resolve(answerOf(response, text)));
+      response.on('end', answer);
+      response.on('data', (/** @type {Uint8Array} */ part) => {
+        parts.push(part);
+        size += part.length;
+        if (size <= limit) return;
+        answer();
+        response.destroy();
+      });
     });
     request.end(body);
   });
 }
 
-/** Returns whether the program has replaced fetch or its dispatcher, for example by a mock or for a proxy. */
-function isCustomized() {
-  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
-  return !/undici/i.test(String(fetch)) || (dispatcher !== undefined && dispatcher.constructor.name !== 'Agent');
+/** Returns whether node:http and fetch treat the method and the body of a request alike.
+ *  @type {(init: Init) => boolean} */
+function isUsual({ method, body }) {
+  if (method === 'GET') return body === undefined;
+  return ['PUT', 'POST', 'PATCH', 'DELETE'].includes(method);
 }
 
-/** @type {(response: {statusCode: number, headers: Record<string, string>}, text: string) => Answer} */
-function answerOf({ statusCode: status, headers }, text) {
+/** Returns whether the program has replaced fetch or configured its dispatcher, for example for a mock or a proxy. */
+function isCustomized() {
+  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
+  return !String(fetch).includes('internal/deps/undici') || (dispatcher !== undefined && !isDefaultAgent(dispatcher));
+}
+
+/** Returns whether a dispatcher is an Agent of undici without options, interceptors or listeners. undici has no public
+ *  way to tell, so an Agent with unknown internals counts as configured.
+ *  @type {(dispatcher: any) => boolean} */
+function isDefaultAgent(dispatcher) {
+  const { constructor, dispatch } = dispatcher;
+  if (constructor?.name !== 'Agent' || dispatch !== constructor.prototype.dispatch) return false;
+  const symbols = Object.getOwnPropertySymbols(dispatcher);
+  const field = (/** @type {string} */ name) => dispatcher[symbols.find(symbol => symbol.description === name) ?? name];
+  const options = field('options');
+  if (!options || field('factory')?.name !== 'defaultFactory' || dispatcher.eventNames().length > 0) return false;
+  return Object.values(options).every(value => value === undefined || value === Infinity);
+}
+
+/** As with fetch, a body that cannot be decoded makes `text` reject.
+ *  @type {(response: {statusCode: number, headers: Record<string, string>}, parts: Uint8Array[], limit: number)
+ *    => Answer} */
+function answerOf({ statusCode: status, headers }, parts, limit) {
   const get = (/** @type {string} */ name) => headers[name.toLowerCase()] ?? null;
-  return { status, ok: status >= 200 && status < 300, headers: { get }, text: async () => text };
+  const text = async () => {
+    const body = parts.length === 1 ? parts[0] : host.Buffer.concat(parts);
+    if (body.length > limit) throw new RangeError(`the response exceeds ${limit} bytes`);
+    const compressed = /gzip|deflate/i.test(headers['content-encoding'] ?? '');
+    return (compressed ? zlib.unzipSync(body, { maxOutputLength: limit }) : body).toString();
+  };
+  return { status, ok: status >= 200 && status < 300, headers: { get }, text };
 }
