@@ -146,7 +146,8 @@ func (x *Restore) Commit() error {
 	}
 	s.entry, s.committed = entry{}, false
 	s.saved.Store(x.at.entry)
-	if !x.local && (s.w != nil || x.at.entry != 0) {
+	keep := x.local || x.at.entry == 0 && s.replaysFromStart()
+	if !keep && (s.w != nil || x.at.entry != 0) {
 		s.replayUntil = 0
 		if err := s.replaceDatabase(x.replace); err != nil {
 			return fmt.Errorf("sqlite: restore: %w", err)

@@ -136,10 +136,18 @@ func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
 	return s.checkpointer.committed(pages, large)
 }
 
-// Start clears the database before the first entry, if no snapshot was restored.
-// Replaying the log restores the content.
+// replaysFromStart reports whether the database is left from an earlier run, and has the results of all its SQL
+// records in the log. Results are pruned only after a snapshot has copied the database. Keeping such a database
+// preserves what the node has acknowledged, even if running the statements again would give other results.
+func (s *Store) replaysFromStart() bool {
+	inLog := s.replayUntil != 0 && s.replayUntil <= s.logEnd && s.logEnd != math.MaxUint64
+	return inLog && s.at.entry == 0 && s.CopiedSize() == 0
+}
+
+// Start is called before the first entry, if no snapshot was restored. It clears a database that cannot supply
+// the results of the log. Replaying the log then restores the content.
 func (s *Store) Start() error {
-	if s.replayUntil == 0 {
+	if s.replayUntil == 0 || s.replaysFromStart() {
 		return nil
 	}
 	s.replayUntil = 0

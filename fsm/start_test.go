@@ -1,0 +1,44 @@
+package fsm_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// TestStartKeepsMeteredResults covers a log without schedules and without a snapshot of the database. The node has
+// found a request slow because of an operand that a replay does not have.
+func TestStartKeepsMeteredResults(t *testing.T) {
+	t.Parallel()
+	const format = record.FormatScheduled - 1
+	update := func(text string) *record.SQLExec {
+		x := sqlExec("UPDATE t SET a = random(), b = ? WHERE c = 2000")
+		x.Statements[0].Params = []record.SQLValue{{Type: record.SQLText, Bytes: []byte(text)}}
+		return x
+	}
+	for _, emptySnapshot := range []bool{false, true} {
+		cfg := onDisk(t.TempDir())
+		l := &sqlLog{t: t, now: storeTime, format: format, f: open(t, cfg)}
+		l.complete(format, sqlExec("CREATE TABLE t AS SELECT NULL a, '' b, value c FROM generate_series(1, 2000)"))
+		id := l.complete(format, &record.SQLBegin{TimeoutMS: 1000}).Transaction
+		l.answer(id, l.complete(format, &record.SQLStep{Transaction: id, Data: record.Encode(update(strings.Repeat("x", 10_000)))}))
+		l.entries[len(l.entries)-1] = entry(l.now) // like a draft, the step is not in the log
+		l.complete(format, sqlStep(id, record.StepRollback, ""))
+		l.complete(format, update("short"))
+		want := l.list(l.f, 0)
+		closeFSM(t, l.f)
+
+		f := opened(t, cfg)
+		f.LogEnds(uint64(len(l.entries)))
+		if emptySnapshot {
+			restore(t, f, snapshot(t, opened(t, inMemory())))
+		}
+		for i, e := range l.entries {
+			apply(t, f, uint64(i+1), e)
+		}
+		if got := l.list(f, 0); got != want {
+			t.Errorf("with a snapshot %t: the value is %s, and was %s", emptySnapshot, got, want)
+		}
+	}
+}
