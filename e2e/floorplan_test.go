@@ -140,8 +140,8 @@ var floorPlan = map[string][]string{
 		"node/offline",
 	},
 	"node/offline": {
-		"fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector", "node/archive", "node/host", "node/integrity",
-		"replication", "replication/logpart", "replication/replay",
+		"fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/sqltx", "fsm/vector", "node/archive", "node/host",
+		"node/integrity", "replication", "replication/logpart", "replication/replay",
 	},
 	"node/reserve": {
 		"fsm", "fsm/cache", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",

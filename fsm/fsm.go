@@ -56,6 +56,9 @@ import (
 // add a number here. For new kinds of records, there is record.Format.
 const Version = "sqlite " + sqlite.Version
 
+// SQLiteVersion is the version of the SQL engine.
+const SQLiteVersion = sqlite.Version
+
 // ErrClosed is returned by waiting calls when the FSM is closed.
 var ErrClosed = watermark.ErrClosed
 
@@ -82,6 +85,8 @@ type Config struct {
 	// loaded when they are needed. Only the applying goroutine may then read the stores. View.Docs
 	// stays empty, and there are no snapshots and no checksums.
 	Spill bool
+	// Audit is for restoring a log without schedules. It may be nil.
+	Audit *sqltx.Audit
 	// Failpoint lets a test fail an entry whose records are staged. It may be nil.
 	Failpoint func(entry []byte) error
 	Logger    *slog.Logger
@@ -208,6 +213,7 @@ func Open(cfg Config) (*FSM, error) {
 		writer:      newIOLock(),
 	}
 	f.sql = sqltx.New(sqlMachine{f}, sql)
+	f.sql.Audit = cfg.Audit
 	return f, nil
 }
 

@@ -45,6 +45,21 @@ func (f *FSM) AcceptDisagreement() (index uint64) {
 	return f.view.SQL.ReplayEnd()
 }
 
+// CheckStamp compares the stamp in the next entry without applying that entry. Its error is a *Disagreement.
+func (f *FSM) CheckStamp(leader record.Stamp) error {
+	f.writer.lock()
+	defer f.writer.unlock()
+	_, err := f.agreement.check(leader)
+	return err
+}
+
+// Verified returns the offset of the last stamp that matched, or 0 if none has.
+func (f *FSM) Verified() uint64 {
+	f.writer.lock()
+	defer f.writer.unlock()
+	return f.agreement.verified
+}
+
 // agreement computes the stamps of this node and compares them with the stamps in the log. It is part of the
 // replicated state. See docs/decisions/0046-stamps.md.
 type agreement struct {

@@ -21,6 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 // backupCommand groups the subcommands for backups. The default one takes a backup.
@@ -230,15 +231,27 @@ type verifyBackup struct {
 	From BackupTarget `arg:"" name:"target" help:"File, folder or bucket, or - for standard input."`
 
 	Repair bool `help:"Remove what is damaged from a folder or bucket, so that the next full backup stores it again."`
+	Replay bool `help:"Also restore to a temporary folder, and compare the results with the offsets and stamps in the log."`
+	Moment
+	Scratch
 }
 
 // Help returns the long text of --help.
 func (*verifyBackup) Help() string {
-	return "Changes nothing without --repair. Example:\n\n  kissvdb backup verify /mnt/backups/"
+	return "Changes nothing without --repair. --to, --cluster and --temp are for --replay. Examples:\n\n" +
+		"  kissvdb backup verify /mnt/backups/\n" +
+		"  kissvdb backup verify /mnt/backups/ --replay"
 }
 
 // Run implements run.
 func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
+	to, err := c.Moment.parse()
+	if err != nil {
+		return err
+	}
+	if !c.Replay && (c.Moment != Moment{} || c.Temp != "") {
+		return &usageError{"--replay", "is required with --to, --cluster and --temp"}
+	}
 	from := c.source(c.From, p)
 	if c.Repair {
 		if !from.IsRepository() {
@@ -252,11 +265,26 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 			return err
 		}
 	}
-	if err := verifyBackups(ctx, from); err != nil {
+	if c.Replay {
+		err = c.withTemp(p, c.From, func(cfg offline.Config) error { return replayBackups(ctx, cfg, from, to) })
+	} else {
+		err = verifyBackups(ctx, from)
+	}
+	if err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(p.Stdout, "%s: ok\n", c.From)
+	_, err = fmt.Fprintf(p.Stdout, "%s: ok\n", c.From)
 	return err
+}
+
+// replayBackups is verifyBackups with a restore. A file may be a pipe, so only the restore reads it.
+func replayBackups(ctx context.Context, cfg offline.Config, from archive.Target, to offline.RestorePoint) error {
+	if from.IsRepository() {
+		if err := verifyBackups(ctx, from); err != nil {
+			return err
+		}
+	}
+	return offline.Read(ctx, cfg, from, to, func(*offline.Data) error { return nil })
 }
 
 func verifyBackups(ctx context.Context, from archive.Target) error {

@@ -253,6 +253,9 @@ func TestEntryThatOnlyTheRestoreCannotApply(t *testing.T) {
 		startFailing(t, how, append(restore, "--to", "3")...).lastLine(t, exitError, advice)
 		startFailing(t, how, append(restore, "--to", "2")...).lastLine(t, exitOK, "Start this node")
 	}
+	startFailing(t, "error", "backup", "verify", backups).lastLine(t, exitOK, ": ok")
+	startFailing(t, "error", "backup", "verify", backups, "--replay").lastLine(t, exitError, advice)
+	startFailing(t, "error", "backup", "verify", backups, "--replay", "--to", "2").lastLine(t, exitOK, ": ok")
 	startFailing(t, "error", "backup", "log", backups).lastLine(t, exitError, advice)
 	startFailing(t, "error", "backup", "log", backups, "--to", "2").lastLine(t, exitOK, `^2\t.*\tb\t`)
 }

@@ -38,7 +38,9 @@ type Moment struct {
 // Help returns the long text of --help.
 func (*restoreCommand) Help() string {
 	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, " +
-		"then start the other nodes with empty folders. They copy the data.\n\n" +
+		"then start the other nodes with empty folders. They copy the data. " +
+		"If the replay of the log gives other results than the cluster had, the restore fails " +
+		"and names the last --to that is verified.\n\n" +
 		"--only and --into copy parts of the backup into a running cluster instead, and delete no data there. " +
 		"If that is interrupted, run it again. kissvdb backup log shows the moments. Examples:\n\n" +
 		"  kissvdb restore monday.backup --data-dir new-data\n" +

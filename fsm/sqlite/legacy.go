@@ -4,13 +4,53 @@ package sqlite
 // quota whether a request was slow. Those entries keep their effect, so what a quota counts for their formats must
 // not change.
 
-// Quickly calls apply with a Runner that has a quota of steps. It reports whether the quota was exceeded, in which
-// case the record was refused.
-func (s *Store) Quickly(apply func(Runner)) (exceeded bool) {
-	q := &quota{}
+// A Reading is what the quota has decided for a request.
+type Reading struct {
+	Slow bool // the quota was exceeded, so the record was refused
+	// Uncertain is set if another node may have decided otherwise. The quota counts the operands in the registers
+	// of a statement, which include what an earlier run has left on the same connection.
+	Uncertain bool
+}
+
+// An Override corrects an uncertain Reading.
+type Override uint8
+
+// The overrides.
+const (
+	NoOverride    Override = iota
+	OverrideQuick          // operands do not count, so the request is slow only if it was slow on every node
+	OverrideSlow
+)
+
+// operandCount is the part of a quota that depends on the connection.
+type operandCount struct {
+	waived  bool
+	sampled bool // the registers were read
+	charged bool // they have added to the cost
+}
+
+// charge returns the cost per step of an operand with this size.
+func (o *operandCount) charge(bytes int) int {
+	if o.waived {
+		return 0
+	}
+	o.sampled = true
+	o.charged = o.charged || bytes >= movedPerStep
+	return bytes / movedPerStep
+}
+
+// Quickly calls apply with a Runner that has a quota of steps.
+func (s *Store) Quickly(override Override, apply func(Runner)) Reading {
+	q := &quota{operands: operandCount{waived: override == OverrideQuick}}
+	if override == OverrideSlow {
+		q.used = quickSteps + 1
+	}
 	apply(Runner{s: s, quota: q})
 	s.entry.steps += q.used
-	return q.exceeded()
+	if q.exceeded() {
+		return Reading{Slow: true, Uncertain: q.operands.charged}
+	}
+	return Reading{Uncertain: q.operands.sampled}
 }
 
 // EntryIsFull reports whether the current entry has used up its quota or has ended a lane.

@@ -115,7 +115,7 @@ func (b *budget) Err() error {
 	if b.checks--; b.checks < 0 || b.quota.overdue() {
 		return context.DeadlineExceeded
 	}
-	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress(b.host.progressCost()) {
+	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress(b.host.progressCost(b.quota)) {
 		return context.DeadlineExceeded
 	}
 	if b.checkGrowth != nil {

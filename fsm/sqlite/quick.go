@@ -29,6 +29,7 @@ type quota struct {
 	used     int
 	running  int       // lower bound of the steps of the current statement
 	deadline time.Time // zero outside a rehearsal
+	operands operandCount
 }
 
 func (q *quota) rehearses() bool { return q != nil && !q.deadline.IsZero() }

@@ -71,14 +71,14 @@ func (w *writer) searchesOf(s *statement) (searches, error) {
 
 // progressCost returns what the last progressSteps of the outermost statement count for its quota.
 // Operators cannot be observed, so each step is taken to move the longest value in a register.
-func (h *host) progressCost() int {
+func (h *host) progressCost(q *quota) int {
 	counts := &h.meter.counts
 	perStep := 1
 	if counts.scansWritten {
 		perStep = writtenScanFactor
 	}
 	if counts.program != 0 {
-		perStep += h.longestRegister(counts.program) / movedPerStep
+		perStep += q.operands.charge(h.longestRegister(counts.program))
 	}
 	return progressSteps * perStep
 }

@@ -12,8 +12,10 @@ import (
 func (s *Scheduler) runMetered(
 	c *record.Change, index uint64, r *request,
 ) (res record.Result, complete bool, err error) {
-	exceeded := s.db.Quickly(func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) })
-	if !exceeded || err != nil {
+	run := func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) }
+	reading := s.db.Quickly(s.Audit.override(r), run)
+	s.Audit.noteReading(c, index, r, reading)
+	if !reading.Slow || err != nil {
 		return res, true, err
 	}
 	return res, false, s.Table.beginSlow(c, index, r.clone(), r.Format)

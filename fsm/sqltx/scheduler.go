@@ -5,6 +5,7 @@
 //	scheduler.go    requests: running them at once, later, or in the background
 //	schedule.go     the leader's rehearsal, and the turns that it gives to requests
 //	legacy.go       requests in logs without schedules
+//	legacyaudit.go  comparing a restore of such a log with the leader's decisions
 //	queue.go        the requests that wait
 //	table.go        the transactions
 //	history.go      the steps of one
@@ -59,6 +60,7 @@ type Machine interface {
 type Scheduler struct {
 	Table   *Table
 	Waiters *Waiters
+	Audit   *Audit // nil except in a restore
 
 	machine Machine
 	db      *sqlite.Store
@@ -78,6 +80,9 @@ func (s *Scheduler) Locked() bool { return s.Table.holder != nil || s.db.EntryIs
 func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request) (record.Result, error) {
 	r, err := newRequest(parts)
 	if err != nil {
+		return record.Result{}, err
+	}
+	if err := s.Audit.checkID(r.step.Transaction); err != nil {
 		return record.Result{}, err
 	}
 	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
@@ -167,6 +172,8 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 			err = s.complete(c, index, t)
 		} else if t := s.Table.open[end.Transaction]; t != nil && t.activity == end.Activity {
 			err = s.Table.rollback(t)
+		} else {
+			err = s.Audit.checkID(end.Transaction)
 		}
 	}
 	return record.Result{Kind: record.KindSQLAdvance, Offset: c.Offset}, err
@@ -232,7 +239,12 @@ func (s *Scheduler) next() *request {
 }
 
 // Flush is called after all requests of an entry, before the database commits.
-func (s *Scheduler) Flush(c *record.Change, index uint64) { s.Table.noteWrites(c, index) }
+func (s *Scheduler) Flush(c *record.Change, index uint64) {
+	s.Table.noteWrites(c, index)
+	if s.Audit != nil && !s.turns.required {
+		s.Audit.noteUnused(index, s.Table.nextID(c, index))
+	}
+}
 
 // Publish is called when the entry is visible.
 func (s *Scheduler) Publish() {

@@ -80,12 +80,18 @@ func newTable(db *sqlite.Store) *Table {
 	return &Table{db: db, changed: make(chan struct{}, 1), open: map[uint64]*transaction{}}
 }
 
-// newID returns an id that is not 0. The time sets it apart from the ids of a cluster that was
-// restored from the same backup.
+// nextID returns the id of the next transaction, which is not 0. The time sets it apart from the ids of a cluster
+// that was restored from the same backup.
+func (tb *Table) nextID(c *record.Change, index uint64) uint64 {
+	return sqlite.Seed(sqlite.Seed(index, tb.begun+1), uint64(c.Time)) | 1<<63
+}
+
+// newID issues nextID.
 func (tb *Table) newID(c *record.Change, index uint64) uint64 {
+	id := tb.nextID(c, index)
 	tb.begun++
 	tb.news = true
-	return sqlite.Seed(sqlite.Seed(index, tb.begun), uint64(c.Time)) | 1<<63
+	return id
 }
 
 // Begin stages a record.SQLBegin. An error is fatal.

@@ -45,6 +45,8 @@ type Info struct {
 	Offset  uint64 `json:"offset"`  // of the newest change in it
 	TimeMS  int64  `json:"time_ms"` // the store's time then, Unix ms
 	Version string `json:"version"` // of the program
+	// SQLite is the version of the SQL engine. It is empty in backups from before version 0.5.0.
+	SQLite string `json:"sqlite,omitempty"`
 	// Continuous is set if the cluster also writes its log to the repository.
 	Continuous bool `json:"continuous,omitempty"`
 	// Parts are the sizes of the pieces of the content, if they are known.

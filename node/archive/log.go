@@ -22,9 +22,12 @@ type Run struct {
 	Cluster string `json:"cluster"`
 	First   uint64 `json:"first"` // index of its first entry
 	Last    uint64 `json:"last"`
-	Offset  uint64 `json:"offset"`  // of the newest change, at least
-	TimeMS  int64  `json:"time_ms"` // the store's time then, Unix ms
-	Entries []byte `json:"-"`       // opaque
+	// Offset and TimeMS are the store's offset and time after one entry, which is at most Last. In a run without
+	// SQLite, it may also be the entry after Last.
+	Offset  uint64 `json:"offset"`
+	TimeMS  int64  `json:"time_ms"`
+	SQLite  string `json:"sqlite,omitempty"` // see Info
+	Entries []byte `json:"-"`                // opaque
 }
 
 const (

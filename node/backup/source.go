@@ -46,7 +46,7 @@ func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
 func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored) (*archive.Backup, error) {
 	if origin.Index == 0 {
 		info := archive.Info{
-			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version,
+			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
 			TimeMS: origin.Time.UnixMilli(),
 		}
 		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
@@ -85,7 +85,7 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 	}
 	b := &archive.Backup{
 		Info: archive.Info{
-			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version,
+			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
 			Index: content.Index, Offset: at.Offset,
 			TimeMS: cmp.Or(at.Time, s.Store.Now()), // there is no time before the first write
 		},

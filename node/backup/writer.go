@@ -7,17 +7,19 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
 	"github.com/kissvdb/kissvdb/replication/logpart"
 )
 
 const (
-	stepTimeout    = 5 * time.Minute // of a step
-	fullRetryDelay = time.Minute     // after a full backup has failed
-	logPartBytes   = 4 << 20         // of a run
-	smallRun       = 256 << 10       // a run up to this size is extended instead of followed by a new one
-	keepAllFull    = 48 * time.Hour  // of older full backups, one per day is kept
+	stepTimeout    = 5 * time.Minute  // of a step
+	fullRetryDelay = time.Minute      // after a full backup has failed
+	appliedPoll    = time.Millisecond // see position
+	logPartBytes   = 4 << 20          // of a run
+	smallRun       = 256 << 10        // a run up to this size is extended instead of followed by a new one
+	keepAllFull    = 48 * time.Hour   // of older full backups, one per day is kept
 )
 
 // writer writes the backup while this node leads.
@@ -108,8 +110,9 @@ func (w *writer) step(ctx context.Context) (err error) {
 
 // position returns the store's offset and time, and an index that has at least that offset.
 func (w *writer) position() (offset uint64, storeTime int64, index uint64) {
-	w.src.Store.View(func(v *fsm.View) { offset, storeTime = v.Offset, v.Time })
-	return offset, storeTime, w.src.Status().AppliedIndex
+	w.src.Store.View(func(v *fsm.View) { offset, storeTime, index = v.Offset, v.Time, v.Index })
+	// The store shows an entry a moment before the log counts it as applied.
+	return offset, storeTime, max(index, w.src.Status().AppliedIndex)
 }
 
 // writeLog writes what was applied until now.
@@ -131,6 +134,12 @@ func (w *writer) writeLog(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if part == nil { // the log does not count the last entry as applied yet
+			if !task.Sleep(ctx, appliedPoll) {
+				return ctx.Err()
+			}
+			continue
+		}
 		if part.Last >= applied {
 			w.offset, w.time = latest, storeTime
 		}
@@ -149,7 +158,7 @@ func (w *writer) write(ctx context.Context, part *logpart.Part) error {
 	run := &archive.Run{
 		Cluster: w.cluster,
 		First:   part.First, Last: part.Last,
-		Offset: w.offset, TimeMS: w.time, Entries: part.Data,
+		Offset: w.offset, TimeMS: w.time, SQLite: fsm.SQLiteVersion, Entries: part.Data,
 	}
 	if w.last != nil && len(w.last.Entries) < smallRun {
 		run.First, run.Entries = w.last.First, logpart.Join(w.last.Entries, part.Data)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
@@ -32,11 +34,93 @@ func (e *entryError) Error() string {
 // Unwrap returns the error of the store.
 func (e *entryError) Unwrap() error { return e.failure }
 
-// explain returns an *entryError if a replay has failed at an entry, and otherwise err.
-func (r *restore) explain(p *replay.Replay, err error) error {
-	failure, ok := errors.AsType[*fsm.ApplyError](err)
-	if !ok || integrity.IsDamage(err) {
-		return err
+// contradiction means that a replay has other results than its source has recorded.
+type contradiction struct {
+	source   string
+	cause    error
+	index    uint64 // the replay went wrong at this entry or before
+	certain  bool   // false = a log that ends during a write would also explain it
+	verified uint64 // the last offset at which the replay agreed with the source
+	snapshot uint64 // the offset with which the replay began
+}
+
+// Error implements error.
+func (c *contradiction) Error() string {
+	advice := fmt.Sprintf("the last verified offset is %d, and --to %[1]d restores up to it", c.verified)
+	if c.verified == 0 {
+		advice = "the last verified offset is 0, so no --to has verified data"
 	}
-	return &entryError{source: r.source.Name, failure: failure, applied: p.SourceApplied(failure.Index)}
+	if c.verified < c.snapshot {
+		advice += fmt.Sprintf(". The snapshot itself differs from the log, as on a node that has halted: "+
+			"--to %d restores the snapshot as it is", c.snapshot)
+	}
+	return fmt.Sprintf("%s: the replay contradicts the log: %v; %s", c.source, c.cause, advice)
+}
+
+// Unwrap returns what has differed.
+func (c *contradiction) Unwrap() error { return c.cause }
+
+// lastVerified returns the last offset up to which the replay has agreed with its source.
+func (r *restore) lastVerified() uint64 { return max(r.Verified(), r.beforeStamps) }
+
+// noteVerified is called after the snapshot and after each entry. A matching offset says nothing about the values,
+// so it counts only until the log has stamps.
+func (r *restore) noteVerified() {
+	r.View(func(v *fsm.View) {
+		if v.Format < record.FormatStamps {
+			r.beforeStamps = r.offsets.verified.offset
+		}
+	})
+}
+
+func (r *restore) contradict(p *replay.Replay, cause error, certain bool) *contradiction {
+	c := &contradiction{
+		source: r.source.Name, cause: cause, index: p.Index() + 1, certain: certain,
+		verified: r.lastVerified(), snapshot: r.snapshot,
+	}
+	if r.entries > 0 || !errors.As(cause, new(*fsm.Disagreement)) { // nothing contradicts the snapshot
+		c.verified = max(c.verified, r.snapshot)
+	}
+	r.locate(c)
+	return c
+}
+
+// noteSQLite is called with the version that a part of the source names.
+func (r *restore) noteSQLite(version string) {
+	if version != "" && version != fsm.SQLiteVersion {
+		r.otherSQLite = version
+	}
+}
+
+// explain returns a *contradiction or an *entryError if a replay has failed at an entry, and otherwise err.
+func (r *restore) explain(p *replay.Replay, err error) error {
+	failure := r.classify(p, err)
+	switch {
+	case failure == nil:
+		return err
+	case r.otherSQLite == "":
+		return failure
+	}
+	return fmt.Errorf("%w. The backup was written with SQLite %s, and this program has %s: "+
+		"restore it with the version of kissvdb that wrote it", failure, r.otherSQLite, fsm.SQLiteVersion)
+}
+
+// classify returns the *contradiction or the *entryError for err, or nil.
+func (r *restore) classify(p *replay.Replay, err error) error {
+	if c, ok := errors.AsType[*contradiction](err); ok {
+		return c
+	}
+	if cause, ok := errors.AsType[*fsm.Disagreement](err); ok {
+		return r.contradict(p, cause, true)
+	}
+	if cause, ok := errors.AsType[*offsetError](err); ok {
+		return r.contradict(p, cause, true)
+	}
+	if cause, ok := errors.AsType[*sqltx.UnknownTransaction](err); ok {
+		return r.contradict(p, cause, true)
+	}
+	if failure, ok := errors.AsType[*fsm.ApplyError](err); ok && !integrity.IsDamage(err) {
+		return &entryError{source: r.source.Name, failure: failure, applied: p.SourceApplied(failure.Index)}
+	}
+	return nil
 }

@@ -59,7 +59,7 @@ func Log(ctx context.Context, cfg Config, source archive.Target, s Selection, yi
 			cfg.Logger.Warn("a part of the log is missing in the backup",
 				"from_offset", last.offset+1, "to_offset", e.Offset)
 		}
-		last = &lister{restore: r, Selection: s, yield: yield, cluster: e.Cluster, drops: map[string]docDrop{}}
+		last = &lister{restore: r, Selection: s, yield: yield, cluster: e.Cluster}
 		switch err = last.list(repository, &e); {
 		case errors.Is(err, errReached):
 			return nil
@@ -98,11 +98,28 @@ type lister struct {
 
 // list replays a backup and its log. It returns errReached if no more changes are wanted.
 func (l *lister) list(repository *archive.Repository, e *archive.Entry) error {
+	play := func(p *replay.Replay) error {
+		_, err := l.replayFrom(p, repository, e)
+		return err
+	}
+	l.findings = nil
+	if err := l.listOnce(play); !errors.Is(err, errGuessed) {
+		return err
+	}
+	if err := l.settleGuesses(l.To, play); err != nil {
+		return err
+	}
+	return l.listOnce(play)
+}
+
+// listOnce replays from an empty store, and reports the changes after l.index.
+func (l *lister) listOnce(play func(*replay.Replay) error) error {
 	if err := l.openStore(); err != nil {
 		return err
 	}
+	l.tables, l.drops = nil, map[string]docDrop{}
 	p := replay.New(l)
-	_, err := l.replayFrom(p, repository, e)
+	err := play(p)
 	l.index, l.offset = p.Index(), l.Offset()
 	return errors.Join(l.explain(p, err), l.Close())
 }
@@ -111,7 +128,8 @@ func (l *lister) list(repository *archive.Repository, e *archive.Entry) error {
 func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	start := l.Offset()
 	if l.To.Offset != 0 && start >= l.To.Offset {
-		return nil, errReached
+		next, _ := record.DecodeEntry(entry) // an entry that cannot be decoded has no stamp
+		return nil, l.stopBefore(&next)
 	}
 	if l.tables == nil && start > 0 {
 		if _, err := l.readTables(); err != nil {
@@ -133,7 +151,7 @@ func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 		if l.To.before(c.Offset, c.Time) {
 			return nil, errReached
 		}
-		if l.Since.given() && !l.Since.before(c.Offset, c.Time) {
+		if index <= l.index || l.Since.given() && !l.Since.before(c.Offset, c.Time) {
 			continue
 		}
 		if c.Event = l.Filter.Select(c.Event); c.Event != nil && !l.yield(&c) {

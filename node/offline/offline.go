@@ -1,5 +1,12 @@
 // Package offline implements the tools that work on backups and on the data directory of a
 // node that is not running: Restore, Inspect, Read, Log and Vacuum. A running node uses none of it.
+//
+//	restore.go, repository.go    replaying a source, and founding a cluster with the result
+//	apply.go                     applying entries up to the restore point
+//	check.go, failure.go         comparing a replay with the recorded offsets; its errors
+//	legacy.go                    recovering the leader's decisions from logs without schedules
+//	data.go, inspect.go, log.go  reading the data and the changes in a source
+//	vacuum.go                    removing dead vectors
 package offline
 
 import (

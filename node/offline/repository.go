@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if p.Index() == 0 {
 		return fmt.Errorf("%s: %w: there is nothing to restore", r.source.Name, archive.ErrGap)
 	}
-	if !gap {
+	if !gap || r.probing {
 		return nil
 	}
 	return r.endAtGap()
@@ -47,6 +48,7 @@ func (r *restore) replayFrom(
 	p *replay.Replay, repository *archive.Repository, e *archive.Entry,
 ) (base uint64, err error) {
 	r.chosen = true
+	r.noteSQLite(e.SQLite)
 	if !e.Empty() {
 		r.Preallocate(e.Size())
 		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
@@ -57,13 +59,20 @@ func (r *restore) replayFrom(
 	if r.reached() {
 		return base, errReached
 	}
-	return base, repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
-		err := p.Log(&logpart.Part{First: run.First, Last: run.Last, Data: run.Entries})
-		if err == nil && r.reached() {
-			return errReached // what follows may be missing or damaged
+	var stopped error // by the replay, not by the repository
+	err = repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
+		r.noteSQLite(run.SQLite)
+		if !r.reached() {
+			r.offsets.expect(run)
 		}
-		return err
+		stopped = p.Log(&logpart.Part{First: run.First, Last: run.Last, Data: run.Entries})
+		return stopped
 	})
+	if r.reached() && (stopped == nil || errors.Is(stopped, replay.ErrOtherHistory)) {
+		// What follows was read only for its stamp, and may be missing or damaged.
+		return base, cmp.Or(r.ctx.Err(), r.endLog(p, nil), errReached)
+	}
+	return base, r.endLog(p, err)
 }
 
 // endAtGap is called where a part of the log is missing. It fails if a restore point was given.

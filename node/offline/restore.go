@@ -15,6 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/host"
@@ -68,19 +69,34 @@ func Restore(ctx context.Context, cfg Config, source archive.Target, to RestoreP
 // restore is a restore in progress. It is a state machine that applies the log up to a
 // restore point.
 type restore struct {
-	*fsm.FSM
+	pass
 
-	ctx    context.Context
-	cfg    Config
-	sql    sqlite.Config
-	spill  bool // see fsm.Config
-	source archive.Target
-	to     RestorePoint
+	ctx      context.Context
+	cfg      Config
+	sql      sqlite.Config
+	spill    bool // see fsm.Config
+	source   archive.Target
+	fromNode bool // the source is a data directory
+	to       RestorePoint
 
 	// The restore point may lie within an entry. Which of its requests precede that point is
 	// known only after it was applied, so the restore is repeated with the entry cut there.
 	cutIndex    uint64
 	cutRequests int
+
+	findings *findings // nil until the log is probed
+}
+
+// pass is the state of one replay of the source.
+type pass struct {
+	*fsm.FSM
+
+	offsets      offsetCheck
+	beforeStamps uint64 // see noteVerified
+	audit        *sqltx.Audit
+	probing      bool   // the replay continues after the restore point, and its result is discarded
+	term         uint64 // the term of the last entry
+	otherSQLite  string // the version that wrote the source, if it differs from this program's
 
 	applied    uint64 // index of the newest entry of which something was applied
 	cluster    string // id of the source's cluster
@@ -131,8 +147,8 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 	}()
 	// The directory of a node looks like a repository by its name.
 	_, statErr := os.Stat(filepath.Join(r.source.Name, "raft"))
-	fromNode := statErr == nil
-	if fromNode {
+	r.fromNode = statErr == nil
+	if r.fromNode {
 		held, inUse := host.ShareDataDir(r.source.Name)
 		if inUse != nil {
 			return fmt.Errorf("%w: stop the node that uses it, or take a backup of it", inUse)
@@ -141,15 +157,21 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 			defer func() { err = errors.Join(err, held.Close()) }()
 		}
 	}
-	err = r.try(fromNode, finish)
+	err = r.try(finish)
+	if errors.Is(err, errGuessed) {
+		if err := r.settleGuesses(r.to, r.play); err != nil {
+			return err
+		}
+		err = r.try(finish)
+	}
 	if errors.Is(err, errCutEntry) { // cutIndex and cutRequests are set now
-		err = r.try(fromNode, finish)
+		err = r.try(finish)
 	}
 	var early *tooEarlyError
 	switch {
 	case errors.As(err, &early):
 		return early // the path to it means nothing to the user
-	case errors.As(err, new(*entryError)):
+	case errors.As(err, new(*entryError)), errors.As(err, new(*contradiction)):
 		return err
 	case integrity.IsDamage(err), errors.Is(err, record.ErrCorrupt):
 		return fmt.Errorf("%s is damaged or incomplete: %w", r.source.Name, err)
@@ -166,11 +188,11 @@ func (r *restore) openStore() (err error) {
 			return err
 		}
 	}
-	r.snapshot, r.entries = 0, 0
+	r.pass = pass{audit: r.newAudit()}
 	vectors := vector.Config{NoIndex: true, Resident: 1}
 	r.FSM, err = fsm.Open(fsm.Config{
 		Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.IncrementalBytes, SQL: r.sql,
-		Spill: r.spill, Failpoint: r.cfg.ApplyFailpoint, Logger: r.cfg.Logger,
+		Spill: r.spill, Audit: r.audit, Failpoint: r.cfg.ApplyFailpoint, Logger: r.cfg.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -183,22 +205,26 @@ func (r *restore) openStore() (err error) {
 }
 
 // try restores once, beginning with an empty directory.
-func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error) {
+func (r *restore) try(finish func(index uint64) error) (err error) {
 	if err := r.openStore(); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.FSM.Close()) }()
-	index, err := r.replay(fromNode)
-	if err != nil && !errors.Is(err, errReached) {
+	p := replay.New(r)
+	if err := r.explain(p, r.play(p)); err != nil && !errors.Is(err, errReached) {
 		return err
 	}
+	if r.overshot() {
+		return errCutEntry
+	}
+	r.cluster = p.Cluster()
 	if !strings.HasPrefix(r.cluster, r.to.Cluster) {
 		return fmt.Errorf("%s is a backup of cluster %s, not of %s", r.source.Name, r.cluster, r.to.Cluster)
 	}
 	if r.Offset() < r.to.Offset && r.cutIndex == 0 {
 		return fmt.Errorf("%s ends at offset %d", r.source.Name, r.Offset())
 	}
-	return finish(max(index, r.applied))
+	return finish(max(p.Index(), r.applied))
 }
 
 // foundCluster founds a new cluster with the restored state.
@@ -215,20 +241,17 @@ func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 	return restored, replay.Found(filepath.Join(r.cfg.Dir, "raft"), restored.Cluster, r.FSM, index, r.cfg.Logger)
 }
 
-func (r *restore) replay(fromNode bool) (index uint64, err error) {
-	p := replay.New(r)
+// play replays the source.
+func (r *restore) play(p *replay.Replay) error {
 	switch {
-	case fromNode:
+	case r.fromNode:
 		work := filepath.Join(r.cfg.Dir, "source")
-		err = p.Folder(filepath.Join(r.source.Name, "raft"), work, r.cfg.Logger)
-		err = errors.Join(err, os.RemoveAll(work))
+		err := p.Folder(filepath.Join(r.source.Name, "raft"), work, r.cfg.Logger)
+		return errors.Join(r.endLog(p, err), os.RemoveAll(work))
 	case r.source.IsRepository():
-		err = r.replayRepository(p)
-	default:
-		err = r.replayFile(p)
+		return r.replayRepository(p)
 	}
-	r.cluster = p.Cluster()
-	return p.Index(), r.explain(p, err)
+	return r.replayFile(p)
 }
 
 // replayFile replays a backup in a file, which it reads only once: it may be a pipe.
@@ -254,46 +277,12 @@ func (r *restore) Restore(content io.Reader) error {
 	if !r.chosen && r.to.before(at.Offset, at.Time) {
 		return &tooEarlyError{r.source.Name, at.Offset, at.Time}
 	}
-	r.snapshot = at.Offset
 	if err := r.FSM.Restore(io.MultiReader(&head, content)); err != nil {
 		return err
 	}
+	r.snapshot = at.Offset
+	r.offsets = offsetCheck{at: r.position(), verified: r.position()}
+	r.noteVerified()
 	_, err = io.Copy(io.Discard, content) // its checksum is at its end
 	return err
-}
-
-// reached reports whether the store has the requested offset.
-func (r *restore) reached() bool { return r.to.Offset != 0 && r.Offset() >= r.to.Offset }
-
-// Apply implements replication.StateMachine. It returns errReached at the restore point.
-func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
-	if err := r.ctx.Err(); err != nil {
-		return nil, err
-	}
-	if r.reached() {
-		return nil, errReached
-	}
-	e, err := record.DecodeEntry(entry) // the store reports an error
-	if err == nil && !r.to.Time.IsZero() && e.Time+e.Lag > r.to.Time.UnixMilli() {
-		return nil, errReached
-	}
-	if index == r.cutIndex {
-		if r.cutRequests > 0 {
-			r.applied = index
-			_, err = r.ApplyFirst(r.cutRequests, index, term, entry)
-		}
-		return nil, cmp.Or(err, errReached)
-	}
-	results, err := r.FSM.Apply(index, term, entry)
-	r.entries++
-	if err != nil || r.to.Offset == 0 || r.Offset() <= r.to.Offset {
-		return results, err
-	}
-	for _, end := range r.RequestOffsets()[1:] { // each request ends where the next begins
-		if end <= r.to.Offset {
-			r.cutRequests++
-		}
-	}
-	r.cutIndex = index
-	return nil, errCutEntry
 }

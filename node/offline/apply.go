@@ -1,0 +1,95 @@
+package offline
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/replication/replay"
+)
+
+// reached reports whether the store has the requested offset.
+func (r *restore) reached() bool { return !r.probing && r.to.Offset != 0 && r.Offset() >= r.to.Offset }
+
+// overshot reports whether the last entry has gone past the requested offset.
+func (r *restore) overshot() bool { return r.to.Offset != 0 && r.Offset() > r.to.Offset }
+
+// Apply implements replication.StateMachine. It returns errReached at the restore point.
+func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
+	e, err := record.DecodeEntry(entry) // the store reports an error
+	if r.reached() || err == nil && r.to.before(0, e.Time+e.Lag) {
+		return nil, r.stopBefore(&e)
+	}
+	if index == r.cutIndex {
+		if r.cutRequests > 0 {
+			r.applied = index
+			_, err = r.ApplyFirst(r.cutRequests, index, term, entry)
+		}
+		return nil, cmp.Or(err, errReached)
+	}
+	results, err := r.applyWhole(index, term, entry)
+	if err != nil || !r.overshot() {
+		return results, err
+	}
+	for _, end := range r.RequestOffsets()[1:] { // each request ends where the next begins
+		if end <= r.to.Offset {
+			r.cutRequests++
+		}
+	}
+	r.cutIndex = index
+	return results, nil // the stamp in the next entry covers this entry
+}
+
+// stopBefore returns errReached, unless the stamp in the entry after the restore point contradicts the replay. A
+// snapshot alone is restored as it is.
+func (r *restore) stopBefore(next *record.Entry) error {
+	if r.entries == 0 {
+		return errReached
+	}
+	return cmp.Or(r.CheckStamp(next.Stamp), errReached)
+}
+
+// applyWhole applies an entry, and compares the result with what the source has recorded.
+func (r *restore) applyWhole(index, term uint64, entry []byte) ([][]byte, error) {
+	if err := cmp.Or(r.ctx.Err(), r.checkFindings()); err != nil {
+		return nil, err
+	}
+	if term != r.term {
+		r.term = term
+		r.audit.BeginTerm()
+	}
+	results, err := r.FSM.Apply(index, term, entry)
+	if err != nil {
+		return nil, err
+	}
+	r.entries++
+	if r.findings == nil && len(r.audit.Guesses()) > 0 {
+		return nil, errGuessed
+	}
+	err = r.offsets.advance(r.position())
+	r.noteVerified()
+	return results, err
+}
+
+// endLog makes the checks that are due at the end of a log, or at a gap. err is the error of the replay.
+func (r *restore) endLog(p *replay.Replay, err error) error {
+	if err != nil && !errors.Is(err, archive.ErrGap) {
+		return err
+	}
+	certain, cause := r.offsets.end()
+	if cause == nil {
+		cause = r.checkCompleted()
+	} else if r.SQLTransactions().MeteredSince() != 0 {
+		certain = true // the missing changes wait for that request
+	}
+	switch {
+	case cause == nil, r.reached() && r.to.Offset <= r.lastVerified():
+	case certain || r.probing:
+		return r.contradict(p, cause, certain)
+	default:
+		r.incomplete = true
+		r.cfg.Logger.Warn("the log seems to end during a write, which is not restored", "reason", cause)
+	}
+	return err
+}
