@@ -62,7 +62,7 @@ func TestRelease(t *testing.T) {
 		})
 	}
 	t.Run("Go", func(t *testing.T) {
-		for _, pkg := range []string{"./api/client", "./api/client/clienttest"} {
+		for _, pkg := range []string{"./api/client", "./api/client/clienttest", "./api/client/sqldriver"} {
 			exported := filepath.Join(t.TempDir(), "exported")
 			output(t, exec.Command("go", "-C", before.source, "run", apidiff, "-w", exported, pkg))
 			if changes := output(t, exec.Command("go", "-C", now.source, "run", apidiff, "-incompatible", exported, pkg)); changes != "" {
@@ -74,6 +74,18 @@ func TestRelease(t *testing.T) {
 	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before) })
 	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now) })
 	t.Run("requests during an update", func(t *testing.T) { requestsDuringUpdate(t, before, now) })
+	t.Run("tests of its clients", func(t *testing.T) { runClientTests(t, before, now) })
+}
+
+// runClientTests runs the tests of one version's clients and drivers against the nodes of another version. Those
+// tests start their nodes in their own process, so the two sources are joined.
+func runClientTests(t *testing.T, clients, nodes tree) {
+	const join = `cp -r "$1"/{go.mod,go.sum,api,docs,fsm,internal,node,replication} "$2"
+		rm -r "$2/api/client"
+		cp -r "$0/api/client" "$2/api"`
+	joined := t.TempDir()
+	output(t, exec.Command("bash", "-e", "-c", join, clients.source, nodes.source, joined))
+	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./api/client", "./api/client/sqldriver"))
 }
 
 // expectRows checks that a node of a version does not ignore this client's ExpectRows, even if it
@@ -157,12 +169,24 @@ func update(t *testing.T, from, to, writer tree) {
 	t.Log(&report)
 
 	compareNodes(t, nodes)
+	c.WaitReady() // A node that has halted is not ready.
+	c.checkNeverRebuilt(t)
 	_, last, err := c.Leader().Set(requestContext(t), "last", "write")
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Leader().stop()
 	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
+}
+
+// checkNeverRebuilt fails if a node has replaced its data with a copy, after which no comparison finds a difference.
+func (c *Processes) checkNeverRebuilt(t *testing.T) {
+	t.Helper()
+	for _, p := range c.nodes {
+		if aside, err := filepath.Glob(filepath.Join(p.Dir, "damaged-*")); err != nil || len(aside) > 0 {
+			t.Errorf("%s has set its data aside: %q, %v", p.ID, aside, err)
+		}
+	}
 }
 
 // replace restarts a node with the program of a version.

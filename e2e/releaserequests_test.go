@@ -19,8 +19,22 @@ import (
 // a name that each round has to itself, and TX for the id of the SQL transaction that began last.
 type exchange struct {
 	request, answer string
-	ruled           bool // it is sent with a token whose rule is {"owner":"ann"}
+	ruled           bool // it is sent with a token that has ownerRule and senderRule
+
+	step  string // the header Kiss-Step
+	draft bool   // its first attempt may be a draft
 }
+
+// exchanged is the response of an exchange.
+type exchanged struct {
+	header http.Header
+	body   map[string]any
+}
+
+const (
+	ownerRule  = `doc/* read,create,update,delete {"owner":"ann"}`
+	senderRule = `doc/mail read,create,update {"from.id":"ann"}`
+)
 
 // largeCollection is the size of the collection "large", in which apply does not search by itself.
 const largeCollection = 2500
@@ -65,12 +79,23 @@ var documentExchanges = []exchange{
 	{request: `POST /v1/doc/large/delete {"filter":{"n":{"$lt":0}}}`, answer: `{"deleted":2}`},
 }
 
+// strictExchanges get other answers if a node writes them in a format before 8.
+var strictExchanges = []exchange{
+	{request: `PUT /v1/doc/mail/NAME {"from":{"id":"ann"},"to":[{"id":"bob"}]}`, answer: `{"revision":1}`, ruled: true},
+	{request: `PUT /v1/doc/mail/NAME {"from.id":"ann","from":{"id":"bob"}}`, answer: `{"error":"forbidden"}`, ruled: true},
+	{request: `PATCH /v1/doc/mail/NAME {"from.id":"ann","from":{"id":"bob"}}`, answer: `{"error":"forbidden"}`, ruled: true},
+	{request: `POST /v1/doc/mail {"from.id":"ann","from":{"id":"bob"}}`, answer: `{"error":"forbidden"}`, ruled: true},
+	{request: `POST /v1/doc/mail/update {"filter":{"$id":"NAME"},"unset":["to.id"]}`, answer: `{"error":"wrong_type"}`},
+}
+
 var sqlExchanges = []exchange{
 	{request: `POST /v1/sql/exec {"script":true,"sql":"CREATE TABLE NAME (id INTEGER PRIMARY KEY, parent REFERENCES NAME,` +
 		` r DEFAULT (random()), at DEFAULT (datetime('now','subsec'))); INSERT INTO NAME (id) VALUES (1)"}`},
 	{request: `POST /v1/sql/begin {"mode":"deferred","timeout_ms":60000}`},
 	{request: `POST /v1/sql/query {"transaction":"TX","sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1}]}`},
 	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO NAME (parent) VALUES (1)"}`, answer: `{"last_insert_id":2}`},
+	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"CREATE TEMP VIEW v AS SELECT id FROM NAME"}`},
+	{request: `POST /v1/sql/query {"transaction":"TX","sql":"SELECT max(id) AS id FROM v"}`, answer: `{"rows":[{"id":2}]}`},
 	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"SAVEPOINT s"}`},
 	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"DELETE FROM NAME"}`, answer: `{"rows_affected":2}`},
 	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"ROLLBACK TO s"}`},
@@ -80,6 +105,10 @@ var sqlExchanges = []exchange{
 	},
 	{request: `POST /v1/sql/commit {"transaction":"TX"}`},
 	{request: `POST /v1/sql/query {"sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1},{"id":2}]}`},
+	{ // This statement is slow, and runs in the lane.
+		request: `POST /v1/sql/exec {"sql":"INSERT INTO NAME (id) SELECT max(value) FROM generate_series(1, 100000)"}`,
+		answer:  `{"last_insert_id":100000}`,
+	},
 }
 
 // mixedKey is the API key of a mixedCluster.
@@ -97,7 +126,7 @@ type mixedCluster struct {
 
 // requestsDuringUpdate checks that each mixture of two versions, under a leader of either, answers
 // the requests of the older one. While a member is old, the older version must also read the
-// snapshots of the newer one.
+// snapshots and the SQL file of the newer one. An SQL transaction is open during every restart.
 func requestsDuringUpdate(t *testing.T, from, to tree) {
 	c := &mixedCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
 	for _, p := range c.nodes {
@@ -105,16 +134,19 @@ func requestsDuringUpdate(t *testing.T, from, to tree) {
 		p.environ = append(p.environ, "RUSTKISS_API_KEY="+mixedKey)
 	}
 	c.start()
-	rule := `doc/* read,create,update,delete {"owner":"ann"}`
-	c.token = strings.TrimSpace(c.command(t, from, c.nodes[0], "token", "--rule", rule))
+	c.token = strings.TrimSpace(c.command(t, from, c.nodes[0], "token", "--rule", ownerRule, "--rule", senderRule))
 	c.fill(t)
-	c.exchange(t, exchange{request: `POST /v1/sql/exec {"sql":"CREATE TABLE spanning (r DEFAULT (random()))"}`})
+	c.exchange(t, exchange{request: fmt.Sprintf(`POST /v1/sql/exec {"sql":%q}`, createDrafted)})
 	for i, p := range c.nodes {
-		c.exchange(t, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`})
-		c.exchange(t, exchange{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO spanning DEFAULT VALUES"}`})
+		next, last := c.nodes[(i+1)%len(c.nodes)], i == len(c.nodes)-1
+		tx := c.beginDrafted(t, next)
 		c.replace(p, to)
-		c.exchange(t, exchange{request: `POST /v1/sql/commit {"transaction":"TX"}`})
-		for _, leader := range []*Process{p, c.nodes[(i+1)%len(c.nodes)]} {
+		if last {
+			c.awaitFormat(t, p, from)
+		}
+		tx.moveTo(t, p)
+		tx.commit(t, p)
+		for _, leader := range []*Process{p, next} {
 			c.command(t, to, p, "cluster", "lead", leader.ID)
 			for range c.nodes {
 				c.round(t)
@@ -122,19 +154,43 @@ func requestsDuringUpdate(t *testing.T, from, to tree) {
 			c.command(t, from, c.nodes[len(c.nodes)-1], "verify")
 			c.command(t, to, p, "verify")
 		}
-		if i < len(c.nodes)-1 {
+		if !last {
 			c.rollBack(t, p, from)
+			c.exchange(t, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`})
+			c.exchange(t, exchange{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO drafted DEFAULT VALUES"}`})
 			c.replace(p, to)
+			c.exchange(t, exchange{request: `POST /v1/sql/commit {"transaction":"TX"}`})
 		}
 	}
+	c.checkNeverRebuilt(t)
 }
 
-// rollBack lets an updated node take a snapshot, and starts the older version on it.
+// awaitFormat waits until the cluster has switched to a record format whose snapshots the older version refuses.
+func (c *mixedCluster) awaitFormat(t *testing.T, p *Process, older tree) {
+	clienttest.WaitFor(t, "the next record format", func() error {
+		backup := filepath.Join(t.TempDir(), "backup")
+		c.command(t, older, p, "backup", backup)
+		refusal, err := exec.Command(older.program(), "inspect", backup).CombinedOutput()
+		if err == nil {
+			return errNotYet
+		}
+		t.Logf("the older version says: %s", refusal)
+		return nil
+	})
+}
+
+// rollBack starts the older version on what an updated node has written as the leader: a snapshot, and a log and an
+// SQL file that are ahead of it.
 func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
+	c.command(t, older, p, "cluster", "lead", p.ID)
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.command(t, older, p, "backup", backup)
-	c.command(t, older, p, "inspect", backup)
+	c.command(t, older, p, "restore", backup, "--data-dir", t.TempDir())
+	c.round(t)
+	tx := c.beginDrafted(t, p)
 	c.replace(p, older)
+	tx.moveTo(t, p)
+	tx.commit(t, p)
 	c.round(t)
 	c.command(t, older, p, "verify")
 }
@@ -159,12 +215,14 @@ func (c *mixedCluster) fill(t *testing.T) {
 	}
 }
 
-// round makes all exchanges. Consecutive rounds send each request to another node.
+// round makes all exchanges, and commits a draft. Consecutive rounds send each request to another node.
 func (c *mixedCluster) round(t *testing.T) {
 	c.rounds++
-	for i, e := range slices.Concat(documentExchanges, sqlExchanges) {
+	for i, e := range slices.Concat(documentExchanges, strictExchanges, sqlExchanges) {
 		c.exchangeWith(t, c.nodes[(c.rounds+i)%len(c.nodes)], e)
 	}
+	p := c.nodes[c.rounds%len(c.nodes)]
+	c.beginDrafted(t, p).commit(t, p)
 }
 
 func (c *mixedCluster) exchange(t *testing.T, e exchange) {
@@ -174,12 +232,19 @@ func (c *mixedCluster) exchange(t *testing.T, e exchange) {
 
 // exchangeWith sends a request to a node, and checks the answer. It repeats the request during an
 // election, but not if it is refused as overloaded, as those are that wait for the update.
-func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) {
+func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) exchanged {
 	t.Helper()
 	c.sent++
 	expand := strings.NewReplacer("NAME", fmt.Sprint("round", c.rounds), "TX", c.transaction).Replace
 	sender := *p.Client
 	sender.Header = http.Header{"Kiss-Min-Offset": {fmt.Sprint(c.offset)}, "Idempotency-Key": {fmt.Sprint(c.sent)}}
+	sender.Received = new(http.Header)
+	if e.step != "" {
+		sender.Header.Set("Kiss-Step", e.step)
+	}
+	if e.draft {
+		sender.Header.Set("Kiss-Drafts", "allow")
+	}
 	if e.ruled {
 		sender.Key = c.token
 	}
@@ -194,6 +259,7 @@ func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) {
 	clienttest.WaitFor(t, "a leader", func() error {
 		var offset uint64
 		offset, err = sender.Do(requestContext(t), method, path, body, &got)
+		sender.Header.Del("Kiss-Drafts")
 		c.offset = max(c.offset, offset)
 		if f, ok := errors.AsType[*Failure](err); ok && (f.Code == "no_leader" || f.Status == http.StatusGatewayTimeout) {
 			return err
@@ -212,4 +278,5 @@ func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) {
 	if path == "/v1/sql/begin" {
 		c.transaction = got["transaction"].(string)
 	}
+	return exchanged{*sender.Received, got}
 }
