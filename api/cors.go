@@ -15,7 +15,8 @@ var (
 	corsMaxAge        = []string{"600"}
 
 	corsAllowed = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, " +
-		"Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, X-Request-Id, *"}
+		"Last-Event-ID, Kiss-Cluster, Kiss-Min-Offset, " +
+		"Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, X-Request-Id, *"}
 	corsExposed = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, " +
 		"Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag"}
 )

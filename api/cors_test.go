@@ -58,7 +58,7 @@ func TestCORS(t *testing.T) {
 					t.Errorf("preflight of %s: %d %q", path, a.status, a.body)
 				}
 				check(a)
-				for _, name := range []string{"Authorization", "Content-Type", "Idempotency-Key", "Last-Event-ID", "Kiss-Min-Offset"} {
+				for _, name := range []string{"Authorization", "Content-Type", "Idempotency-Key", "Last-Event-ID", "Kiss-Cluster", "Kiss-Min-Offset"} {
 					if !strings.Contains(a.header.Get("Access-Control-Allow-Headers"), name) {
 						t.Errorf("preflight does not allow %s", name)
 					}

@@ -46,10 +46,10 @@ func TestStreamsBesideLargeWrites(t *testing.T) {
 	f.putDocuments("ann", 2, `{"owner":"ann"}`)
 	ann := ruled(t, nil, `doc/c read {"owner":"ann"}`)
 	streams := []*eventReader{
-		f.listen("/v1/stream?since=now", ann),
-		f.listen("/v1/stream?since=now&collection=c", ann),
-		f.listen("/v1/stream?since=now&collection=c", ruled(t, nil, `doc/c read {"owner":{"$ne":"bob"}}`)),
-		f.listen("/v1/stream?since=now&collection=c&filter="+url.QueryEscape(`{"owner":"ann"}`), headers{"X-API-Key": signingKey}),
+		f.listenNow("/v1/stream?since=now", ann),
+		f.listenNow("/v1/stream?since=now&collection=c", ann),
+		f.listenNow("/v1/stream?since=now&collection=c", ruled(t, nil, `doc/c read {"owner":{"$ne":"bob"}}`)),
+		f.listenNow("/v1/stream?since=now&collection=c&filter="+url.QueryEscape(`{"owner":"ann"}`), headers{"X-API-Key": signingKey}),
 	}
 	view, window := f.listen("/v1/stream?snapshot=1&collection=c", ann), f.listen("/v1/stream?snapshot=1&collection=c&limit=5", ann)
 	view.want("snapshot", "state_updated", "state_updated", "caught_up")
@@ -168,7 +168,7 @@ func TestScansAreCharged(t *testing.T) {
 	f = newFixtureOn(t, f.node, func(c *Config) { c.APIKey, c.Keepalive = signingKey, 5*time.Millisecond })
 	bearer = tokenOf(t, "stream", access.Rate{Requests: 1e6})
 	limiter, token := f.server.router.limiter, f.verify(bearer)
-	l := f.listen("/v1/stream?since=now&collection=c&filter="+url.QueryEscape(`{"$not":`+filter+`}`), bearer)
+	l := f.listenNow("/v1/stream?since=now&collection=c&filter="+url.QueryEscape(`{"$not":`+filter+`}`), bearer)
 	limiter.ChargeTime(token, access.Streams, time.Hour)
 	f.putDocuments("", 1, large)
 	for range 10 {
@@ -255,7 +255,7 @@ func TestRateOfStreams(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
 	bearer := tokenOf(t, "ann", access.Rate{Streams: 2})
-	first := f.listen("/v1/stream?since=now", bearer)
+	first := f.listenNow("/v1/stream?since=now", bearer)
 	f.listen("/v1/events?since=now", bearer)
 	if a := f.do("HEAD", "/v1/stream", "", bearer); a.status != http.StatusTooManyRequests {
 		t.Fatalf("a third stream: %d", a.status)
@@ -264,7 +264,7 @@ func TestRateOfStreams(t *testing.T) {
 	refused.want(t, 429, "rate_limited")
 	refused.contains(t, "rate.streams")
 	f.do("GET", "/v1/state/none", "", bearer).want(t, 404, "not_found")
-	f.listen("/v1/stream?since=now", tokenOf(t, "bob", access.Rate{Streams: 1}))
+	f.listenNow("/v1/stream?since=now", tokenOf(t, "bob", access.Rate{Streams: 1}))
 	first.close()
 	testenv.Until(t, func() bool { return f.do("HEAD", "/v1/stream", "", bearer).status == 200 })
 }

@@ -1669,6 +1669,9 @@ paths:
         position after everything that the cluster has belongs to another history: a gap says so, and the stream starts with the oldest
         event.
 
+        With `since=now`, the stream first sends its position as an `id` without an event. With `progress=1` that id is on `hello`, unless
+        the query has `strict`: then it precedes `hello`.
+
         If no leader is known or this node is behind, the stream answers 200 at once and waits. It breaks off after `wait_ms`, by default
         REQUEST_TIMEOUT_SECS, and when the node stops. Reconnect then, preferably to another node.
 
@@ -1682,7 +1685,7 @@ paths:
         With `snapshot=1` the stream is a view that is always right. It begins with `snapshot` (schema `Snapshot`): forget what you have.
         Then follow all items that the parameters select, as the usual events without an id, then `caught_up` with an id, then the changes.
         With a `Last-Event-ID` it resumes; where a `gap` would come, another `snapshot` does. Keys are shown as `state_updated`, vectors as
-        `vector_upserted`.
+        `vector_upserted`. A snapshot has no SQL rows: `tables` selects only later changes.
 
         With `limit`, the view has only the first documents of a collection, and each `state_updated` has their `position`. Changes come in
         groups without ids: deletions, updates by ascending position, and then `progress` with the offset at which the view equals a find.
@@ -1697,6 +1700,7 @@ paths:
           in: header
           description: Start after this offset. Overrides `since`.
           schema: {type: string}
+        - $ref: '#/components/parameters/StreamCluster'
         - name: lastEventId
           in: query
           description: The same as the header, for clients that cannot set one. The header overrides it.
@@ -1787,6 +1791,7 @@ paths:
         - name: Last-Event-ID
           in: header
           schema: {type: string}
+        - $ref: '#/components/parameters/StreamCluster'
         - name: lastEventId
           in: query
           description: The same as the header, for clients that cannot set one. The header overrides it.
@@ -2951,6 +2956,14 @@ components:
       in: path
       required: true
       schema: {$ref: '#/components/schemas/CollectionName'}
+    StreamCluster:
+      name: Kiss-Cluster
+      in: header
+      description: |
+        The cluster that the position came from, as the response header of this name gave it. A cluster that is neither that cluster nor
+        restored from it ignores the position and the minimum offset. It sends a `gap` with the reason `other_cluster` and then its oldest
+        event, or with `snapshot=1` a snapshot.
+      schema: {type: string}
     MinOffsetHeader:
       name: Kiss-Min-Offset
       in: header
@@ -4498,7 +4511,7 @@ components:
         from_offset: {$ref: '#/components/schemas/Uint64'}
         to_offset: {$ref: '#/components/schemas/Uint64'}
         dropped: {$ref: '#/components/schemas/Uint64'}
-        reason: {type: string, enum: [history_gone, restored]}
+        reason: {type: string, enum: [history_gone, restored, other_cluster]}
     Hello:
       type: object
       required: [cluster, node, head, oldest]

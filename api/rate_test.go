@@ -39,7 +39,7 @@ func TestRates(t *testing.T) {
 
 	// A stream is slowed down, stays alive, and leaves the requests of its bearer alone.
 	bearer := tokenOf(t, "stream", access.Rate{Bytes: 100})
-	l := f.listen("/v1/stream?since=now", bearer)
+	l := f.listenNow("/v1/stream?since=now", bearer)
 	f.do("PUT", "/v1/state/first", large, key)
 	for !strings.Contains(l.frame(), "first") {
 	}

@@ -13,16 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-const (
-	// frameBuffer is how many bytes of events are written at once.
-	frameBuffer = 32 << 10
-	// headTimeout limits one request for the leader's offset.
-	headTimeout = 5 * time.Second
-	// headBackoff is the pause between two such requests. A follower may have applied and
-	// sent an event that the leader is just applying, so an unknown offset must be
-	// confirmed.
-	headBackoff = 250 * time.Millisecond
-)
+// frameBuffer is how many bytes of events are written at once.
+const frameBuffer = 32 << 10
 
 // frameBuffers are shared by all streams, so that an idle one holds none.
 var frameBuffers = sync.Pool{New: func() any { return new([frameBuffer]byte) }}
@@ -88,94 +80,10 @@ func (s *stream) run(ctx context.Context, from streamStart, level node.Read) err
 	}
 }
 
-// open waits until the node has applied what the client requires, and moves to the
-// events after its position. If the stream must begin with a snapshot, that is left to run.
-func (s *stream) open(ctx context.Context, from streamStart, level node.Read) error {
-	wait, cancel := context.WithTimeout(ctx, level.Wait)
-	defer cancel()
-	var hello []byte
-	if s.progress {
-		hello = appendEvent(nil, "hello", helloData{s.source.ClusterID(), s.source.ID(), s.log.Head(), s.log.Oldest()})
-	}
-	if err := s.out.flush(hello); err != nil {
-		return err
-	}
-	if err := s.await(wait, level, from.snapshot || s.window != nil); err != nil || from.snapshot {
-		return err
-	}
-	if from.oldest {
-		from.after = s.log.Oldest() - 1
-	}
-	after, known, err := s.locate(wait, from.after)
-	if err != nil || !known && s.live || s.window != nil {
-		return err
-	}
-	if !known {
-		gap := event.Gap{From: 1, To: after}
-		s.gaps.Inc()
-		if err := s.out.flush(gap.SSE()); err != nil {
-			return err
-		}
-	}
-	if err := s.resumeTransaction(ctx, after); err != nil {
-		return err
-	}
-	s.catchingUp, s.target = s.progress, s.log.Head()
-	s.seek(after)
-	return s.reportCaughtUp()
-}
-
 // seek makes the stream continue after an offset.
 func (s *stream) seek(after uint64) {
 	s.events.Seek(after)
 	s.positioned = true
-}
-
-// await waits for the conditions of level, and keeps the connection alive. If the stream
-// reads the stores, it also waits until the node has replayed its log.
-func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) error {
-	for readsStores || level.Linearizable || level.MinOffset > s.log.Head() {
-		level.Wait = max(min(s.out.untilKeepalive(), headTimeout), time.Millisecond)
-		wait, cancel := context.WithTimeout(ctx, level.Wait)
-		err := s.source.Await(wait, level)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if err := s.out.sleep(ctx, headBackoff); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// locate returns the offset after which the stream starts. If this node has not reached
-// after yet, it asks the leader. If the leader has not reached it either, the offset
-// belongs to another history, and the stream starts with the oldest event.
-func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known bool, err error) {
-	for misses := 0; after > s.log.Head(); {
-		wait, cancel := context.WithTimeout(ctx, headTimeout)
-		head, err := s.source.LeaderHead(wait)
-		cancel()
-		if err == nil && head < after {
-			misses++
-		}
-		if misses == 2 {
-			return s.log.Oldest() - 1, false, nil
-		}
-		if err := s.out.sleep(ctx, headBackoff); err != nil {
-			return 0, false, err
-		}
-	}
-	return after, true, nil
-}
-
-// resumeTransaction notes if the client resumes inside a transaction, whose end must then be marked.
-func (s *stream) resumeTransaction(ctx context.Context, after uint64) (err error) {
-	if s.tx.enabled {
-		s.tx.last, err = s.log.TransactionEnd(ctx, after)
-	}
-	return err
 }
 
 // snapshot returns what the filter selects now, of what the bearer may read.

@@ -150,7 +150,9 @@ func (s *headerHook) WriteHeader(status int) {
 }
 
 func (s *headerHook) Write(b []byte) (int, error) {
-	defer s.end()
+	if strings.HasPrefix(string(b), "event: ") {
+		defer s.end()
+	}
 	return s.ResponseRecorder.Write(b)
 }
 
@@ -182,7 +184,7 @@ func TestStreamStart(t *testing.T) {
 			l.close()
 		}
 	}
-	now := f.listen("/v1/stream?since=now", nil)
+	now := f.listenNow("/v1/stream?since=now", nil)
 	at3 := f.listen("/v1/stream?since=3", nil)
 	f.put("/v1/state/k", `{"value":1}`)
 	now.want("state_updated:4")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -224,45 +223,4 @@ func parseContentFilter(q query, l *limits) ([]byte, error) {
 		}
 	}
 	return where, l.json.CheckSize("filter", where)
-}
-
-// streamStart is where a stream begins.
-type streamStart struct {
-	after    uint64
-	now      bool // after the newest event
-	oldest   bool // at the oldest event
-	snapshot bool // with a snapshot
-}
-
-// parseStart returns the position from Last-Event-ID, or lastEventId for clients that
-// cannot set headers, or since. An id that is not a number is ignored: browsers resend
-// the last id that any server has sent, and could not recover from an error.
-//
-// A live stream resumes from an id too, and otherwise starts with a snapshot.
-func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
-	since, given := q.get("since")
-	from := streamStart{snapshot: live}
-	switch {
-	case live && given:
-		return streamStart{}, fault.New(fault.InvalidArgument,
-			"since cannot be combined with snapshot=1: the stream starts with all current data")
-	case since == "now":
-		from.now = true
-	case since == "oldest":
-		from.oldest = true
-	case given:
-		after, err := parseUint("since", since)
-		if err != nil {
-			return streamStart{}, fault.New(fault.InvalidArgument,
-				"since must be an offset, now or oldest, not %q", wire.Clip(since))
-		}
-		from.after = after
-	}
-	inQuery, _ := q.get("lastEventId")
-	for _, last := range []string{r.Header.Get("Last-Event-ID"), inQuery} {
-		if id, err := strconv.ParseUint(last, 10, 64); err == nil {
-			return streamStart{after: id}, nil
-		}
-	}
-	return from, nil
 }

@@ -8,16 +8,17 @@ import time
 
 import requests
 
-last = "0"  # store this to resume after a restart of the program
+last, cluster = "0", ""  # store these to resume after a restart of the program
 while True:
     try:
+        position = {"Last-Event-ID": last, "Kiss-Cluster": cluster}
         # Nodes send a keepalive every 15 seconds, so a minute of silence means a failure.
-        with requests.get(sys.argv[1], headers={"Last-Event-ID": last}, stream=True, timeout=60) as stream:
+        with requests.get(sys.argv[1], headers=position, stream=True, timeout=60) as stream:
             stream.raise_for_status()
             for line in stream.iter_lines():
                 name, _, value = line.decode().partition(": ")
                 if name == "id":
-                    last = value
+                    last, cluster = value, stream.headers.get("Kiss-Cluster", "")
                 elif name == "data":
                     print(last, value, flush=True)
     except requests.RequestException as error:

@@ -156,8 +156,9 @@ func (b *Batch) undecided() (offset uint64, ok bool) {
 
 // Gap reports that this node cannot provide the events from From to To.
 type Gap struct {
-	From, To uint64
-	Restored bool // From precedes the restore of a backup, which may have undone later events
+	From, To     uint64
+	Restored     bool // From precedes the restore of a backup, which may have undone later events
+	OtherCluster bool // the reader's position came from an unrelated cluster
 }
 
 // Dropped returns the number of missing events.

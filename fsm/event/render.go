@@ -267,8 +267,17 @@ func (g *Gap) SSE() []byte {
 	dst = strconv.AppendUint(dst, g.To, 10)
 	dst = append(dst, `,"dropped":`...)
 	dst = strconv.AppendUint(dst, g.Dropped(), 10)
-	if g.Restored {
-		return append(dst, ",\"reason\":\"restored\"}\n\n"...)
+	dst = append(dst, `,"reason":`...)
+	dst = strconv.AppendQuote(dst, g.reason())
+	return append(dst, "}\n\n"...)
+}
+
+func (g *Gap) reason() string {
+	switch {
+	case g.OtherCluster:
+		return "other_cluster"
+	case g.Restored:
+		return "restored"
 	}
-	return append(dst, ",\"reason\":\"history_gone\"}\n\n"...)
+	return "history_gone"
 }

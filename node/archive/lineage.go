@@ -29,6 +29,11 @@ func DescendantID(parent string, offset uint64) string {
 	return fmt.Sprintf("%x%08.8s%014x", random, parent, offset%(1<<56))
 }
 
+// RestoredFrom reports whether the cluster id was restored from a backup of the cluster parent.
+func RestoredFrom(id, parent string) bool {
+	return len(id) == idDigits && strings.HasPrefix(parent, id[parentAt:offsetAt])
+}
+
 // Cluster summarizes the backups of one cluster in a repository.
 type Cluster struct {
 	ID          string
@@ -41,7 +46,7 @@ type Cluster struct {
 
 // continues reports whether c was restored from parent, and parent has no later changes.
 func (c *Cluster) continues(parent *Cluster) bool {
-	if len(c.ID) != idDigits || c == parent || !strings.HasPrefix(parent.ID, c.ID[parentAt:offsetAt]) {
+	if c == parent || !RestoredFrom(c.ID, parent.ID) {
 		return false
 	}
 	offset, err := strconv.ParseUint(c.ID[offsetAt:], 16, 64)

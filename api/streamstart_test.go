@@ -1,0 +1,67 @@
+package api
+
+import (
+	"strings"
+	"testing"
+)
+
+// wantPosition checks that the next frame is an id without an event.
+func (l *eventReader) wantPosition(id string) {
+	l.f.t.Helper()
+	if got, want := l.frame(), "id: "+id+"\n\n"; got != want {
+		l.f.t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+// listenNow opens a stream whose path has since=now, and skips its position.
+func (f *fixture) listenNow(path string, with headers) *eventReader {
+	f.t.Helper()
+	l := f.listen(path, with)
+	l.wantPosition(l.header.Get("Kiss-Offset"))
+	return l
+}
+
+func TestStreamNowSendsItsPosition(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	for _, id := range []string{"0", "1"} {
+		f.listen("/v1/stream?since=now&progress=1", nil).want("hello:"+id, "caught_up")
+		f.listen("/v1/stream?since=now", nil).wantPosition(id)
+		f.listen("/v1/events?since=now&min_offset=9", nil).wantPosition(id)
+
+		javascript := f.listen("/v1/stream?strict=1&since=now&progress=1", nil)
+		javascript.wantPosition(id)
+		if got := javascript.frame(); !strings.HasPrefix(got, "event: hello\ndata: ") {
+			t.Errorf("released JavaScript clients would yield %q", got)
+		}
+		f.put("/v1/state/k", `{"value":1}`)
+	}
+	f.listen("/v1/stream?since=now", headers{"Last-Event-ID": "0"}).want("state_updated:1")
+}
+
+func TestStreamFromAnotherCluster(t *testing.T) {
+	t.Parallel()
+	f := newFixtureOn(t, openNode(t, 4), nil)
+	for range 5 {
+		f.put("/v1/doc/c/1", `{}`)
+	}
+	own := headers{"Kiss-Cluster": f.get("/v1/doc/c/1").header.Get("Kiss-Cluster")}
+	other := headers{"Kiss-Cluster": strings.Repeat("a", 32)}
+	const gap = "event: gap\nid: 1\n" + `data: {"from_offset":1,"to_offset":1,"dropped":1,"reason":"other_cluster"}` + "\n\n"
+	for _, query := range []string{"since=3", "since=0", "since=5", "since=now&lastEventId=3", "since=99&min_offset=99"} {
+		l := f.listen("/v1/stream?"+query, other)
+		if got := l.frame(); got != gap {
+			t.Fatalf("%s: got %q, want %q", query, got, gap)
+		}
+		l.want("state_updated:2")
+	}
+	for _, query := range []string{"lastEventId=3", "lastEventId=99&min_offset=99", "lastEventId=3&limit=1"} {
+		f.listen("/v1/stream?snapshot=1&collection=c&"+query, other).want("snapshot", "state_updated", "caught_up:5")
+	}
+	f.listen("/v1/stream?since=3", own).want("state_updated:4")
+	f.listen("/v1/stream?snapshot=1&lastEventId=3", own).want("state_updated:4")
+
+	// These streams have no position that could belong to another cluster.
+	f.listen("/v1/stream?since=oldest", other).want("state_updated:2")
+	f.listen("/v1/stream?since=now&progress=1", other).want("hello:5", "caught_up")
+}
