@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"sync/atomic"
 	"testing"
 
@@ -69,14 +67,7 @@ func TestEventSourceLosesItsNode(t *testing.T) {
 func startStreamProxy(t *testing.T, upstream *atomic.Pointer[Process]) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") })
-	mux.Handle("/v1/stream", &httputil.ReverseProxy{
-		Rewrite: func(r *httputil.ProxyRequest) {
-			target, _ := url.Parse(upstream.Load().URL) // the URL of a node is valid
-			r.SetURL(target)
-		},
-		// An EventSource would give up after a 502.
-		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
-	})
+	mux.Handle("/v1/stream", proxyTo(upstream))
 	proxy := httptest.NewUnstartedServer(mux)
 	proxy.EnableHTTP2 = true
 	proxy.StartTLS()

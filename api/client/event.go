@@ -24,7 +24,8 @@ const (
 
 	// Gap reports that the events from Event.From to Event.Offset are no longer retained. A
 	// consumer that derives state from events must read the store again. The stream
-	// continues after the gap.
+	// continues after the gap. Event.Reason is "history_gone", "restored", or "other_cluster"
+	// if the position came from an unrelated cluster; the offsets then start over.
 	Gap = "gap"
 	// Progress reports that the stream has passed Event.Offset, counting events that were
 	// not selected. It is sent if Events.Progress is set, and at the end of a snapshot.
@@ -62,6 +63,8 @@ type Event struct {
 	Rows     []RowChange // of SQLExecuted: the changed rows
 	MoreRows bool        // Rows is truncated to the first 1,000
 	Tables   []string    // all changed tables; nil = unknown, if a node of version 0.1 wrote the event
+
+	Cluster string // the cluster that Offset belongs to; pass it as Events.Cluster to resume
 
 	Raw json.RawMessage // the complete event as the node sent it; the same on every node
 
@@ -149,13 +152,14 @@ func decodeEvent(f *frame) (Event, error) {
 // decodeGap decodes a gap frame.
 func decodeGap(f *frame) (Event, error) {
 	var w struct {
-		From uint64 `json:"from_offset"`
-		To   uint64 `json:"to_offset"`
+		From   uint64 `json:"from_offset"`
+		To     uint64 `json:"to_offset"`
+		Reason string `json:"reason"`
 	}
 	if err := json.Unmarshal(f.data, &w); err != nil {
 		return Event{}, fmt.Errorf("%w: gap %d: %w", errFrame, f.id, err)
 	}
-	return Event{Type: Gap, Offset: w.To, From: w.From, Raw: f.data}, nil
+	return Event{Type: Gap, Offset: w.To, From: w.From, Reason: w.Reason, Raw: f.data}, nil
 }
 
 // decodeProgress decodes a progress, caught_up or snapshot frame.

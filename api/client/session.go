@@ -33,3 +33,9 @@ func (s *session) highest() uint64 {
 	defer s.mu.Unlock()
 	return s.offset
 }
+
+func (s *session) clusterID() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cluster
+}

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -20,11 +22,14 @@ var (
 	errIdle = errors.New("the stream was silent for too long")
 	// errReopen ends a connection without marking its node as failed.
 	errReopen = errors.New("the stream must be opened again")
+	// errNoCluster ends a connection whose offsets could belong to any cluster.
+	errNoCluster = errors.New("the node has not joined a cluster yet")
 )
 
 // Events selects the events of a stream. The zero value selects all.
 type Events struct {
 	After      uint64   // offset after which the stream starts, or Now or Oldest
+	Cluster    string   // the Event.Cluster that was stored with After; empty = the last cluster that the client saw
 	Types      []string // nil = all
 	KeyPrefix  string
 	Collection string   // of documents or vectors
@@ -51,11 +56,11 @@ func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 // Stream iterates over the changes of the store in order, until ctx is done or the loop
 // exits:
 //
-//	for event, err := range c.Stream(ctx, client.Events{After: last}) {
+//	for event, err := range c.Stream(ctx, client.Events{After: last, Cluster: cluster}) {
 //		if err != nil {
 //			return err
 //		}
-//		last = event.Offset // store it together with the event's effects
+//		last, cluster = event.Offset, event.Cluster // store them together with the event's effects
 //	}
 //
 // If a node fails, the stream resumes on another after the last event, without losing or
@@ -64,7 +69,10 @@ func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 // that every node would return, or [ErrRateLimited] if it cannot be opened within Config.RetryFor.
 func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		s := &stream{Client: c, want: want, position: want.After, yield: yield}
+		s := &stream{Client: c, want: want, position: want.After, cluster: want.Cluster, yield: yield}
+		if want.Cluster == "" && want.After != 0 {
+			s.cluster = c.session.clusterID()
+		}
 		if err := s.run(ctx); err != nil && !errors.Is(err, errStopped) {
 			yield(Event{}, err)
 		}
@@ -78,8 +86,11 @@ type stream struct {
 	position uint64 // offset of the last event yielded, or Now or Oldest; 0 = a snapshot is due, if requested
 	yield    func(Event, error) bool
 
-	cluster, grants string // of the last connection
-	txEnd           uint64 // last offset of the newest transaction on this connection
+	cluster   string // the cluster that position belongs to; empty = unknown
+	gapDue    bool   // the position was of an unrelated cluster, and the consumer does not know yet
+	connected bool   // a node has accepted the stream
+	grants    string // what the credential of the last connection allowed
+	txEnd     uint64 // last offset of the newest transaction on this connection
 }
 
 // errStopped unwinds an iterator after its consumer has left the loop.
@@ -113,7 +124,7 @@ func (s *stream) run(ctx context.Context) error {
 		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.canFailOver()) {
 			return k.finalError(ctx, err)
 		}
-		if errors.Is(err, ErrRateLimited) && s.cluster == "" && time.Now().After(openBy) {
+		if errors.Is(err, ErrRateLimited) && !s.connected && time.Now().After(openBy) {
 			return err
 		}
 		if !sleep(ctx, k.backoff(err, healthy)) {
@@ -187,6 +198,7 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 		}
 	}()
 
+	minOffset := s.requiredOffset()
 	r, err := s.request()
 	if err != nil {
 		return err
@@ -206,7 +218,12 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 			return fmt.Errorf("the stream of %s: %w", e.url, err)
 		}
 		idle.Stop() // time spent in the consumer's loop is not idle time
-		if err := s.deliver(f); err != nil {
+		if f.event == "hello" {
+			err = s.greeted(f, res.Header.Get("Kiss-Cluster"), minOffset)
+		} else {
+			err = s.deliver(f)
+		}
+		if err != nil {
 			return err
 		}
 		idle.Reset(s.idleTimeout())
@@ -233,16 +250,66 @@ func (s *stream) opened(e *endpoint, res *http.Response) error {
 		s.core.nodes.markUp(e, head.node, head.header.Get("Kiss-Cluster"))
 	}
 	if s.position == Now {
-		s.position = head.offset // pin Now, so that a reconnect resumes here
+		s.position, s.cluster = head.offset, head.header.Get("Kiss-Cluster") // a reconnect resumes here
 	}
-	cluster, granted := head.header.Get("Kiss-Cluster"), grants(res.Request.Header.Get("Authorization"))
-	changed := s.cluster != "" && (cluster != s.cluster || granted != s.grants)
-	s.cluster, s.grants = cluster, granted
+	granted := grants(res.Request.Header.Get("Authorization"))
+	changed := s.connected && granted != s.grants
+	s.connected, s.grants = true, granted
 	if changed && s.want.Snapshot && s.position != 0 {
-		s.position = 0 // the last snapshot came from another cluster or other grants
+		s.position = 0 // the last snapshot was taken with other grants
 		return errReopen
 	}
 	return nil
+}
+
+// greeted handles the hello of a connection that was opened with minOffset. The client compares
+// the clusters itself, because older nodes ignore the request header Kiss-Cluster.
+func (s *stream) greeted(f *frame, cluster string, minOffset uint64) error {
+	var hello struct {
+		Cluster string `json:"cluster"`
+		Oldest  uint64 `json:"oldest"`
+	}
+	if err := json.Unmarshal(f.data, &hello); err != nil {
+		return fmt.Errorf("%w: hello: %w", errFrame, err)
+	}
+	if cluster = cmp.Or(cluster, hello.Cluster); cluster == "" {
+		return errNoCluster
+	}
+	s.session.observe(cluster, 0)
+	resumes := s.resumesIn(cluster)
+	s.cluster = cluster
+	switch {
+	case !resumes:
+		s.position, s.gapDue = 0, !s.want.Snapshot
+		return errReopen
+	case s.requiredOffset() < minOffset:
+		return errReopen // the node would wait for an offset of another cluster
+	case s.gapDue:
+		return s.deliver(otherClusterGap(hello.Oldest - 1))
+	}
+	return nil
+}
+
+// resumesIn reports whether the position is valid in cluster. A restored successor reports its own gap.
+func (s *stream) resumesIn(cluster string) bool {
+	switch {
+	case s.cluster == "" || s.cluster == cluster:
+		return true
+	case s.want.Snapshot:
+		return s.position == 0
+	}
+	return s.gapDue || s.position == Oldest || restoredFrom(cluster, s.cluster)
+}
+
+// restoredFrom reports whether cluster was restored from parent, whose first digits its id then contains.
+func restoredFrom(cluster, parent string) bool {
+	return len(cluster) == 32 && strings.HasPrefix(parent, cluster[10:18])
+}
+
+// otherClusterGap returns the gap with which a node answers a position of an unrelated cluster.
+func otherClusterGap(to uint64) *frame {
+	data := fmt.Appendf(nil, `{"from_offset":1,"to_offset":%d,"dropped":%[1]d,"reason":"other_cluster"}`, to)
+	return &frame{event: Gap, id: to, hasID: true, data: data}
 }
 
 // deliver advances the position past f and yields its event, if the consumer wants it.
@@ -250,8 +317,6 @@ func (s *stream) deliver(f *frame) error {
 	var e Event
 	var err error
 	switch f.event {
-	case "hello":
-		return nil
 	case "expired":
 		if s.core.cfg.Token != nil {
 			return errReopen
@@ -266,6 +331,10 @@ func (s *stream) deliver(f *frame) error {
 		e, err = decodeProgress(f)
 		e.Type = Snapshot
 	case Gap:
+		if f.id == s.position && !s.gapDue {
+			return nil // otherClusterGap has covered it
+		}
+		s.gapDue = false
 		e, err = decodeGap(f)
 	default:
 		grouped := s.want.ordered() && (f.event == StateUpdated || f.event == StateDeleted)
@@ -286,6 +355,7 @@ func (s *stream) deliver(f *frame) error {
 	case f.hasID || e.Type == Progress:
 		s.position = e.Offset
 	}
+	e.Cluster = s.cluster
 	s.txEnd = max(s.txEnd, e.Tx[1])
 	s.session.observe(s.cluster, e.Offset)
 	if e.Type == Progress && !s.want.Progress && !e.endsSnapshot && !s.want.ordered() {

@@ -124,19 +124,21 @@ export class Editor {
     const db = session.background.with({ signal, retry_ms: 60_000 });
     let seen = before || db.offset;
     for await (const { type, offset, data } of db.stream({ ...entry.selection, since: seen })) {
-      if (offset <= seen || (type !== 'gap' && !entry.concerns(data))) continue;
+      if (type !== 'gap' && (offset <= seen || !entry.concerns(data))) continue;
       await this.#saving;
       seen = db.offset;
       const base = this.#base;
       const now = await entry.read(db);
-      if (base === this.#base) this.#observe(now); // otherwise a save has overtaken the read
+      if (base !== this.#base) continue; // a save has overtaken the read
+      this.#observe(now, data.reason === 'other_cluster');
     }
   }
 
   /** Shows the stored version, unless it would replace edits.
-   *  @param {Stored | undefined} now */
-  #observe(now) {
-    if ((now?.revision ?? 0) === this.#base) { // only its expiry may have changed
+   *  @param {Stored | undefined} now
+   *  @param {boolean} [otherCluster] it is from another cluster, so an equal revision means nothing */
+  #observe(now, otherCluster) {
+    if ((now?.revision ?? 0) === this.#base && !(now && otherCluster)) { // only its expiry may have changed
       if ((now?.expires_at_ms ?? 0) !== (this.#stored?.expires_at_ms ?? 0)) this.#owner.changed(now);
       this.#rebase(now);
     } else if (!this.#edited) {

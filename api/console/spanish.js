@@ -168,6 +168,8 @@ export const spanish = {
   '{count} waiting': '{count} en espera',
   'Changes: {count} · {rate} per second': 'Cambios: {count} · {rate} por segundo',
   '{count} changes are no longer kept': '{count} cambios ya no se conservan',
+  'Later changes are from another cluster': 'Los cambios posteriores son de otro clúster',
+  'The cluster was restored from a backup': 'El clúster se restauró desde una copia de seguridad',
   'Tables': 'Tablas',
   'SQL statement': 'Sentencia SQL',
   'Running …': 'En curso …',

@@ -528,13 +528,13 @@ export class KissVDB {
     /**
      * Yields the changes of the store in order, until the loop exits:
      *
-     *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
+     *     for await (const event of db.stream({ since: last, cluster, key_prefix: 'job:' })) {
      *       ...
-     *       last = event.offset;
+     *       [last, cluster] = [event.offset, event.cluster];
      *     }
      *
      * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
-     * to its offset are no longer retained.
+     * to its offset are no longer retained, or that the position came from another cluster.
      *
      * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
      * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
@@ -646,6 +646,10 @@ export type Start = {
      */
     since?: number | "now" | "oldest" | undefined;
     /**
+     * the cluster that was stored with `since`; by default the last that the client saw
+     */
+    cluster?: string | undefined;
+    /**
      * start with the current state of the selected items
      */
     snapshot?: boolean | undefined;
@@ -663,6 +667,10 @@ export type Event = {
      * its position in the stream
      */
     offset: number;
+    /**
+     * the cluster that the offset belongs to; every event of a stream has it
+     */
+    cluster?: string | undefined;
     /**
      * as described in docs/STREAM.md; see also RowChange
      */

@@ -2554,6 +2554,8 @@ const STREAM_CHECK_INTERVAL = 5_000;
 const IDLE_TIMEOUT = 25_000;
 
 const IDLE = new Error('the node was silent for too long');
+/** Ends a connection without marking its node as failed. */
+const REOPEN = new Error('the stream must be opened again');
 
 /**
  * @typedef {object} Selection selects the events of a stream; by default all
@@ -2567,6 +2569,7 @@ const IDLE = new Error('the node was silent for too long');
 /**
  * @typedef {object} Start
  * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
+ * @property {string} [cluster] the cluster that was stored with `since`; by default the last that the client saw
  * @property {boolean} [snapshot] start with the current state of the selected items
  * @property {boolean} [progress] also yield the position while no event is selected
  */
@@ -2575,6 +2578,7 @@ const IDLE = new Error('the node was silent for too long');
  * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  * @property {string} type
  * @property {number} offset its position in the stream
+ * @property {string} [cluster] the cluster that the offset belongs to; every event of a stream has it
  * @property {any} data as described in docs/STREAM.md; see also RowChange
  * @property {number} [ts_ms]
  * @property {[number, number]} [tx] the first and last offset of its transaction
@@ -2583,58 +2587,136 @@ const IDLE = new Error('the node was silent for too long');
 /** Implements `KissVDB.stream`.
  *  @type {(caller: Caller, options: Selection & Start) => AsyncGenerator<Event, void>} */
 async function* streamEvents(caller, options) {
-  const { since, snapshot, progress, ...selection } = checkValues(options);
-  /** @type {string | undefined} The cluster and the grants of the last connection. */
-  let scope;
-  /** The offset of the last event; undefined = a snapshot is due. */
-  let at = since ?? (snapshot ? undefined : 0);
+  const { since, cluster, snapshot, progress, ...selection } = checkValues(options);
+  const { session } = caller, lastSeen = since ? session.cluster : undefined;
+  const cursor = new StreamCursor({ since, snapshot, cluster: cluster || lastSeen || '' });
   const openBy = Date.now() + (caller.options.retry_ms ?? 0);
-  for (let retry = caller.retryPolicy(), from = at; ; from = at) {
-    const start = snapshot ? { snapshot: 1, lastEventId: at } : { since: at };
+  for (let retry = caller.retryPolicy(); ;) {
+    const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
     const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
     // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
     // report the position only after 15 s, but at once on a new connection.
     let txEnd = 0;
-    const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
+    const idleTimeout = () => (snapshot && Number(cursor.at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
-      const response = await caller.attempt(connection, request, fetchStream), before = scope;
-      if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
-      scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
-      if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data
-        at = undefined;
-        await response.body?.cancel();
-        continue;
-      }
-      for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
-        if (event === 'expired') {
+      const response = await caller.attempt(connection, request, fetchStream);
+      cursor.opened(response.headers, request.init.headers.get('Authorization') ?? '');
+      for await (const frame of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
+        if (frame.event === 'expired') {
           const renewed = typeof caller.options.key === 'function';
           throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
         }
-        const payload = caller.parse(data), change = 'type' in payload; // otherwise a control frame
-        const offset = payload.to_offset ?? payload.head ?? payload.offset, loading = at === undefined;
-        const position = event === 'caught_up' || event === 'progress';
-        if (event === 'snapshot') {
-          at = undefined;
-        } else if (id || position) {
-          at = offset;
-        } else if (!snapshot || !change) {
-          continue; // hello, or a control frame of a newer server
+        const loading = cursor.at === undefined, event = cursor.advance(frame, caller.parse(frame.data));
+        if (!event) continue;
+        event.cluster = cursor.cluster;
+        txEnd = event.tx?.[1] ?? txEnd;
+        // A read after an event reflects it.
+        if (!session.cluster || session.cluster === event.cluster) {
+          session.offset = Math.max(session.offset, event.offset);
         }
-        txEnd = payload.tx?.[1] ?? txEnd;
-        caller.session.offset = Math.max(caller.session.offset, offset); // a read after an event reflects it
-        if (!position || progress || loading) yield change ? payload : { type: event, offset, data: payload };
+        if (progress || loading || (event.type !== 'caught_up' && event.type !== 'progress')) yield event;
       }
       throw new Error('the stream has ended');
     } catch (error) {
-      if (error instanceof KissVDBError && error.code === 'rate_limited' && !scope && Date.now() > openBy) throw error;
-      if (at !== from) retry = caller.retryPolicy(); // the connection worked: reset the backoff
+      if (error === REOPEN) continue;
+      const limited = error instanceof KissVDBError && error.code === 'rate_limited';
+      if (limited && !cursor.connected && Date.now() > openBy) throw error;
+      if (cursor.at !== from) retry = caller.retryPolicy(); // the connection worked: reset the backoff
       if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
     } finally {
       connection.close();
     }
   }
 }
+
+/** The position of a stream, across reconnects. */
+class StreamCursor {
+  #snapshot;
+  /** The position was of an unrelated cluster, and the consumer does not know yet. */
+  #gapDue = false;
+  /** The cluster that the last connection named in its header. */
+  #responder = '';
+  /** What the credential of the last connection allowed. */
+  #grants = '';
+  /** The grants have changed since the last snapshot. */
+  #outdated = false;
+  /** A node has accepted the stream. */
+  connected = false;
+
+  /** @param {Start} start */
+  constructor({ since, cluster, snapshot }) {
+    /** The offset of the last event; undefined = a snapshot is due. */
+    this.at = since ?? (snapshot ? undefined : 0);
+    /** The cluster that the offset belongs to, if it is known. */
+    this.cluster = cluster;
+    this.#snapshot = snapshot;
+  }
+
+  /** Records the response header and the credential of a new connection.
+   *  @type {(headers: Headers, credential: string) => void} */
+  opened(headers, credential) {
+    this.#responder = headers.get('Kiss-Cluster') ?? '';
+    if (this.at === 'now') { // a reconnect resumes here
+      this.at = Number(headers.get('Kiss-Offset'));
+      this.cluster = this.#responder;
+    }
+    const granted = grants(credential);
+    this.#outdated ||= this.connected && granted !== this.#grants;
+    this.#grants = granted;
+    this.connected = true;
+  }
+
+  /** Advances past a frame, and returns its event unless it is to be skipped.
+   *  @type {(frame: Record<string, string>, data: any) => Event | undefined} */
+  advance({ event: type, id }, data) {
+    if (type === 'hello') return this.#greeted(data);
+    const offset = data.to_offset ?? data.head ?? data.offset, change = 'type' in data;
+    if (type === 'gap' && offset === this.at) return undefined; // the gap of #greeted has covered it
+    if (type === 'snapshot') {
+      this.at = undefined;
+      this.#outdated = false;
+    } else if (id || type === 'caught_up' || type === 'progress') {
+      this.at = offset;
+    } else if (!this.#snapshot || !change) {
+      return undefined; // a control frame of a newer server
+    }
+    return change ? data : { type, offset, data };
+  }
+
+  /** Checks the cluster of a connection, and returns the gap that is due, if any. The client compares the clusters
+   *  itself: older nodes ignore the request header Kiss-Cluster, and it would cost a CORS preflight.
+   *  @type {(hello: {cluster: string, oldest: number}) => Event | undefined} */
+  #greeted(hello) {
+    const cluster = this.#responder || hello.cluster;
+    if (!cluster) throw new Error('the node has not joined a cluster yet');
+    const resumes = this.#resumesIn(cluster);
+    this.cluster = cluster;
+    if (!resumes) {
+      this.at = this.#snapshot ? undefined : 0;
+      this.#gapDue = !this.#snapshot;
+      throw REOPEN;
+    }
+    if (!this.#gapDue) return undefined;
+    const offset = hello.oldest - 1;
+    this.at = offset;
+    this.#gapDue = false;
+    const data = { from_offset: 1, to_offset: offset, dropped: offset, reason: 'other_cluster' };
+    return { type: 'gap', offset, data };
+  }
+
+  /** Returns whether the position is valid in a cluster. A restored successor reports its own gap.
+   *  @type {(cluster: string) => boolean} */
+  #resumesIn(cluster) {
+    const origin = this.cluster || cluster;
+    if (this.#snapshot) return this.at === undefined || (origin === cluster && !this.#outdated);
+    return origin === cluster || this.#gapDue || this.at === 'oldest' || restoredFrom(cluster, origin);
+  }
+}
+
+/** Returns whether a cluster was restored from a parent, whose first digits its id then contains.
+ *  @type {(cluster: string, parent: string) => boolean} */
+function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.startsWith(cluster.slice(10, 18)); }
 
 /** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
  *  that a renewal changes.
@@ -3129,13 +3211,13 @@ export class KissVDB {
   /**
    * Yields the changes of the store in order, until the loop exits:
    *
-   *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
+   *     for await (const event of db.stream({ since: last, cluster, key_prefix: 'job:' })) {
    *       ...
-   *       last = event.offset;
+   *       [last, cluster] = [event.offset, event.cluster];
    *     }
    *
    * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
-   * to its offset are no longer retained.
+   * to its offset are no longer retained, or that the position came from another cluster.
    *
    * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
    * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants

@@ -113,13 +113,18 @@ async function head() {
   return session.background.offset;
 }
 
+/** @param {{reason: string, dropped: number}} gap */
+function describeGap({ reason, dropped }) {
+  if (reason === 'other_cluster') return t('Later changes are from another cluster');
+  if (reason === 'restored') return t('The cluster was restored from a backup');
+  return t('{count} changes are no longer kept', { count: dropped });
+}
+
 /** @param {Event} event */
 function row(event) {
   const { type, offset, ts_ms, data } = event;
   const gap = type === 'gap';
-  const name = gap
-    ? t('{count} changes are no longer kept', { count: data.dropped })
-    : data.key ?? [data.collection, data.id].filter(Boolean).join('/') ?? '';
+  const name = gap ? describeGap(data) : data.key ?? [data.collection, data.id].filter(Boolean).join('/') ?? '';
   const kind = gap ? 'gap' : type.endsWith('deleted') ? 'deleted' : type.split('_')[0];
   const content = data.value ?? data.meta ??
     (type === 'sql_executed' ? data.tables

@@ -14,6 +14,7 @@ import (
 type Watch struct {
 	Prefix     string     `arg:"" optional:"" help:"Only keys that begin with this."`
 	Since      string     `placeholder:"OFFSET" help:"Begin after this offset; also now or oldest. Without it, the last 10 changes come first."`
+	Cluster    string     `placeholder:"ID" help:"With --since: the cluster that the offset came from. Another cluster begins with a gap."`
 	Types      []string   `placeholder:"TYPE" help:"Only events of these types, such as state_updated."`
 	Collection string     `placeholder:"NAME" help:"Only documents and vectors of this collection."`
 	Filter     string     `placeholder:"JSON" help:"With --collection: only documents that match, and vectors by their metadata."`
@@ -34,11 +35,14 @@ func (*Watch) Help() string {
 // recentEvents is the number of past events that watch prints by default.
 const recentEvents = 10
 
+// otherCluster is the reason of a gap after which the offsets start over.
+const otherCluster = "other_cluster"
+
 // Run follows the stream until ctx is done or the limit is reached.
 func (c *Watch) Run(ctx context.Context, s *Session) error {
 	want := client.Events{
 		KeyPrefix: c.Prefix, Types: c.Types, Collection: c.Collection, Tables: c.Tables,
-		Snapshot: c.Snapshot || c.First > 0, Sort: c.Sort, Limit: int(c.First),
+		Snapshot: c.Snapshot || c.First > 0, Sort: c.Sort, Limit: int(c.First), Cluster: c.Cluster,
 	}
 	var err error
 	if want.Filter, err = s.filter("--filter", c.Filter); err != nil {
@@ -50,7 +54,7 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 	if err := s.Out.LineHeader("OFFSET", "TIME", "TYPE", "SUBJECT", "DETAIL"); err != nil {
 		return err
 	}
-	left, first, last := c.Limit, true, ""
+	left, last, head := c.Limit, "", s.Offset()
 	for event, err := range s.Stream(ctx, want) {
 		if ctx.Err() != nil {
 			return nil // interrupted by the user
@@ -61,10 +65,10 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 		if c.First > 0 && event.Type == client.Progress && last == client.Progress {
 			continue // it closes no group
 		}
+		leadingGap := last == "" && event.Type == client.Gap && event.Offset <= head && event.Reason != otherCluster
 		last = event.Type
-		first = first && event.Type == client.Gap && c.Since == ""
-		if first {
-			continue // without --since, a leading gap is of no interest
+		if leadingGap && c.Since == "" {
+			continue // only some of the recent events are missing
 		}
 		if err := s.printEvent(&event); err != nil {
 			return err
@@ -84,6 +88,8 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 		return 0, &ArgumentError{"--snapshot, --since", "give one of them"}
 	case c.First > 0 && c.Since != "":
 		return 0, &ArgumentError{"--first, --since", "give one of them"}
+	case c.Cluster != "" && c.Since == "":
+		return 0, &ArgumentError{"--cluster", "needs --since"}
 	case c.First > 0 && c.Collection == "":
 		return 0, &ArgumentError{"--first", "needs --collection"}
 	case c.First == 0 && c.Sort != nil:
@@ -113,15 +119,24 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 type marker struct {
 	Type   string `json:"type"`
 	Offset uint64 `json:"offset"`
-	From   uint64 `json:"from_offset,omitempty"` // of a gap
+
+	// Only a gap has these members.
+	From    uint64 `json:"from_offset,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // printEvent prints an event.
 func (s *Session) printEvent(e *client.Event) error {
 	object, subject, detail := any(e.Raw), e.Key, string(e.Value)
 	switch {
-	case e.Type == client.Gap || e.Type == client.Snapshot || e.Type == client.Progress:
-		object, detail = marker{e.Type, e.Offset, e.From}, markers[e.Type]
+	case e.Type == client.Gap:
+		object, detail = marker{e.Type, e.Offset, e.From, e.Reason, e.Cluster}, markers[e.Type]
+		if e.Reason == otherCluster {
+			detail = "the following changes are from another cluster, " + e.Cluster
+		}
+	case e.Type == client.Snapshot || e.Type == client.Progress:
+		object, detail = marker{Type: e.Type, Offset: e.Offset}, markers[e.Type]
 	case e.Type == client.SQLExecuted:
 		subject, detail = strings.Join(e.Tables, ","), describeRows(e)
 	case e.Collection != "":

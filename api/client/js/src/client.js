@@ -294,13 +294,13 @@ export class KissVDB {
   /**
    * Yields the changes of the store in order, until the loop exits:
    *
-   *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
+   *     for await (const event of db.stream({ since: last, cluster, key_prefix: 'job:' })) {
    *       ...
-   *       last = event.offset;
+   *       [last, cluster] = [event.offset, event.cluster];
    *     }
    *
    * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
-   * to its offset are no longer retained.
+   * to its offset are no longer retained, or that the position came from another cluster.
    *
    * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
    * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants

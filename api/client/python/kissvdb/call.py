@@ -87,15 +87,15 @@ class Session(ForkSafe):
     def __init__(self, offset: int = 0) -> None:
         super().__init__()
         self.offset = offset
-        self._cluster = ""
+        self.cluster = ""
 
     def observe(self, cluster: str, offset: int) -> None:
         """Record the offset of a response. Another cluster, such as a restored one, resets it."""
         with self._lock:
-            if cluster and cluster != self._cluster:
-                if self._cluster:
+            if cluster and cluster != self.cluster:
+                if self.cluster:
                     self.offset = 0
-                self._cluster = cluster
+                self.cluster = cluster
             self.offset = max(self.offset, offset)
 
 

@@ -157,6 +157,7 @@ class Event:
     data: Dict[str, Any]
     time: Optional[datetime] = None  #: by the store's clock
     tx: Optional[Tuple[int, int]] = None  #: first and last offset of its transaction
+    cluster: str = field(default="", compare=False)  #: pass it as `cluster` to resume
 
     @property
     def key(self) -> str:

@@ -81,9 +81,12 @@ async def stream(
     snapshot: bool = False,
     progress: bool = False,
     stop: Optional[Stop] = None,
+    cluster: str = "",
 ) -> AsyncGenerator[Event, None]:
     """Yield events, failing over from node to node, until the client is closed."""
-    cursor, stop = Cursor(after, snapshot), stop or Stop()
+    if after and not cluster:
+        cluster = options.session.cluster
+    cursor, stop = Cursor(after, snapshot, cluster), stop or Stop()
     request = Request("GET", "/v1/stream")
     call = Call(core, replace(options, timeout=FOREVER), request)
     open_by = time.monotonic() + options.timeout  # under the rate of the token
@@ -94,22 +97,24 @@ async def stream(
         watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT)
         try:
             credential = options.credential()
-            query = {"progress": "1", **wanted, **cursor.query(options.required_offset())}
+            min_offset = options.required_offset()
+            query = {"progress": "1", **wanted, **cursor.query(min_offset)}
             attempt = replace(request, query=query, credential=credential)
             response = await core.open(e, attempt, {}, watchdog)
             try:
                 stop.attach(response.connection)
                 await call.check(e, response)
                 open_by = FOREVER
-                cluster = response.headers.get("kiss-cluster", "")
-                cursor.opened(call.offset, cluster, credential)
+                cursor.opened(call.offset, response.headers.get("kiss-cluster", ""), credential)
+                if options.required_offset() < min_offset:
+                    raise Reopen  # the node would wait for an offset of another cluster
                 async for kind, id, data in frames(split(response.parts())):
                     if kind == "expired" and callable(options.api_key):
                         raise Reopen
                     event = cursor.advance(kind, id, data)
                     if event is None:
                         continue
-                    options.session.observe(cluster, event.offset)
+                    options.session.observe(event.cluster, event.offset)
                     # A view waits for the end of a transaction. If the last event of that is not
                     # selected, nodes of version 0.2 report the position only after 15 s, but at
                     # once on a new connection.
@@ -137,11 +142,14 @@ async def stream(
 class Cursor:
     """The position of a stream, across reconnects."""
 
-    def __init__(self, after: Offset, snapshot: bool) -> None:
+    def __init__(self, after: Offset, snapshot: bool, cluster: str) -> None:
         self.at = after  #: offset of the last event; 0 = a snapshot is due, if requested
         self.snapshot = snapshot
         self.complete = False  #: the last event ended a snapshot
-        self._scope: Optional[Tuple[str, Any]] = None  # cluster and grants of the last connection
+        self._cluster = cluster  # the cluster that `at` belongs to; empty = unknown
+        self._gap_due = False  # `at` was of an unrelated cluster, and the consumer does not know
+        self._responder = ""  # the cluster that the last connection named in its header
+        self._grants: Any = None  # what the credential of the last connection allowed
 
     def query(self, min_offset: int) -> Dict[str, str]:
         """Return the parameters that resume the stream here."""
@@ -155,29 +163,60 @@ class Cursor:
     def opened(self, offset: int, cluster: str, credential: str) -> None:
         """Record the offset, the cluster and the credential of a new connection."""
         if self.at == "now":
-            self.at = offset  # pin "now", so that a reconnect resumes here
-        before, self._scope = self._scope, (cluster, grants(credential))
-        if self.snapshot and self.at and before not in (None, self._scope):
-            self.at = 0  # the last snapshot came from another cluster or other grants
+            self.at, self._cluster = offset, cluster  # a reconnect resumes here
+        self._responder = cluster
+        before, self._grants = self._grants, grants(credential)
+        if self.snapshot and self.at and before not in (None, self._grants):
+            self.at = 0  # the last snapshot was taken with other grants
             raise Reopen
+
+    def _greeted(self, hello: Dict[str, Any]) -> Optional[Event]:
+        """Check the cluster of a connection, and return the gap that is due, if any.
+
+        The client compares the clusters itself, because older nodes ignore the request header.
+        """
+        cluster = self._responder or hello["cluster"]
+        if not cluster:
+            raise ConnectionError("the node has not joined a cluster yet")
+        resumes = self._resumes_in(cluster)
+        self._cluster = cluster
+        if not resumes:
+            self.at, self._gap_due = 0, not self.snapshot
+            raise Reopen
+        if not self._gap_due:
+            return None
+        to = hello["oldest"] - 1
+        self.at, self._gap_due = to, False
+        gap = {"from_offset": 1, "to_offset": to, "dropped": to, "reason": "other_cluster"}
+        return Event("gap", to, gap, cluster=cluster)
+
+    def _resumes_in(self, cluster: str) -> bool:
+        """Report whether `at` is valid in a cluster. A restored successor reports its own gap."""
+        if not self._cluster or self._cluster == cluster:
+            return True
+        if self.snapshot:
+            return not self.at
+        return self._gap_due or self.at == "oldest" or restored_from(cluster, self._cluster)
 
     def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
         """Advance past a frame and return its event, or None if it is to be skipped."""
         self.complete = False
         if kind == "hello":
-            return None
+            return self._greeted(data)
         if kind == "expired":
             raise AccessDenied("unauthorized", "the token has expired")
         if kind == "snapshot":
             self.at = 0
-            return Event(kind, data["offset"], data)
+            return Event(kind, data["offset"], data, cluster=self._cluster)
         if kind in ("caught_up", "progress"):
             self.complete = self.snapshot and self.at == 0
             self.at = offset = data["head"] if kind == "caught_up" else data["offset"]
-            return Event("progress", offset, data)
+            return Event("progress", offset, data, cluster=self._cluster)
         if kind == "gap":
+            if id == self.at:
+                return None  # the gap of `_greeted` has covered it
             self.at = offset = data["to_offset"]
-            return Event(kind, offset, data)
+            return Event(kind, offset, data, cluster=self._cluster)
         if id is None and not (self.snapshot and "type" in data):
             return None  # a control frame of a newer server
         if id is not None:
@@ -185,7 +224,13 @@ class Cursor:
                 return None  # already yielded
             self.at = id
         tx = (data["tx"][0], data["tx"][1]) if "tx" in data else None
-        return Event(kind, data["offset"], data["data"], from_unix_ms(data["ts_ms"]), tx)
+        when = from_unix_ms(data["ts_ms"])
+        return Event(kind, data["offset"], data["data"], when, tx, self._cluster)
+
+
+def restored_from(cluster: str, parent: str) -> bool:
+    """Report whether a cluster was restored from a parent, whose first digits its id then has."""
+    return len(cluster) == 32 and parent.startswith(cluster[10:18])
 
 
 def grants(credential: str) -> Any:

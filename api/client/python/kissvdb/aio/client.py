@@ -419,6 +419,7 @@ class AsyncClient(AsyncCaller):
         self,
         after: Offset = 0,
         *,
+        cluster: str = "",
         types: Optional[Sequence[str]] = None,
         key_prefix: Optional[str] = None,
         collection: Optional[str] = None,
@@ -432,13 +433,16 @@ class AsyncClient(AsyncCaller):
         The stream starts `after` an offset; store that of the last event processed to resume there.
         "now" starts with the next change, "oldest" with the oldest one retained. If a node fails,
         the stream resumes on another without losing or repeating an event. Events that are no
-        longer retained are reported as a `gap` event.
+        longer retained are reported as a `gap` event. So is a position from another cluster: store
+        the event's `cluster` with its offset, and pass both.
 
         With `snapshot`, the stream starts with the current state of the selected items. With
         `progress`, it also yields `progress` events, which report its position.
         """
         wanted = selection(types, key_prefix, collection, filter, tables)
-        return self._each(stream(self._core, self._options, wanted, after, snapshot, progress))
+        return self._each(
+            stream(self._core, self._options, wanted, after, snapshot, progress, cluster=cluster)
+        )
 
     def view(
         self,
