@@ -16,7 +16,9 @@
 //	busy_timeout how many milliseconds to wait for that lock; also a PRAGMA
 //	drafts       true (default), or false: each statement of a transaction goes through the log
 //
-// For other settings, pass a client to [NewConnector].
+// The options of mattn/go-sqlite3 and modernc.org/sqlite, such as _fk=1, are accepted unless
+// they ask for a behavior that KissVDB does not have. For other settings,
+// pass a client to [NewConnector].
 //
 // # Values
 //
@@ -33,16 +35,8 @@ package sqldriver
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
-	"fmt"
-	"net/url"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -122,74 +116,6 @@ func (*connector) Driver() driver.Driver { return Driver{} }
 func (c *connector) Close() error {
 	if c.ownsClient {
 		c.shared.Close()
-	}
-	return nil
-}
-
-// source is a parsed data source name.
-type source struct {
-	config      client.Config
-	local       bool
-	busyTimeout *time.Duration // nil = none
-	txMode      client.SQLMode
-}
-
-// parseSource parses a data source name. Its errors do not show the API key.
-func parseSource(name string) (source, error) {
-	endpoints, options, _ := strings.Cut(name, "?")
-	s := source{config: client.Config{Endpoints: strings.Split(endpoints, ",")}, txMode: client.Immediate}
-	if strings.ContainsAny(endpoints, "@&=") {
-		return s, errors.New("kissvdb: the options follow the last URL, as in http://a:9917,http://b:9917?api_key=KEY")
-	}
-	for option := range strings.FieldsFuncSeq(options, func(r rune) bool { return r == '&' }) {
-		key, escaped, _ := strings.Cut(option, "=")
-		value, err := url.PathUnescape(escaped) // unlike in a form, + is no space
-		if err != nil || strings.Contains(escaped, ",http") {
-			return s, fmt.Errorf("kissvdb: option %s: write %%25 for %% and %%2C for a comma; "+
-				"the options follow the last URL", key)
-		}
-		if err := s.set(key, value); err != nil {
-			return s, fmt.Errorf("kissvdb: option %s: %w", key, err)
-		}
-	}
-	return s, nil
-}
-
-func (s *source) set(key, value string) error {
-	switch key {
-	case "api_key":
-		s.config.APIKey = value
-	case "tls_ca":
-		pem, err := os.ReadFile(value)
-		if err != nil {
-			return err
-		}
-		s.config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !s.config.TLS.RootCAs.AppendCertsFromPEM(pem) {
-			return errors.New("the file has no certificate")
-		}
-	case "consistency":
-		if s.local = value == "local"; !s.local && value != "linearizable" {
-			return errors.New("it must be linearizable or local")
-		}
-	case "tx_mode":
-		if s.txMode = client.SQLMode(value); s.txMode != client.Immediate && s.txMode != client.Deferred {
-			return errors.New("it must be immediate or deferred")
-		}
-	case "busy_timeout":
-		ms, err := strconv.ParseUint(value, 10, 31)
-		if err != nil {
-			return errors.New("it must be a number of milliseconds")
-		}
-		s.busyTimeout = new(time.Duration(ms) * time.Millisecond)
-	case "drafts":
-		drafts, err := strconv.ParseBool(value)
-		if err != nil {
-			return errors.New("it must be true or false")
-		}
-		s.config.NoDrafts = !drafts
-	default:
-		return errors.New("the options are api_key, tls_ca, consistency, tx_mode, busy_timeout and drafts")
 	}
 	return nil
 }

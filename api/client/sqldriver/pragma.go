@@ -69,12 +69,20 @@ func isIgnored(name, value string, set bool) bool {
 		"temp_store", "threads", "wal_autocheckpoint":
 		return set
 	case "case_sensitive_like", "ignore_check_constraints", "legacy_alter_table", "query_only", "recursive_triggers":
-		return slices.Contains([]string{"0", "OFF", "NO", "FALSE"}, value)
+		return isOff(value)
 	case "encoding":
 		return value == "UTF-8" || value == "UTF8"
 	}
 	return false
 }
+
+// isOn reports whether a value in upper case turns a pragma on.
+func isOn(value string) bool {
+	return slices.Contains([]string{"ON", "YES", "TRUE"}, value) || value >= "1" && value < ":"
+}
+
+// isOff reports whether a value in upper case turns a pragma off explicitly.
+func isOff(value string) bool { return slices.Contains([]string{"0", "OFF", "NO", "FALSE"}, value) }
 
 // defaultBusyTimeout is the default of client.Config.RetryFor.
 const defaultBusyTimeout = time.Minute
@@ -87,7 +95,7 @@ func (c *conn) setBusyTimeout(timeout time.Duration) {
 // set runs a PRAGMA that concerns the connection.
 func (c *conn) set(s *statement) *rows {
 	name, value, set := s.pragma()
-	on := slices.Contains([]string{"ON", "YES", "TRUE"}, value) || value >= "1" && value < ":"
+	on := isOn(value)
 	flag := func(on bool) *rows {
 		if on {
 			return singleValue(name, "1")
