@@ -209,7 +209,7 @@ var testImports = map[string][]string{
 		"e2e/requests/grammar", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
 		"replication", "replication/failpoint",
 	},
-	"e2e/clients": {"api", "api/access", "api/client", "api/client/clienttest", "internal/ports", "node"},
+	"e2e/clients": {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node"},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},

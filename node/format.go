@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
@@ -78,6 +79,9 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		return 0, err
 	}
 	needed := record.NeedsVersion(p.encoded)
+	if !needed && f.keepsAsGroup(ctx, p) {
+		return record.FormatGroups, nil
+	}
 	if !needed && !guarded {
 		return 0, nil
 	}
@@ -107,6 +111,15 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		return record.FormatCaptureRowChanges, nil
 	}
 	return 0, nil
+}
+
+// keepsAsGroup reports whether p is to be written in record.FormatGroups. Until the stamper has found that all
+// members are updated, they are not asked, so that these frequent writes stay fast during an update.
+func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
+	if len(p.operations) < idempotency.MinGroup || f.used() < record.FormatStamps {
+		return false
+	}
+	return f.allSupport(ctx, record.FormatGroups)
 }
 
 // allSupport reports whether all members understand a record format. It is for records

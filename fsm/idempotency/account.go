@@ -11,6 +11,8 @@ const (
 	accountOverhead = 512
 	// largeOutcome is the size above which a result is worth giving up without its key.
 	largeOutcome = 256
+	// operationOutcome exceeds the size of the result of a put or a delete in a transaction.
+	operationOutcome = 32
 	// sizeStep is the precision with which the sizes of accounts are compared. So among many small
 	// accounts the oldest row is evicted, and not a new one that is a few bytes larger.
 	sizeStep = 4 << 10
@@ -53,7 +55,7 @@ func (a *account) queueFor(r *row) queueName {
 	switch {
 	case a.shared:
 		return sharedQueue
-	case len(r.outcome) > largeOutcome:
+	case len(r.outcome) > largeOutcome && !r.group:
 		return answerQueue
 	}
 	return keyQueue

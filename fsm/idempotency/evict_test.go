@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -190,5 +191,31 @@ func TestBytesFollowTheHeap(t *testing.T) {
 		b.expectAtMost(500 << 10)
 		check()
 		runtime.KeepAlive(b)
+	}
+}
+
+// TestGroupIsKeptLikeItsWrites checks that a client loses no result by combining its puts in a transaction.
+func TestGroupIsKeptLikeItsWrites(t *testing.T) {
+	for _, c := range []struct {
+		format uint64
+		value  int
+		want   string
+	}{
+		{record.FormatGroups, 0, "replayed"},
+		{record.FormatGroups, 100, "known"},
+		{record.FormatGroups - 1, 0, "known"},
+	} {
+		b := newBench(t, MaxBytes, record.Bounds{Keys: 50 << 10, Answers: 100 << 10})
+		one := record.Result{Kind: record.KindDocPatch, Offset: 1 << 50, Revision: 1 << 50, ExpiresAt: storeTime, Value: b.value[:c.value]}
+		rec := record.Idempotent{Key: []byte("group"), Record: []byte{1}}
+		_, err := b.table.Do(&record.Change{Time: b.now, Format: c.format}, &rec, func() (record.Result, error) {
+			return record.Result{Kind: record.KindTx, Batch: slices.Repeat([]record.Result{one}, 128)}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.table = rebuilt(t, b.table)
+		b.flood("", 100, 10_000)
+		b.expect("", "group", c.want)
 	}
 }

@@ -22,6 +22,7 @@ const (
 
 	tagAccount = 1 // principal, time of its newest evicted row
 	tagRow     = 2 // a row of the last account, which may be in an earlier block
+	tagGroup   = 3 // such a row that is among the keys although its outcome is large
 
 	// blockBytes is the size at which a block of rows is complete. It affects the hash
 	// of the state, so it must not change.
@@ -58,7 +59,7 @@ func (a *account) copy() account {
 func (z *Frozen) Encode(emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(BlockRows)
-	w.rows(&z.shared.keys, nil)
+	w.rows(&z.shared, sharedQueue)
 	if z.bounds.set() {
 		w.begin(blockBounds)
 		w.block = record.AppendUint(w.block, uint64(z.bounds.keys))
@@ -69,8 +70,8 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		a := &z.accounts[i]
 		w.block = record.AppendBytes(append(w.block, tagAccount), a.principal)
 		w.block = record.AppendUint(w.block, uint64(a.evictedUpTo))
-		w.rows(&a.keys, []byte{tagRow})
-		w.rows(&a.answers, []byte{tagRow})
+		w.rows(a, keyQueue)
+		w.rows(a, answerQueue)
 	}
 	w.begin(BlockEnd)
 	w.block = record.AppendUint(w.block, uint64(z.rows))
@@ -92,11 +93,16 @@ func (w *blockWriter) begin(kind byte) {
 	w.block = append(w.block[:0], kind)
 }
 
-// rows writes the rows of q, each after tag.
-func (w *blockWriter) rows(q *queue, tag []byte) {
-	for rest := q.copy(); !rest.empty() && w.err == nil; {
+// rows writes the rows of a queue of a. Shared rows have no tag.
+func (w *blockWriter) rows(a *account, name queueName) {
+	for rest := a.queue(name).copy(); !rest.empty() && w.err == nil; {
 		r := rest.pop()
-		w.block = r.append(append(w.block, tag...))
+		if name != a.queueFor(&r) {
+			w.block = append(w.block, tagGroup)
+		} else if name != sharedQueue {
+			w.block = append(w.block, tagRow)
+		}
+		w.block = r.append(w.block)
 		if len(w.block) >= blockBytes {
 			w.begin(w.block[0])
 		}
@@ -149,7 +155,7 @@ func (b *Builder) Add(block []byte) error {
 
 func (b *Builder) addShared(r *record.Reader) error {
 	for r.Len() > 0 {
-		if err := b.addRow(b.table.shared, r); err != nil {
+		if err := b.addRow(b.table.shared, r, false); err != nil {
 			return err
 		}
 	}
@@ -166,8 +172,8 @@ func (b *Builder) addAccounts(r *record.Reader) (err error) {
 		switch tag := r.Byte("idempotency tag"); {
 		case tag == tagAccount && b.table.bounds.set():
 			err = b.addAccount(r)
-		case tag == tagRow && b.account != nil:
-			err = b.addRow(b.account, r)
+		case (tag == tagRow || tag == tagGroup) && b.account != nil:
+			err = b.addRow(b.account, r, tag == tagGroup)
 		default:
 			err = corrupt("a tag out of place")
 		}
@@ -186,11 +192,12 @@ func (b *Builder) addAccount(r *record.Reader) error {
 	return nil
 }
 
-func (b *Builder) addRow(a *account, r *record.Reader) error {
+func (b *Builder) addRow(a *account, r *record.Reader, group bool) error {
 	row, ok := readRow(r)
 	if !ok {
 		return corrupt("a row")
 	}
+	row.group = group
 	name := a.queueFor(&row)
 	if _, duplicate := b.table.index.get(row.key); duplicate || row.time < b.newest[name] {
 		return corrupt("rows out of order")

@@ -15,6 +15,9 @@ type row struct {
 	sum     uint64 // of the record's bytes
 	time    int64  // the store's time when it was stored
 	outcome []byte // the encoded result; empty = it was given up
+
+	// group puts a row with a large outcome among the keys; see isGroup. It is not part of the layout.
+	group bool
 }
 
 // headerBytes is the size of a row's key hash and sum.

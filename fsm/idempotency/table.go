@@ -129,9 +129,20 @@ func (t *Table) Do(
 		(c.Format >= record.FormatNoOverload || record.FormatOf(rec.Record) >= record.FormatRetryOverloaded) {
 		return res, nil
 	}
-	t.store(t.payer(own, rec.Principal), &row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)})
+	r := row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)}
+	r.group = c.Format >= record.FormatGroups && isGroup(&res, len(r.outcome))
+	t.store(t.payer(own, rec.Principal), &r)
 	t.makeRoom(c.Time)
 	return res, nil
+}
+
+// MinGroup is the number of puts and deletes below which the result of a transaction is small in any format.
+const MinGroup = largeOutcome / operationOutcome
+
+// isGroup reports whether a result of this size belongs to a transaction of small writes, as clients make from
+// concurrent calls. It takes less memory than the keys of those writes would, so it is kept as long.
+func isGroup(res *record.Result, size int) bool {
+	return res.Kind == record.KindTx && size <= len(res.Batch)*operationOutcome
 }
 
 // row returns a row of the principal with the account own, which may be nil.

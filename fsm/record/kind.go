@@ -69,7 +69,8 @@ const (
 //	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
 //	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
 //	9: KindNoop, KindSQLAbort, Entry.Stamp, Entry.Schedule
-const Format = 9
+//	10: the rule of FormatGroups
+const Format = 10
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3

@@ -17,12 +17,14 @@ const (
 	FormatUnsetInArrays = 8 // an update cannot unset a path through an array
 	FormatShrinking     = 8 // an update that does not enlarge a document is not subject to MaxBytes
 	FormatStrictRules   = 8 // rules refuse ambiguous paths, and conceal items from writes
+
+	FormatGroups = 10 // the result of a transaction of small writes is kept as long as its idempotency key
 )
 
 // FormatQueued is the format of KindQueued.
 const FormatQueued = 7
 
-// FormatVersioned is the newest format with such a rule, which nodes write into a Versioned.
+// FormatVersioned is the newest format with a rule for the records of NeedsVersion.
 const FormatVersioned = 9
 
 // firstVersioned is the format that introduced KindVersioned.
