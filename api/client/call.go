@@ -298,6 +298,9 @@ func (k *call) untried() *endpoint {
 func (k *call) markUnknown() { k.unknown = k.unknown || k.request.kind != read }
 
 func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
+	if refused.Status >= http.StatusInternalServerError && !hadNoEffect(refused) {
+		k.markUnknown()
+	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead:
 		k.markDown(e, refused)
@@ -317,12 +320,9 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 			return tryAgain
 		}
 	case ErrTimeout:
-		k.markUnknown()
 		if k.request.kind != manage {
 			return tryAgain
 		}
-	case ErrInternal:
-		k.markUnknown()
 	case errNotNode:
 		k.markDown(e, refused)
 		return otherNode
@@ -395,7 +395,7 @@ func (k *call) finalError(ctx context.Context, err error) error {
 // holds for all earlier attempts too.
 func (k *call) definitive(err error) bool {
 	var refused *Error
-	if !errors.As(err, &refused) {
+	if !errors.As(err, &refused) || refused.fromProxy() {
 		return false
 	}
 	switch refused.Code {

@@ -257,7 +257,7 @@ func (c *Client) Local() *Client {
 // WithKey returns a client that sends key, of 1 to 255 bytes, as the idempotency key. Use
 // it for a single write (not an Update) that must take effect only once even if the
 // program repeats it, for example after a restart. A repeated write returns the result of
-// the first.
+// the first. The key is not a credential and limits no access; for another token, call [Open].
 //
 // The cluster remembers a key for a day, or less under heavy load. It refuses a UUIDv7
 // that it may have forgotten; with any other forgotten key, the write runs again.

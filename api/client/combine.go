@@ -153,15 +153,19 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 // A groupCall is the request of a group and the state of its retries.
 type groupCall struct {
 	call
-	combiner *combiner
-	group    *group
-	calls    []*sharedCall // that the request has
-	fixed    bool          // an attempt may have taken effect, so the request must be repeated unchanged
+	combiner  *combiner
+	group     *group
+	calls     []*sharedCall // that the request has
+	fixed     bool          // an attempt may have taken effect, so the request must be repeated unchanged
+	regranted bool          // the attempts of the fixed request differ in their permissions
 }
 
 // attempt sends the group to e once. Until the request is fixed, it has only the calls whose callers wait.
 func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error) {
+	credential := k.core.credential()
 	if k.fixed {
+		k.regranted = k.regranted || grants(credential) != grants(k.request.credential)
+		k.request.credential = credential
 		return k.call.attempt(ctx, e)
 	}
 	calls := k.combiner.offer(k.group)
@@ -173,6 +177,7 @@ func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error)
 		k.request = groupRequest(k.request.kind, calls)
 		k.key = k.core.newKey()
 	}
+	k.request.credential = credential
 	res, err := k.call.attempt(ctx, e)
 	if hadNoEffect(err) {
 		k.combiner.retract(k.group)
@@ -194,11 +199,14 @@ func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, g *group
 	var out struct{ Results []*reply }
 	if err == nil {
 		err = res.decode(shared.request, &out)
+		if err != nil && kind == read { // The items together may exceed maxResponse.
+			err = errSendAlone
+		}
 	}
 	if err == nil && len(out.Results) != len(calls) {
 		err = fmt.Errorf("%w: %d calls have %d results", ErrUnknownOutcome, len(calls), len(out.Results))
 	}
-	if refused := c.refusalOfGroup(err); refused != nil {
+	if refused := shared.refusal(err); refused != nil {
 		if refused.Operation < 0 { // for example by an older node
 			k.pause(refusalPause)
 		}
@@ -227,16 +235,16 @@ func groupRequest(kind kind, calls []*sharedCall) *request {
 	return r
 }
 
-// refusalOfGroup returns the response in err if the request certainly had no effect, and its calls
+// refusal returns the response in err if the request certainly had no effect, and its calls
 // may fare better alone. Otherwise it returns nil.
-func (c *Client) refusalOfGroup(err error) *Error {
+func (k *groupCall) refusal(err error) *Error {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok {
 		return nil
 	}
 	if errors.Is(err, ErrUnknownOutcome) {
-		// A token that does not change was refused that operation in every attempt.
-		if refused.Code == ErrForbidden && refused.Operation >= 0 && c.core.cfg.Token == nil {
+		// With the same permissions, that operation was refused in every attempt.
+		if refused.Code == ErrForbidden && refused.Operation >= 0 && !k.regranted {
 			return refused
 		}
 		return nil

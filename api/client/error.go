@@ -90,6 +90,9 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Message)
 // Unwrap returns the code.
 func (e *Error) Unwrap() error { return e.Code }
 
+// fromProxy reports whether e is a response that no node has sent.
+func (e *Error) fromProxy() bool { return e.Status != 0 && e.Node == "" }
+
 // newError returns an error that the client has detected itself.
 func newError(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Operation: -1}
@@ -128,6 +131,8 @@ func proxyCode(status int) Code {
 	switch status {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return ErrOverloaded
+	case http.StatusRequestEntityTooLarge:
+		return ErrPayloadTooLarge
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		return ErrTimeout
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:

@@ -30,14 +30,15 @@ const (
 
 // A request is an operation in HTTP form. It is the same for all attempts.
 type request struct {
-	kind      kind
-	method    string
-	path      string // escaped
-	query     url.Values
-	body      []byte   // JSON; nil = none
-	sql       *sqlCall // nil = it is not for /v1/sql
-	lenient   bool     // the node may ignore unknown members
-	anonymous bool     // send no credential, because the recipient may not belong to the cluster
+	kind       kind
+	method     string
+	path       string // escaped
+	query      url.Values
+	body       []byte   // JSON; nil = none
+	sql        *sqlCall // nil = it is not for /v1/sql
+	credential string   // empty = the current credential of the client
+	lenient    bool     // the node may ignore unknown members
+	anonymous  bool     // send no credential, because the recipient may not belong to the cluster
 }
 
 // A response is an HTTP response with the node's headers parsed.
@@ -116,7 +117,11 @@ func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header h
 		// connection.
 		req.Header["Idempotency-Key"] = nil
 	}
-	if credential := c.credential(); credential != "" && !r.anonymous {
+	credential := r.credential
+	if credential == "" {
+		credential = c.credential()
+	}
+	if credential != "" && !r.anonymous {
 		req.Header.Set("Authorization", "Bearer "+credential)
 	}
 	return req, nil
