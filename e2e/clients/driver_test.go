@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -79,9 +80,27 @@ func (c *goDriver) together(calls []driverCall) []any {
 	return replies
 }
 
+// sequence makes calls one after the other, and returns their replies.
+func (c *goDriver) sequence(calls []driverCall) (replies []any) {
+	for _, call := range calls {
+		replies = append(replies, c.reply(call))
+	}
+	return replies
+}
+
+// credential returns the current token, which is in tokenFile unless that name is empty.
+func (c *goDriver) credential(tokenFile string) string {
+	if tokenFile == "" {
+		return c.token.Load().(string)
+	}
+	token, _ := os.ReadFile(tokenFile) // A node refuses the empty token.
+	return string(token)
+}
+
 // failure returns an error in the form that the cases use.
 func failure(err error) map[string]any {
 	reply := map[string]any{"error": "unreachable", "message": err.Error()}
+	reply["unknown"] = errors.Is(err, client.ErrUnknownOutcome)
 	var refused *client.Error
 	if errors.As(err, &refused) {
 		reply["error"] = refused.Code

@@ -19,7 +19,9 @@ type args struct {
 	Retry     int64 `json:"retry_ms"`
 	Combine   *bool
 	Token     string
-	Timeout   int64 `json:"timeout_ms"`
+	TokenFile string `json:"token_file"`
+	Cancel    int64  `json:"cancel_ms"`
+	Timeout   int64  `json:"timeout_ms"`
 
 	Key, ID, Collection string
 	Value, Doc, Patch   any

@@ -28,6 +28,9 @@ func unixMilli(t time.Time) any {
 func (c *goDriver) keys(name string, a *args) (any, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(time.Duration(a.Timeout)*time.Millisecond, time.Hour))
 	defer cancel()
+	if a.Cancel > 0 {
+		defer time.AfterFunc(millis(a.Cancel), cancel).Stop()
+	}
 	switch name {
 	case "open":
 		c.close()
@@ -35,12 +38,14 @@ func (c *goDriver) keys(name string, a *args) (any, error) {
 		c.token.Store(cmp.Or(a.Token, a.Key))
 		opened, err := client.Open(client.Config{
 			Endpoints: a.Endpoints, PageSize: a.PageSize, RetryFor: time.Duration(a.Retry) * time.Millisecond,
-			Token: func() string { return c.token.Load().(string) }, NoCombining: a.Combine != nil && !*a.Combine,
+			Token: func() string { return c.credential(a.TokenFile) }, NoCombining: a.Combine != nil && !*a.Combine,
 		})
 		c.client = opened
 		return nil, err
 	case "together":
 		return c.together(a.Calls), nil
+	case "sequence":
+		return c.sequence(a.Calls), nil
 	case "token":
 		c.token.Store(a.Token)
 		return nil, nil

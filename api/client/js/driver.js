@@ -1,5 +1,6 @@
 // Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { KissVDB, fragments, literal, real, storeTime } from './kissvdb.js';
 
@@ -73,16 +74,21 @@ async function handle(queue, job, signal) {
 }
 
 const calls = {
-  open({ endpoints, key, token = key, ...options }) {
+  open({ endpoints, key, token = key, token_file, ...options }) {
     follow();
     credential = token;
-    db = new KissVDB(endpoints, { ...options, key: () => credential });
+    db = new KissVDB(endpoints, { ...options, key: () => (token_file ? readFileSync(token_file, 'utf8') : credential) });
   },
   together: ({ calls }) => Promise.all(calls.map(reply)),
+  async sequence({ calls }) {
+    const replies = [];
+    for (const call of calls) replies.push(await reply(call));
+    return replies;
+  },
   token({ token }) { credential = token; },
-  get: ({ key, linearizable, timeout_ms }) =>
+  get: ({ key, linearizable, cancel_ms, timeout_ms = cancel_ms }) =>
     found(db.with({ consistency: linearizable && 'linearizable', signal: timeout(timeout_ms) }).get(key)),
-  put: ({ key, value, idempotency_key, timeout_ms, ...options }) =>
+  put: ({ key, value, idempotency_key, cancel_ms, timeout_ms = cancel_ms, ...options }) =>
     db.with({ idempotency_key, signal: timeout(timeout_ms) }).put(key, value, options),
   add: ({ key, by, ...options }) => db.update(key, add(by), options),
   delete: ({ key, ...options }) => db.delete(key, options),

@@ -5,11 +5,12 @@ import json
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime, timezone
 from decimal import Decimal
+from pathlib import Path
 from uuid import UUID
 
 import kissvdb
@@ -57,6 +58,19 @@ def adder(by):
 def wait(result):
     """Return the result of a method of either client."""
     return asyncio.run_coroutine_threadsafe(result, loop).result() if loop else result
+
+
+def limited(db, method, *args, timeout_ms=None, cancel_ms=None, **options):
+    """Call a method with a time limit, or cancel it. A blocking call can only time out."""
+
+    async def cancelled():
+        loop.call_later(cancel_ms / 1000, asyncio.current_task().cancel)
+        return await getattr(db, method)(*args, **options)
+
+    if loop and cancel_ms:
+        return wait(cancelled())
+    limit = timeout_ms or cancel_ms
+    return wait(getattr(db.using(timeout=limit and limit / 1000), method)(*args, **options))
 
 
 def each(items):
@@ -196,24 +210,23 @@ class Driver:
             return [refusal and refusal.code for refusal in refusals]
         return wait(getattr(things, verb)(**a))
 
-    def do_open(self, endpoints, key, token=None, retry_ms=60000, **options):
+    def do_open(self, endpoints, key, token=None, token_file=None, retry_ms=60000, **options):
         if self.db:
             wait(self.db.close())
         client = kissvdb.AsyncClient if loop else kissvdb.Client
         self.token = token or key
-        self.db = client(endpoints, lambda: self.token, timeout=retry_ms / 1000, **options)
+        credential = Path(token_file).read_text if token_file else lambda: self.token
+        self.db = client(endpoints, credential, timeout=retry_ms / 1000, **options)
 
     def do_token(self, token):
         self.token = token
 
-    def do_get(self, key, linearizable=False, timeout_ms=None):
-        consistency = "linearizable" if linearizable else None
-        db = self.db.using(consistency=consistency, timeout=timeout_ms and timeout_ms / 1000)
-        return wait(db.get(key))
+    def do_get(self, key, linearizable=False, **limits):
+        db = self.db.using(consistency="linearizable" if linearizable else None)
+        return limited(db, "get", key, **limits)
 
-    def do_put(self, key, value, idempotency_key=None, timeout_ms=None, **options):
-        db = self.db.using(key=idempotency_key, timeout=timeout_ms and timeout_ms / 1000)
-        return wait(db.put(key, value, **options))
+    def do_put(self, key, value, idempotency_key=None, **options):
+        return limited(self.db.using(key=idempotency_key), "put", key, value, **options)
 
     def do_add(self, key, by, **options):
         return wait(self.db.update(key, adder(by), **options))
@@ -327,12 +340,15 @@ class Driver:
         with ThreadPoolExecutor(len(calls)) as callers:
             return list(callers.map(self.reply, calls))
 
+    def do_sequence(self, calls):
+        return [self.reply(call) for call in calls]
+
     def reply(self, call):
         try:
             return {"result": plain(self.call(call["call"], call["args"]))}
         except kissvdb.Error as error:
             return {"error": error.code, "message": str(error), "operation": error.operation}
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, CancelledError) as error:
             return {"error": type(error).__name__, "message": str(error)}
 
 
