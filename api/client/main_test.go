@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,7 +29,7 @@ func TestMain(m *testing.M) {
 var nodeURL = sync.OnceValue(func() string {
 	url, err := startNode()
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	return url
 })

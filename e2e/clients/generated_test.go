@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var seeds = flag.Uint64("seeds", 1, "the number of seeds of TestGeneratedCalls")
+var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestGeneratedCalls")
 
 const (
 	generatedCallers = 48 // enough for every client to form groups

@@ -32,7 +32,7 @@ const (
 	overRate            // The node refuses the request.
 	requestLost         // The connection breaks before the node has the request.
 	responseLost        // The connection breaks after the node has responded.
-	badGateway          // A proxy replaces the response, and the token of a write expires meanwhile.
+	proxyError          // A proxy replaces the response, and the token of a write expires meanwhile.
 	tooLarge            // A proxy refuses a group.
 )
 
@@ -102,7 +102,7 @@ func planMishaps(rng *rand.Rand, shared bool) (plan []mishap) {
 	if shared && rng.IntN(20) == 0 {
 		return []mishap{tooLarge}
 	}
-	kinds := []mishap{overRate, overRate, requestLost, responseLost, badGateway}
+	kinds := []mishap{overRate, overRate, requestLost, responseLost, proxyError}
 	for range rng.IntN(5) {
 		plan = append(plan, kinds[rng.IntN(len(kinds))])
 	}
@@ -147,11 +147,11 @@ func (s *saboteur) intercept(w http.ResponseWriter, r *http.Request, gateway htt
 	case responseLost:
 		s.forward(r, gateway, names)
 		panic(http.ErrAbortHandler)
-	case badGateway:
+	case proxyError:
 		s.forward(r, gateway, names)
 		s.expired[tokenUse(r)] = r.Header.Get("Idempotency-Key") != ""
 		s.renewToken()
-		w.WriteHeader(http.StatusBadGateway)
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case tooLarge:
 		w.WriteHeader(http.StatusRequestEntityTooLarge)
 	}

@@ -5,7 +5,7 @@ import unittest
 from typing import Any, List, Optional, Tuple
 from unittest.mock import AsyncMock, Mock, patch
 
-from kissvdb import AsyncClient, Put, Unavailable
+from kissvdb import AsyncClient, Put, Unavailable, UnknownOutcome
 from kissvdb.http import Connection, Response, UnexpectedEOF
 
 
@@ -88,6 +88,20 @@ class StrayTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(len(self.others), 1)
         self.endings.put_nowait(succeeded(2))
         await asyncio.gather(later, self.stays)
+
+    async def test_refusal_after_a_silent_repetition_is_inconclusive(self) -> None:
+        await self.next_attempt(UnexpectedEOF())
+        self.endings.put_nowait(refused(401, b"unauthorized"))
+        await self.check_outcome_is_unknown()
+
+    async def test_internal_error_of_a_proxy_is_inconclusive(self) -> None:
+        self.endings.put_nowait(response(500, b"", node=""))
+        await self.check_outcome_is_unknown()
+
+    async def check_outcome_is_unknown(self) -> None:
+        for put in (self.stale, self.stays):
+            with self.assertRaises(UnknownOutcome):
+                await put
 
     async def test_timeout(self) -> None:
         await self.check_later_writes_wait(refused(504, b"timeout"))

@@ -220,6 +220,8 @@ class Call:
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""
         self._headers, node = response.headers, response.headers.get("kiss-node", "")
+        if response.resent or not node and response.status >= 500:
+            self._mark_unknown()  # A node may have got the first copy, or the proxy's request.
         if self.request.sql:
             self.request.sql.answer = response.headers
         if node:
