@@ -132,8 +132,8 @@ var floorPlan = map[string][]string{
 	"node/cluster": {"fsm", "internal/fault", "node/backup", "replication"},
 	"node/host":    {"internal/durable", "internal/fault"},
 	"node/integrity": {
-		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/fault", "internal/task",
-		"node/cluster", "node/host", "replication",
+		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
+		"node/host", "replication",
 	},
 	"node/nodetest": {
 		"fsm/event", "fsm/record", "internal/fault", "internal/ports", "internal/testenv", "node", "node/archive",

@@ -87,6 +87,7 @@ func (m *Member) expectHalt(offset uint64) {
 	})
 	for request, body := range map[string]any{
 		"GET /v1/state/k": nil, "GET /v1/doc/c/1": nil, "GET /v1/vector/v": nil, "GET /v1/stream": nil,
+		"POST /v3/pipeline":  map[string][]any{"requests": {}},
 		"PUT /v1/state/k":    map[string]int{"value": 1},
 		"POST /v1/sql/query": map[string]string{"sql": "SELECT * FROM t"},
 		"POST /v1/sql/exec":  map[string]string{"sql": "DELETE FROM t"},
@@ -161,6 +162,20 @@ func TestDifferingFollowerHalts(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHaltedNodeIsRebuiltByLaterMembers(t *testing.T) {
+	t.Parallel()
+	c, faulty := startFaulty(t, 3)
+	leader, followers := c.Roles()
+	m, leaving := followers[0], followers[1]
+	faulty.Store(m.ID)
+	m.expectHalt(leader.insert("good"))
+	later := c.Join("n4")
+	c.wait("the vote of n4", func() error { return leader.Node.Members.Remove(c.ctx(), leaving.ID) })
+	leaving.Stop()
+	later.command(true, "has halted", "status")
+	later.command(true, "copying", "cluster", "rebuild", m.ID)
 }
 
 // TestDifferingLeaderStopsWrites checks that both versions of the data survive until an operator chooses, also if

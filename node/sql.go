@@ -25,9 +25,12 @@ type SQL struct{ n *Node }
 // Enabled reports whether this node accepts SQL.
 func (s *SQL) Enabled() bool { return s.n.cfg.SQL.Open }
 
-// CheckEnabled returns an error if this node does not accept SQL. It applies the SQL of
-// other nodes in any case.
+// CheckEnabled returns an error if this node does not accept SQL, or has halted. A node that does not
+// accept SQL still applies the SQL of other nodes.
 func (s *SQL) CheckEnabled() error {
+	if err := s.n.replica.Halter.Err(); err != nil {
+		return err
+	}
 	if s.Enabled() {
 		return nil
 	}

@@ -158,8 +158,7 @@ func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []
 
 func (t *SQLTransaction) mayBypassLog() bool {
 	n := t.s.n
-	serving := n.failure.err() == nil && n.replica.Halter.Err() == nil
-	return serving && !t.After.IsZero() && n.formats.used() >= record.FormatDrafts
+	return !t.After.IsZero() && n.failure.err() == nil && n.formats.used() >= record.FormatDrafts
 }
 
 // log runs a step through the log.

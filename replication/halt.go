@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -116,10 +117,8 @@ func (h *Halter) run() {
 	}
 	h.r.writer.Close()
 	_ = h.r.stopRaft() // Close returns the error
-	for _, s := range h.r.raft.Roster.Servers() {
-		if m := h.r.raft.Roster.Member(s); m.ID != h.r.cfg.ID {
-			h.tasks.Go(func() { h.announce(m) })
-		}
+	for _, m := range h.others() {
+		h.tasks.Go(func() { h.announce(m) })
 	}
 	if err := h.preserve(); err != nil {
 		h.r.cfg.Logger.Error("cannot write the final snapshot; a request for a backup tries again", "error", err)
@@ -228,5 +227,40 @@ func (h *Halter) serveRebuild(ctx context.Context, _ string, _ struct{}) (struct
 	if h.Err() == nil {
 		return struct{}{}, fault.New(fault.InvalidArgument, "%s has not halted, so it needs no rebuild", h.r.cfg.ID)
 	}
+	if !h.othersHaveQuorum(ctx) {
+		return struct{}{}, fault.New(fault.InvalidArgument, "%s keeps its data, because the other nodes have no majority "+
+			"that could rebuild it: start them, or restore the cluster from the backup of one node", h.r.cfg.ID)
+	}
 	return struct{}{}, fault.From(h.r.cfg.Divergence.Rebuild(ctx))
 }
+
+// othersHaveQuorum asks the members that this node knows, because they may have changed since the halt.
+func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
+	return slices.ContainsFunc(h.others(), func(m Member) bool {
+		ctx, cancel := context.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
+		defer cancel()
+		_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
+		if fault.Is(err, fault.NotEnabled) { // the member runs version 0.4, and can answer only as the leader
+			_, err = h.r.port.Call(ctx, m.Address, m.ID, peer.Control, peer.MethodReadIndex, nil)
+		}
+		return err == nil
+	})
+}
+
+// serveQuorum serves peer.MethodQuorum.
+func (h *Halter) serveQuorum(ctx context.Context, _ string, _ struct{}) (struct{}, error) {
+	return struct{}{}, h.r.ReadIndex(ctx)
+}
+
+// others returns the other members.
+func (h *Halter) others() (members []Member) {
+	for _, s := range h.r.raft.Roster.Servers() {
+		if m := h.r.raft.Roster.Member(s); m.ID != h.r.cfg.ID {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+// HasHalted reports whether the replica in a directory has halted, even if its files are damaged.
+func HasHalted(dir string) bool { return storage.HasHalt(dir) }

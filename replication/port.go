@@ -42,6 +42,7 @@ func (r *Replica) serve() {
 		peer.MethodCopy:             r.membersOnly(peer.ServeJSON(r.Gossip.ServeCopy)),
 		peer.MethodHalted:           r.membersOnly(peer.ServeJSON(r.Halter.serveHalted)),
 		peer.MethodRebuild:          r.membersOnly(peer.ServeJSON(r.Halter.serveRebuild)),
+		peer.MethodQuorum:           peer.ServeJSON(r.Halter.serveQuorum),
 		peer.MethodHello:            peer.ServeJSON(r.Gossip.ServeHello),
 		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
 	} {
@@ -58,10 +59,11 @@ func (r *Replica) serve() {
 	r.port.Serve()
 }
 
-// membersOnly refuses calls from nodes that are not members.
+// membersOnly refuses calls from nodes that are not members. A node that has halted does not learn of later
+// members, so it relies on the handshake.
 func (r *Replica) membersOnly(h peer.Handler) peer.Handler {
 	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
-		if !r.raft.Roster.IsMember(from) {
+		if !r.raft.Roster.IsMember(from) && r.Halter.Err() == nil {
 			return nil, fault.New(fault.Unauthorized, "not a member of this cluster")
 		}
 		return h(ctx, from, req)

@@ -10,7 +10,6 @@ package integrity
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/vector"
-	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication"
@@ -151,22 +149,13 @@ func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
 // replyTime is how long a node continues to run after RebuildHalted, so that the operator gets the response.
 const replyTime = 200 * time.Millisecond
 
-// RebuildHalted schedules the rebuild of this node, which has halted, and stops it. It refuses if the other
-// voters could not admit the node again.
+// RebuildHalted schedules the rebuild of this node, which has halted, and stops it.
 func (in *Monitor) RebuildHalted(ctx context.Context) error {
-	members, self := in.cfg.Members.Poll(ctx), in.cfg.Members.Self()
-	if !othersHaveQuorum(members, self) {
-		return fault.New(fault.InvalidArgument, "%s keeps its data, because a rebuild needs a majority of the voters "+
-			"that run and have not halted: start them, or restore the cluster from a backup of one node", self)
-	}
-	p := &Plan{
-		Reason:   "the node had halted, and an operator has requested the rebuild",
-		Contacts: contacts(members, self), NonVoter: !in.cfg.Replica.Status().Voter, Aside: asideName(haltedPrefix),
-	}
-	if err := p.save(in.cfg.Rebuilder.dir); err != nil {
+	err := in.ScheduleRebuild(ctx, errors.New("the node had halted, and an operator has requested the rebuild"))
+	if !errors.Is(err, ErrDamaged) {
 		return err
 	}
-	time.AfterFunc(replyTime, func() { in.cfg.Stop.Report(fmt.Errorf("%w: %s", ErrDamaged, p.Reason)) })
+	time.AfterFunc(replyTime, func() { in.cfg.Stop.Report(err) })
 	return nil
 }
 

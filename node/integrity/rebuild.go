@@ -34,7 +34,13 @@ const (
 )
 
 // asideName returns the name of a directory for the data that is replaced.
-func asideName(prefix string) string { return prefix + time.Now().UTC().Format("20060102T150405.000") }
+func asideName(dir string) string {
+	prefix := asidePrefix
+	if replication.HasHalted(filepath.Join(dir, "raft")) {
+		prefix = haltedPrefix
+	}
+	return prefix + time.Now().UTC().Format("20060102T150405.000")
+}
 
 // Plan is the content of the rebuild file.
 type Plan struct {
@@ -94,7 +100,7 @@ func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) err
 		return fmt.Errorf("no other voter has a copy, so nothing was changed: "+
 			"restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
 	}
-	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(asidePrefix)}
+	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(r.dir)}
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}

@@ -181,7 +181,7 @@ func (g *Gossip) explainNoQuorum(others []peer.Member, answers []helloResult) st
 		return ""
 	}
 	return fmt.Sprintf("%d of %d voters are needed to elect one, but %s. "+
-		"Start them with their latest data folders. If those are lost, stop all nodes, "+
+		"Unless they have halted, start them with their latest data folders. If those are lost, stop all nodes, "+
 		"and continue from the data folder with the highest offset: "+
 		"kissvdb restore FOLDER --data-dir NEW-FOLDER",
 		election.Majority(voters), voters, strings.Join(missing, ", "))

@@ -36,6 +36,7 @@ const (
 	// Version 0.4 lacks these.
 	MethodHalted  = 13 // reports that the caller has halted
 	MethodRebuild = 14 // asks a member that has halted to replace its data
+	MethodQuorum  = 15 // asks a member to confirm that its cluster has a leader with a majority
 )
 
 var errMalformed = errors.New("replication: malformed message")

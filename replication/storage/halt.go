@@ -1,6 +1,9 @@
 package storage
 
-import "path/filepath"
+import (
+	"os"
+	"path/filepath"
+)
 
 // haltFile exists once the node has halted.
 const haltFile = "HALTED"
@@ -27,6 +30,12 @@ func (s *Store) Halt() *Halt {
 func (s *Store) SetHalt(h Halt) error {
 	s.disk.halt.Store(&h)
 	return smallFile(filepath.Join(s.cfg.Dir, haltFile)).write(h)
+}
+
+// HasHalt reports whether the storage in dir has a Halt, without reading it.
+func HasHalt(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, haltFile))
+	return err == nil
 }
 
 func (s *Store) loadHalt() error {
