@@ -17,6 +17,9 @@ type ApplyError struct {
 
 // Error implements error.
 func (e *ApplyError) Error() string {
+	if _, differs := Disagrees(e.Cause); differs && e.Offset == 0 {
+		return fmt.Sprintf("%v; no stamp has matched before, so the difference may be older", e.Cause)
+	}
 	return fmt.Sprintf("%v; the last good offset is %d", e.Cause, e.Offset)
 }
 
