@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // TestStartKeepsMeteredResults covers a log without schedules and without a snapshot of the database. The node has
@@ -40,5 +41,20 @@ func TestStartKeepsMeteredResults(t *testing.T) {
 		if got := l.list(f, 0); got != want {
 			t.Errorf("with a snapshot %t: the value is %s, and was %s", emptySnapshot, got, want)
 		}
+	}
+}
+
+// TestStartRefusesDatabaseOfAnotherLog covers a log without SQL, which never reads the saved results.
+func TestStartRefusesDatabaseOfAnotherLog(t *testing.T) {
+	t.Parallel()
+	cfg := onDisk(t.TempDir())
+	other := open(t, cfg)
+	apply(t, other, 1, entry(storeTime, sqlExec("CREATE TABLE t(a)")))
+	closeFSM(t, other)
+
+	f := opened(t, cfg)
+	f.LogEnds(1)
+	if _, err := f.Apply(1, 1, entry(storeTime, put("k", "1"))); !sqlite.IsCorruption(err) {
+		t.Errorf("the database is accepted: %v", err)
 	}
 }

@@ -150,6 +150,9 @@ func (s *Store) Commit(index uint64) error {
 	}
 	e.steps = 0
 	if s.replayUntil != 0 && index >= s.replayUntil {
+		if s.at.entry < s.replayUntil { // The database has SQL where the log has none.
+			return s.fatal(errDiverged)
+		}
 		s.replayUntil = 0
 		s.replaying.Store(false)
 	}
