@@ -75,7 +75,7 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}
 	setStep(w, tx)
 	id := tx.ID()
-	if r.Header.Get(draftsHeader) == "allow" {
+	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() { // Nodes of 0.4 refuse an id with a position.
 		id = draftsMark + id
 	}
 	return w.replyChunked(offset, &struct {

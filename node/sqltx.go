@@ -49,6 +49,9 @@ func (s *SQL) Begin(
 	return t, res.Offset, nil
 }
 
+// Upgraded reports whether the log shows that no member runs version 0.4 or older.
+func (s *SQL) Upgraded() bool { return s.n.formats.used() >= record.FormatStamps }
+
 // SQLTransaction is one caller's handle of a transaction that may have begun on any node. If that is not
 // open, all methods return fault.TransactionEnded.
 type SQLTransaction struct {
