@@ -15,12 +15,18 @@ while True:
         # Nodes send a keepalive every 15 seconds, so a minute of silence means a failure.
         with requests.get(sys.argv[1], headers=position, stream=True, timeout=60) as stream:
             stream.raise_for_status()
+            event: dict[str, str] = {}
             for line in stream.iter_lines():
-                name, _, value = line.decode().partition(": ")
-                if name == "id":
-                    last, cluster = value, stream.headers.get("Kiss-Cluster", "")
-                elif name == "data":
-                    print(last, value, flush=True)
+                if line:
+                    name, _, value = line.decode().partition(": ")
+                    event[name] = value
+                    continue
+                # Only an empty line shows that the event has arrived completely.
+                if "id" in event:
+                    last, cluster = event["id"], stream.headers.get("Kiss-Cluster", "")
+                if "data" in event:
+                    print(last, event["data"], flush=True)
+                event = {}
     except requests.RequestException as error:
         print(error, file=sys.stderr)
     time.sleep(1)
