@@ -33,6 +33,7 @@ type call struct {
 	*Client
 	request      *request
 	key          string
+	credential   string // sent with the last attempt
 	attempts     int
 	unknown      bool        // an attempt may have taken effect
 	rekeyed      bool        // the idempotency key has been replaced
@@ -174,7 +175,12 @@ func (c *Client) canFailOver() bool {
 func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 	watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 	defer stop()
-	res, err := k.core.exchange(watched, e, k.withConsistency(), k.header())
+	if fresh := k.core.credential(); !k.unknown || sameBearer(fresh, k.credential) {
+		k.credential = fresh
+	}
+	r := *k.withConsistency()
+	r.credential = k.credential
+	res, err := k.core.exchange(watched, e, &r, k.header())
 	if err != nil {
 		if cause := context.Cause(watched); errors.Is(cause, errNodeFailed) {
 			return nil, fmt.Errorf("%s: %w", e.url, cause)
@@ -298,7 +304,7 @@ func (k *call) untried() *endpoint {
 func (k *call) markUnknown() { k.unknown = k.unknown || k.request.kind != read }
 
 func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
-	if refused.Status >= http.StatusInternalServerError && !hadNoEffect(refused) {
+	if !hadNoEffect(refused) {
 		k.markUnknown()
 	}
 	switch refused.Code {
@@ -401,6 +407,8 @@ func (k *call) definitive(err error) bool {
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
 		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
+		return false
+	case ErrPayloadTooLarge, ErrNotEnabled, ErrIdempotencyMismatch: // These depend on the settings of a node.
 		return false
 	}
 	return true

@@ -153,19 +153,15 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 // A groupCall is the request of a group and the state of its retries.
 type groupCall struct {
 	call
-	combiner  *combiner
-	group     *group
-	calls     []*sharedCall // that the request has
-	fixed     bool          // an attempt may have taken effect, so the request must be repeated unchanged
-	regranted bool          // the attempts of the fixed request differ in their permissions
+	combiner *combiner
+	group    *group
+	calls    []*sharedCall // that the request has
+	fixed    bool          // an attempt may have taken effect, so the request must be repeated unchanged
 }
 
 // attempt sends the group to e once. Until the request is fixed, it has only the calls whose callers wait.
 func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error) {
-	credential := k.core.credential()
 	if k.fixed {
-		k.regranted = k.regranted || grants(credential) != grants(k.request.credential)
-		k.request.credential = credential
 		return k.call.attempt(ctx, e)
 	}
 	calls := k.combiner.offer(k.group)
@@ -177,7 +173,6 @@ func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error)
 		k.request = groupRequest(k.request.kind, calls)
 		k.key = k.core.newKey()
 	}
-	k.request.credential = credential
 	res, err := k.call.attempt(ctx, e)
 	if hadNoEffect(err) {
 		k.combiner.retract(k.group)
@@ -243,8 +238,8 @@ func (k *groupCall) refusal(err error) *Error {
 		return nil
 	}
 	if errors.Is(err, ErrUnknownOutcome) {
-		// With the same permissions, that operation was refused in every attempt.
-		if refused.Code == ErrForbidden && refused.Operation >= 0 && !k.regranted {
+		// All attempts had the same bearer, so that operation was refused in every attempt.
+		if refused.Code == ErrForbidden && refused.Operation >= 0 {
 			return refused
 		}
 		return nil

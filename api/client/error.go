@@ -144,15 +144,19 @@ func proxyCode(status int) Code {
 // errNotNode is the code of a response that no KissVDB node would send.
 const errNotNode Code = "not_kissvdb"
 
+// statusClientClosed is the status with which some proxies give up a request that they have passed on.
+const statusClientClosed = 499
+
 // hadNoEffect reports whether an attempt that ended with err was unsent or definitely refused. A server error
-// of a proxy is neither, because the proxy may have passed the request on.
+// or a timeout of a proxy is neither, because the proxy may have passed the request on.
 func hadNoEffect(err error) bool {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok {
 		return dialError(err) != nil || isHandshakeError(err)
 	}
 	if refused.Node == "" {
-		return refused.Status >= http.StatusBadRequest && refused.Status < http.StatusInternalServerError
+		timedOut := refused.Status == http.StatusRequestTimeout
+		return !timedOut && refused.Status >= http.StatusBadRequest && refused.Status < statusClientClosed
 	}
 	return refused.Code != ErrTimeout && refused.Code != ErrInternal
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"strings"
@@ -14,16 +15,24 @@ func (c *core) credential() string {
 	return c.cfg.APIKey
 }
 
+// claimsOf returns the claims of a token, or nil for an API key.
+func claimsOf(credential string) (claims map[string]json.RawMessage) {
+	parts := strings.Split(credential, ".")
+	if len(parts) != 3 {
+		return nil
+	}
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return nil
+	}
+	return claims
+}
+
 // grants returns a string that is equal for credentials that grant the same access: the
 // claims of a token, except those that a renewal changes.
 func grants(credential string) string {
-	parts := strings.Split(credential, ".")
-	if len(parts) != 3 {
-		return credential
-	}
-	var claims map[string]json.RawMessage
-	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil || json.Unmarshal(payload, &claims) != nil {
+	claims := claimsOf(credential)
+	if claims == nil {
 		return credential
 	}
 	for _, name := range []string{"exp", "iat", "nbf", "jti"} {
@@ -31,4 +40,16 @@ func grants(credential string) string {
 	}
 	text, _ := json.Marshal(claims) // they were just decoded
 	return string(text)
+}
+
+// sameBearer reports whether two credentials share their idempotency keys. A write that another bearer repeats
+// could take effect twice.
+func sameBearer(a, b string) bool {
+	first, second := claimsOf(a), claimsOf(b)
+	for _, name := range []string{"sub", "read", "write", "rules"} {
+		if !bytes.Equal(first[name], second[name]) {
+			return false
+		}
+	}
+	return true
 }

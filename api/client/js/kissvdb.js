@@ -78,7 +78,7 @@ class ProxyError extends KissVDBError {
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
     super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
     /** Whether the request was certainly not passed on. */
-    this.refused = status >= 400 && status < 500;
+    this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }
 }
 
@@ -231,7 +231,7 @@ class Combiner {
   }
 }
 
-// The renewal of a token that several calls share.
+// The renewal of a token between the attempts of a request.
 
 /**
  * Returns the token function of a group. It returns `token` first, and then the fresh tokens of the same bearer.
@@ -245,7 +245,7 @@ function renewing(token, key) {
   return async () => {
     if (calls++ === 0) return token;
     const next = await fresh().catch(() => token); // The failure of one caller must not end the other calls.
-    if (bearerOf(next) === bearerOf(token)) token = next;
+    if (sameBearer(next, token)) token = next;
     return token;
   };
 }
@@ -266,6 +266,10 @@ function inThisContext(work) {
   };
 }
 
+/** Returns whether two credentials share their idempotency keys.
+ *  @type {(a: string, b: string) => boolean} */
+function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
+
 /** Returns a string that is equal for credentials that the nodes take for the same bearer.
  *  @type {(credential: string) => string} */
 function bearerOf(credential) {
@@ -273,7 +277,7 @@ function bearerOf(credential) {
     const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
     return JSON.stringify([sub, read, write, rules]);
   } catch {
-    return credential;
+    return ''; // All API keys are one bearer.
   }
 }
 
@@ -884,7 +888,10 @@ const MAX_BACKOFF = 1_000;
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
 /** Error codes that leave open whether an earlier attempt took effect. */
-const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing'];
+const INCONCLUSIVE = [
+  'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
+  'payload_too_large', 'not_enabled', 'idempotency_mismatch', // These depend on the settings of a node.
+];
 
 /**
  * @typedef {object} Options
@@ -998,6 +1005,7 @@ class Caller {
     const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
+    let pinned = ''; // the credential of the last attempt, once the write may have taken effect
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
       const body = call.group?.body();
       if (body) {
@@ -1005,8 +1013,10 @@ class Caller {
         idempotencyKey = newKey();
       }
       const request = await this.request(method, path, call, idempotencyKey);
+      const { headers } = request.init;
+      if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
-      if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
+      if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
@@ -1018,7 +1028,8 @@ class Caller {
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
-          await retry(connection.node, error);
+          const unknown = await retry(connection.node, error);
+          if (unknown) pinned = headers.get('Authorization') ?? '';
         }
       } finally {
         connection.close();
@@ -1086,6 +1097,7 @@ class Caller {
 
   /**
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
+   * Its result tells whether a write may have taken effect.
    * @param {boolean} [writes]
    * @param {number} [deadline]
    * @param {Call} [call]
@@ -1114,7 +1126,10 @@ class Caller {
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) {
+        await sleep(backoff, signal);
+        return unknown;
+      }
       if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
@@ -2026,7 +2041,7 @@ export class Transaction {
       const answered = error instanceof KissVDBError;
       if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
       await this.#abandon().catch(() => {});
-      if (!answered) throw error;
+      if (!answered || this.#sharedID) throw error; // Whoever has the id may have committed the statement.
       const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
       throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
     }));

@@ -2,6 +2,7 @@
 
 import { KissVDBError, ProxyError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
+import { sameBearer } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
 import { Strays, targetsOf } from './strays.js';
@@ -30,7 +31,10 @@ export const MAX_BACKOFF = 1_000;
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
 /** Error codes that leave open whether an earlier attempt took effect. */
-const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing'];
+const INCONCLUSIVE = [
+  'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
+  'payload_too_large', 'not_enabled', 'idempotency_mismatch', // These depend on the settings of a node.
+];
 
 /**
  * @typedef {object} Options
@@ -144,6 +148,7 @@ export class Caller {
     const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
+    let pinned = ''; // the credential of the last attempt, once the write may have taken effect
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
       const body = call.group?.body();
       if (body) {
@@ -151,8 +156,10 @@ export class Caller {
         idempotencyKey = newKey();
       }
       const request = await this.request(method, path, call, idempotencyKey);
+      const { headers } = request.init;
+      if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
-      if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
+      if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
@@ -164,7 +171,8 @@ export class Caller {
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
-          await retry(connection.node, error);
+          const unknown = await retry(connection.node, error);
+          if (unknown) pinned = headers.get('Authorization') ?? '';
         }
       } finally {
         connection.close();
@@ -232,6 +240,7 @@ export class Caller {
 
   /**
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
+   * Its result tells whether a write may have taken effect.
    * @param {boolean} [writes]
    * @param {number} [deadline]
    * @param {Call} [call]
@@ -260,7 +269,10 @@ export class Caller {
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) {
+        await sleep(backoff, signal);
+        return unknown;
+      }
       if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });

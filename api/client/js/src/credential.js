@@ -1,4 +1,4 @@
-// The renewal of a token that several calls share.
+// The renewal of a token between the attempts of a request.
 
 /**
  * Returns the token function of a group. It returns `token` first, and then the fresh tokens of the same bearer.
@@ -12,7 +12,7 @@ export function renewing(token, key) {
   return async () => {
     if (calls++ === 0) return token;
     const next = await fresh().catch(() => token); // The failure of one caller must not end the other calls.
-    if (bearerOf(next) === bearerOf(token)) token = next;
+    if (sameBearer(next, token)) token = next;
     return token;
   };
 }
@@ -33,6 +33,10 @@ function inThisContext(work) {
   };
 }
 
+/** Returns whether two credentials share their idempotency keys.
+ *  @type {(a: string, b: string) => boolean} */
+export function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
+
 /** Returns a string that is equal for credentials that the nodes take for the same bearer.
  *  @type {(credential: string) => string} */
 function bearerOf(credential) {
@@ -40,6 +44,6 @@ function bearerOf(credential) {
     const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
     return JSON.stringify([sub, read, write, rules]);
   } catch {
-    return credential;
+    return ''; // All API keys are one bearer.
   }
 }

@@ -60,7 +60,7 @@ export class ProxyError extends KissVDBError {
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
     super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
     /** Whether the request was certainly not passed on. */
-    this.refused = status >= 400 && status < 500;
+    this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }
 }
 

@@ -231,7 +231,7 @@ export class Transaction {
       const answered = error instanceof KissVDBError;
       if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
       await this.#abandon().catch(() => {});
-      if (!answered) throw error;
+      if (!answered || this.#sharedID) throw error; // Whoever has the id may have committed the statement.
       const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
       throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
     }));

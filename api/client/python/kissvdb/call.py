@@ -34,7 +34,7 @@ from .core import (
     Watchdog,
     clock_skew,
 )
-from .credential import APIKey, current
+from .credential import APIKey, bearer, current
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
@@ -78,7 +78,16 @@ INCONCLUSIVE = {
     "unauthorized",
     "forbidden",
     "drafts_missing",
+    # These depend on the settings of a node.
+    "payload_too_large",
+    "not_enabled",
+    "idempotency_mismatch",
 }
+
+
+def proxy_refused(status: int) -> bool:
+    """Report whether a response of a proxy shows that it has not passed the request on."""
+    return 400 <= status < 500 and status not in (408, 499)
 
 
 class Session(ForkSafe):
@@ -206,7 +215,9 @@ class Call:
         probed = None if self.options.only else e
         self._watchdog = Watchdog(self.core, probed, self.deadline, interval)
         request, headers = self._with_consistency(), self._attempt_headers()
-        self._credential = self.options.credential()
+        fresh = self.options.credential()
+        if not self._unknown or bearer(fresh) == bearer(self._credential):
+            self._credential = fresh  # A write that another bearer repeats could take effect twice.
         if self._credential:
             request = replace(request, credential=self._credential)
         response = await self.core.open(e, request, headers, self._watchdog)
@@ -220,7 +231,9 @@ class Call:
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""
         self._headers, node = response.headers, response.headers.get("kiss-node", "")
-        if response.resent or not node and response.status >= 500:
+        # Until a node has responded, a page or a redirect means that the address is wrong.
+        from_proxy = not node and (response.status >= 400 or self.options.session.cluster)
+        if response.resent or from_proxy and not proxy_refused(response.status):
             self._mark_unknown()  # A node may have got the first copy, or the proxy's request.
         if self.request.sql:
             self.request.sql.answer = response.headers

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Dict, Optional
 
-from .call import Call, Options, new_key
+from .call import Call, Options, new_key, proxy_refused
 from .combiner import SEND_ALONE, Group, Results
 from .core import Core, NotConnected
 from .errors import Error, Unavailable, UnknownOutcome, new_error
@@ -127,14 +127,11 @@ class GroupCall(Call):
 
 
 def _had_no_effect(error: Exception) -> bool:
-    """Report whether an attempt was unsent or definitely refused.
-
-    A server error of a proxy is neither, because the proxy may have passed the request on.
-    """
+    """Report whether an attempt was unsent or definitely refused."""
     if not isinstance(error, Error):
         return isinstance(error, NotConnected)
     if not error.node:
-        return 400 <= error.status < 500
+        return proxy_refused(error.status)
     return error.code not in ("timeout", "internal")
 
 

@@ -26,13 +26,13 @@ def is_token(text: str) -> bool:
         return False
 
 
-def _bearer(credential: str) -> object:
+def bearer(credential: str) -> object:
     """Return a value that is equal for credentials that the nodes take for the same bearer."""
     try:
         claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
         return [claims.get(name) for name in ("sub", "read", "write", "rules")]
     except (IndexError, ValueError, AttributeError):
-        return credential
+        return None  # All API keys are one bearer.
 
 
 class SharedCredential:
@@ -62,7 +62,7 @@ class SharedCredential:
                 continue
             try:
                 fresh = token()
-                if _bearer(fresh) == _bearer(self.value):
+                if bearer(fresh) == bearer(self.value):
                     self.value = fresh
             finally:
                 self._renewed.set()
