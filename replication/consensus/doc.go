@@ -46,4 +46,6 @@
 //     error (snapshotDeferred; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
 //  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and survives an
 //     error there (voteGate; TestUnconfirmedSoleVoterIsNotElected).
+//  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
+//     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
 package consensus

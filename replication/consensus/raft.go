@@ -90,7 +90,7 @@ func New(cfg Config) *Raft {
 			// No pipelining: it gains nothing with one entry in flight, and raft's can
 			// block forever after a peer has refused an entry.
 			MaxRPCsInFlight: 1,
-			Timeout:         5 * time.Second,
+			Timeout:         5 * time.Second, // without progress; the stream layer renews it
 			Logger:          NewLogger(cfg.Logger, "raft.net"),
 		}),
 		ctx: cfg.Tasks, port: cfg.Port, addresses: &r.Roster.addresses, failpoint: cfg.Failpoint,

@@ -6,7 +6,7 @@
 //	dial.go, reach.go       connecting on demand; waiting for a node that is down
 //	client.go, server.go    calls, over the frames of frame.go
 //	methods.go              the methods that nodes call
-//	streamlayer.go          connections for raft
+//	streamlayer.go          connections for raft; progress.go has their deadlines
 package peer
 
 import (

@@ -64,7 +64,7 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		_ = c.Close()
 		return nil, net.ErrClosed
 	default:
-		return c, nil
+		return &progressConn{Conn: c}, nil
 	}
 }
 
