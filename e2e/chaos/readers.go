@@ -72,7 +72,8 @@ func (r *run) readers() ([]*reader, error) {
 				if err != nil {
 					return err
 				}
-				if e.Type == client.Gap && strings.Contains(string(e.Raw), `"restored"`) {
+				// A client that has missed a whole epoch cannot tell that the clusters are related.
+				if e.Type == client.Gap && (e.Reason == "restored" || e.Reason == "other_cluster") {
 					to.restart(e.Offset)
 					continue
 				}
