@@ -59,6 +59,9 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 		if res.Code != http.StatusOK && !refused || refused && ownRefusals.Match(res.Body.Bytes()) {
 			return nil
 		}
+		if hasLastRowid(dump(plain)) {
+			return nil
+		}
 		err := execPlain(plain, sql, refused)
 		if errors.Is(err, errTooDeep) {
 			return nil
@@ -149,6 +152,11 @@ func registerModules(db *sqlite3.Conn) error {
 	return errors.Join(fts5.Register(db), rtree.Register(db), db.Exec(reload))
 }
 
+// hasLastRowid reports whether SQLite may choose random rowids in a dumped database.
+func hasLastRowid(rows []string) bool {
+	return slices.ContainsFunc(rows, func(row string) bool { return strings.Contains(row, lastRowid) })
+}
+
 func compareDatabases(path string, plain *sqlite3.Conn) error {
 	file, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READONLY)
 	if err != nil {
@@ -159,7 +167,7 @@ func compareDatabases(path string, plain *sqlite3.Conn) error {
 		return err
 	}
 	got, want := append(dump(file), "the end"), append(dump(plain), "the end")
-	if slices.ContainsFunc(want, func(row string) bool { return strings.Contains(row, lastRowid) }) {
+	if hasLastRowid(want) {
 		return nil
 	}
 	for i := range min(len(got), len(want)) {
