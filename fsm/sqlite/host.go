@@ -22,6 +22,7 @@ type host struct {
 	db         int32  // address of the connection in the engine's memory
 	now        int64  // time of day in Unix ms
 	seed       uint64 // state of the random number generator
+	draws      uint64 // how many random numbers statements have drawn
 	otherStack int32  // the pointer of the stack that is not in use
 	zoneCalls  int    // number of local time conversions
 
@@ -189,6 +190,7 @@ func (h *host) unseed() {
 
 // random returns a random number (SplitMix64).
 func (h *host) random() uint64 {
+	h.draws++
 	h.seed += 0x9e3779b97f4a7c15
 	z := h.seed
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

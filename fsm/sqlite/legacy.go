@@ -10,6 +10,7 @@ type Reading struct {
 	// Uncertain is set if another node may have decided otherwise. The quota counts the operands in the registers
 	// of a statement, which include what an earlier run has left on the same connection.
 	Uncertain bool
+	Random    bool // the request has drawn random numbers, which depend on when and how it runs
 }
 
 // An Override corrects an uncertain Reading.
@@ -45,12 +46,21 @@ func (s *Store) Quickly(override Override, apply func(Runner)) Reading {
 	if override == OverrideSlow {
 		q.used = quickSteps + 1
 	}
+	draws := s.randomDraws()
 	apply(Runner{s: s, quota: q})
 	s.entry.steps += q.used
+	reading := Reading{Uncertain: q.operands.sampled, Random: s.randomDraws() != draws}
 	if q.exceeded() {
-		return Reading{Slow: true, Uncertain: q.operands.charged}
+		reading.Slow, reading.Uncertain = true, q.operands.charged
 	}
-	return Reading{Uncertain: q.operands.sampled}
+	return reading
+}
+
+func (s *Store) randomDraws() uint64 {
+	if s.w == nil {
+		return 0
+	}
+	return s.w.c.host.draws
 }
 
 // EntryIsFull reports whether the current entry has used up its quota or has ended a lane.

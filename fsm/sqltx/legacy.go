@@ -15,6 +15,9 @@ func (s *Scheduler) runMetered(
 	run := func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) }
 	reading := s.db.Quickly(s.Audit.override(r), run)
 	s.Audit.noteReading(c, index, r, reading)
+	if res.Fault != nil {
+		s.Audit.noteRisk(c)
+	}
 	if !reading.Slow || err != nil {
 		return res, true, err
 	}

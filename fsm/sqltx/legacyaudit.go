@@ -34,6 +34,7 @@ type Guess struct {
 // begun, and the replay has not.
 type UnknownTransaction struct {
 	Index uint64 // the entry in which the leader began it
+	End   bool   // the record only ends it, so the replay loses no statement by ignoring the record
 }
 
 // Error implements error.
@@ -44,6 +45,15 @@ func (e *UnknownTransaction) Error() string {
 // An Audit lists the guesses of a replay, and compares its transactions with the ids in the log. It is used by the
 // applying goroutine. A Scheduler without an Audit follows its meter and ignores unknown ids.
 type Audit struct {
+	// Excused is the last entry whose unknown slow requests are tolerated.
+	Excused uint64
+
+	Requests   uint64 // how many requests the meter has decided
+	LastRandom uint64 // the last entry in which one of them drew random numbers
+	// LastRiskMS is the time of the last request that may have had an effect only in the cluster: a step of a
+	// transaction, or a request that the replay has refused or found slow.
+	LastRiskMS int64
+
 	overrides map[uint64]sqlite.Override // by waiter
 	guesses   []Guess
 	warm      map[uint64]bool // by Guess.statement
@@ -73,8 +83,15 @@ func (a *Audit) override(r *request) sqlite.Override {
 
 // noteReading is called after a metered request.
 func (a *Audit) noteReading(c *record.Change, index uint64, r *request, reading sqlite.Reading) {
+	if a == nil {
+		return
+	}
+	a.Requests++
+	if reading.Random {
+		a.LastRandom = index
+	}
 	overridden := a.override(r) != sqlite.NoOverride
-	if a == nil || !reading.Uncertain && !overridden {
+	if !reading.Uncertain && !overridden {
 		return
 	}
 	g := Guess{
@@ -116,13 +133,35 @@ func (a *Audit) noteUnused(index, id uint64) {
 	a.unused[id] = index
 }
 
-// checkID returns an *UnknownTransaction if only the leader has issued an id.
-func (a *Audit) checkID(id uint64) error {
-	if a == nil {
-		return nil
+func (a *Audit) noteRisk(c *record.Change) {
+	if a != nil {
+		a.LastRiskMS = c.Time
 	}
-	if index := max(a.unused[id], a.older[id]); index != 0 {
+}
+
+// unknownSince returns the entry in which only the leader has issued an id, or 0.
+func (a *Audit) unknownSince(id uint64) uint64 {
+	if a == nil {
+		return 0
+	}
+	return max(a.unused[id], a.older[id])
+}
+
+// checkStep returns an *UnknownTransaction for a step of a transaction that only the leader has begun.
+func (a *Audit) checkStep(c *record.Change, r *request) error {
+	if index := a.unknownSince(r.step.Transaction); index != 0 {
 		return &UnknownTransaction{Index: index}
+	}
+	if r.step.Transaction != 0 && r.Format < record.FormatScheduled {
+		a.noteRisk(c)
+	}
+	return nil
+}
+
+// checkEnd is like checkStep for the id in a record.SQLEnd.
+func (a *Audit) checkEnd(id uint64) error {
+	if index := a.unknownSince(id); index != 0 && index > a.Excused {
+		return &UnknownTransaction{Index: index, End: true}
 	}
 	return nil
 }

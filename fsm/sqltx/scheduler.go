@@ -82,7 +82,7 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 	if err != nil {
 		return record.Result{}, err
 	}
-	if err := s.Audit.checkID(r.step.Transaction); err != nil {
+	if err := s.Audit.checkStep(c, r); err != nil {
 		return record.Result{}, err
 	}
 	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
@@ -173,7 +173,7 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 		} else if t := s.Table.open[end.Transaction]; t != nil && t.activity == end.Activity {
 			err = s.Table.rollback(t)
 		} else {
-			err = s.Audit.checkID(end.Transaction)
+			err = s.Audit.checkEnd(end.Transaction)
 		}
 	}
 	return record.Result{Kind: record.KindSQLAdvance, Offset: c.Offset}, err

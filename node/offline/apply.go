@@ -64,7 +64,7 @@ func (r *restore) applyWhole(index, term uint64, entry []byte) ([][]byte, error)
 		return nil, err
 	}
 	r.entries++
-	if r.findings == nil && len(r.audit.Guesses()) > 0 {
+	if r.needsProbing() {
 		return nil, errGuessed
 	}
 	err = r.offsets.advance(r.position())
@@ -77,7 +77,7 @@ func (r *restore) endLog(p *replay.Replay, err error) error {
 	if err != nil && !errors.Is(err, archive.ErrGap) {
 		return err
 	}
-	certain, cause := r.offsets.end()
+	certain, cause := r.offsets.end(r.audit.LastRiskMS)
 	if cause == nil {
 		cause = r.checkCompleted()
 	} else if r.SQLTransactions().MeteredSince() != 0 {

@@ -65,8 +65,9 @@ func (c *offsetCheck) advance(to position) error {
 }
 
 // end is called where the log ends. certain is false if the missed position may instead belong to the next entry,
-// which the cluster would have written within the same millisecond.
-func (c *offsetCheck) end() (certain bool, err error) {
+// which the cluster would have written within the same millisecond. That explanation is not accepted if the replay
+// may have lost SQL since the last match; see sqltx.Audit.LastRiskMS.
+func (c *offsetCheck) end(lastRiskMS int64) (certain bool, err error) {
 	if len(c.expected) == 0 {
 		return false, nil
 	}
@@ -76,5 +77,6 @@ func (c *offsetCheck) end() (certain bool, err error) {
 		return false, nil
 	}
 	rapid := c.at.timeMS-c.rapidMS <= rapidWindowMS
-	return !mayFollow || !rapid, &offsetError{recorded: want.offset, replayed: c.at.offset}
+	risky := lastRiskMS > c.verified.timeMS
+	return !mayFollow || !rapid || risky, &offsetError{recorded: want.offset, replayed: c.at.offset}
 }

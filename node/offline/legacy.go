@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +20,9 @@ import (
 // A restore therefore stops at its first guess, and probes the log: it replays it, and after a contradiction
 // replays it again with one recent guess reversed. It keeps the reversal that gets furthest. A log without a
 // contradiction is applied as the meter says.
+//
+// Sometimes the log shows that a request was slow, but not which one. The requests run in the same order either way,
+// so the restore goes on with a warning, unless they have drawn random numbers, which would all differ.
 
 // maxSuspects limits the probes for each group of guesses.
 const maxSuspects = 6
@@ -26,11 +30,28 @@ const maxSuspects = 6
 // errGuessed ends a replay that has made a guess before the log was probed.
 var errGuessed = errors.New("the replay has guessed whether an SQL request was slow")
 
+// corrections are what a replay does otherwise than its meter says.
+type corrections struct {
+	overrides map[uint64]sqlite.Override // by waiter
+	excused   uint64                     // see sqltx.Audit.Excused
+	doubts    []uint64                   // the offsets after which the log does not show which request was slow
+}
+
 // findings is the result of probing a log.
 type findings struct {
-	overrides map[uint64]sqlite.Override // by waiter
-	remaining *contradiction             // what the overrides do not resolve, or nil
-	guesses   []sqltx.Guess              // the last guesses before it
+	corrections
+	remaining  *contradiction // what the corrections do not resolve, or nil
+	guesses    []sqltx.Guess  // the last guesses before it
+	stuckAt    uint64         // the number of the slow request that the log never completes, or 0
+	lastRandom uint64         // see sqltx.Audit.LastRandom
+}
+
+// compare orders findings by how far their replays have got.
+func (f *findings) compare(other *findings) int {
+	if f.reach() == other.reach() && f.stuckAt != 0 && other.stuckAt != 0 {
+		return cmp.Compare(f.stuckAt, other.stuckAt)
+	}
+	return cmp.Compare(f.reach(), other.reach())
 }
 
 // reach returns the first entry that the replay has got wrong.
@@ -51,14 +72,30 @@ func (f *findings) suspects(cold bool) (list []sqltx.Guess) {
 	return list
 }
 
-// reversing returns the overrides, with another that reverses a guess.
-func (f *findings) reversing(g sqltx.Guess) map[uint64]sqlite.Override {
+// reversing returns the corrections with another that reverses a guess.
+func (c corrections) reversing(g sqltx.Guess) corrections {
 	overrides := map[uint64]sqlite.Override{g.Waiter: sqlite.OverrideSlow}
 	if g.Slow {
 		overrides[g.Waiter] = sqlite.OverrideQuick
 	}
-	maps.Copy(overrides, f.overrides)
-	return overrides
+	maps.Copy(overrides, c.overrides)
+	c.overrides = overrides
+	return c
+}
+
+// doubt returns the offset before the requests of which the log shows only that one was slow. ok is false if the
+// contradiction is of another kind, or if the choice would change random numbers.
+func (f *findings) doubt() (offset uint64, ok bool) {
+	unknown, ok := errors.AsType[*sqltx.UnknownTransaction](f.remaining.cause)
+	if !ok || !unknown.End {
+		return 0, false
+	}
+	for _, g := range slices.Backward(f.guesses) {
+		if g.Index <= f.reach() {
+			return g.Offset, f.lastRandom < g.Index && f.reach() > f.excused
+		}
+	}
+	return 0, false
 }
 
 // A prober is a state machine that applies a log until a position after the restore point is verified.
@@ -71,7 +108,7 @@ type prober struct {
 // settleGuesses probes the log that play replays, and sets r.findings.
 func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) error) error {
 	p := &prober{restore: r, until: until, play: play}
-	best, err := p.probe(nil)
+	best, err := p.probe(corrections{})
 	for err == nil && best.remaining != nil {
 		var better *findings
 		if better, err = p.improve(best); better == nil {
@@ -80,40 +117,64 @@ func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) er
 		best = better
 	}
 	r.findings = best
+	if err == nil && len(best.doubts) > 0 {
+		r.cfg.Logger.Warn("the log does not show which SQL requests were slow: they are restored in their order, "+
+			"but may store slightly different times", "after_offsets", slices.Compact(best.doubts))
+	}
 	return err
 }
 
-// improve returns the findings after the reversal that gets furthest. It returns nil if no reversal gets further
-// than f, or if several get equally far.
+// improve returns findings that get further than f, or nil if there are none.
 func (p *prober) improve(f *findings) (*findings, error) {
+	best, unique, err := p.bestReversal(f)
+	if err != nil || unique {
+		return best, err
+	}
+	offset, tolerable := f.doubt()
+	switch {
+	case !tolerable && best != nil:
+		f.remaining.cause = fmt.Errorf("%w; the log does not show which SQL request was slow", f.remaining.cause)
+		f.remaining.certain = true
+		return nil, nil
+	case !tolerable:
+		return nil, nil
+	case best == nil:
+		lenient := f.corrections
+		lenient.excused = f.reach()
+		if best, err = p.probe(lenient); err != nil {
+			return nil, err
+		}
+	}
+	best.doubts = append(best.doubts, offset)
+	return best, nil
+}
+
+// bestReversal returns the findings after the reversal that gets furthest, or nil if none gets further than f. If
+// several get equally far, it chooses the earliest request, because the requests behind it can still be slow later.
+func (p *prober) bestReversal(f *findings) (best *findings, unique bool, err error) {
 	for _, cold := range []bool{true, false} {
-		best, ambiguous := f, false
 		for _, g := range f.suspects(cold) {
 			next, err := p.probe(f.reversing(g))
 			switch {
 			case err != nil:
-				return nil, err
-			case next.reach() > best.reach():
-				best, ambiguous = next, false
-			case next.reach() == best.reach() && best != f:
-				ambiguous = true
+				return nil, false, err
+			case next.compare(f) <= 0:
+			case best == nil || next.compare(best) > 0:
+				best, unique = next, true
+			case next.compare(best) == 0:
+				best, unique = next, false
 			}
 		}
-		if ambiguous {
-			f.remaining.cause = fmt.Errorf("%w; the log does not show which SQL request was slow", f.remaining.cause)
-			f.remaining.certain = true
-			return nil, nil
-		}
-		if best != f {
-			return best, nil
+		if best != nil {
+			break
 		}
 	}
-	return nil, nil
+	return best, unique, nil
 }
 
 // probe replays the log once.
-func (p *prober) probe(overrides map[uint64]sqlite.Override) (*findings, error) {
-	f := &findings{overrides: overrides}
+func (p *prober) probe(c corrections) (*findings, error) {
+	f := &findings{corrections: c}
 	p.findings = f
 	if err := p.openStore(); err != nil {
 		return nil, err
@@ -122,7 +183,10 @@ func (p *prober) probe(overrides map[uint64]sqlite.Override) (*findings, error) 
 	log := replay.New(p)
 	// The restore itself reports other errors, unless it ends before them.
 	f.remaining, _ = errors.AsType[*contradiction](p.explain(log, p.play(log)))
-	f.guesses = p.audit.Guesses()
+	f.guesses, f.lastRandom = p.audit.Guesses(), p.audit.LastRandom
+	if p.SQLTransactions().MeteredSince() == f.reach() {
+		f.stuckAt = p.audit.Requests
+	}
 	return f, errors.Join(p.ctx.Err(), p.Close())
 }
 
@@ -139,7 +203,15 @@ func (r *restore) newAudit() *sqltx.Audit {
 	if r.findings == nil {
 		return sqltx.NewAudit(nil)
 	}
-	return sqltx.NewAudit(r.findings.overrides)
+	audit := sqltx.NewAudit(r.findings.overrides)
+	audit.Excused = r.findings.excused
+	return audit
+}
+
+// needsProbing reports whether the replay has done something that only the later log can confirm.
+func (r *restore) needsProbing() bool {
+	stopsEarly := r.to.given() && r.audit.LastRiskMS != 0
+	return r.findings == nil && (stopsEarly || len(r.audit.Guesses()) > 0)
 }
 
 // checkFindings returns the contradiction that probing has left, if the next entry is not verified.

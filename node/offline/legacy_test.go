@@ -20,6 +20,12 @@ import (
 //	slow        a full backup lies between the updates, so only the node found the second slow
 //	concurrent  as slow, beside 12 clients that update, insert and put
 //	ambiguous   as slow, but another scan precedes the second update in its entry
+//
+// These samples store no random numbers:
+//
+//	stuck       as quick, with eight different updates that arrive together
+//	ties        as slow, with those eight updates
+//	view        a stale temporary view made the node accept an insert that a replay refuses; 400 rapid puts follow
 func sample(t *testing.T, name string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -42,7 +48,7 @@ func randomValues(t *testing.T, n *node.Node) string {
 
 func TestOldLogFollowsTheLeader(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"quick", "slow", "concurrent"} {
+	for _, name := range []string{"quick", "slow", "concurrent", "stuck", "ties"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			want, err := os.ReadFile(filepath.Join("testdata", name+".txt"))
@@ -57,7 +63,7 @@ func TestOldLogFollowsTheLeader(t *testing.T) {
 
 			n, _ = nodetest.Restore(t, source, offline.RestorePoint{Offset: 5})
 			for value := range strings.Lines(randomValues(t, n)) {
-				if name != "concurrent" && !strings.Contains(string(want), value) {
+				if (name == "quick" || name == "slow") && !strings.Contains(string(want), value) {
 					t.Errorf("offset 5 has %q, which the cluster never had", value)
 				}
 			}
@@ -78,6 +84,11 @@ func TestOldLogFollowsTheLeader(t *testing.T) {
 func TestOldLogThatHidesTheDecision(t *testing.T) {
 	t.Parallel()
 	checkRefused(t, sample(t, "ambiguous"), 4, "does not show which SQL request was slow")
+}
+
+func TestOldLogWithARowThatTheReplayRefuses(t *testing.T) {
+	t.Parallel()
+	checkRefused(t, sample(t, "view"), 4, "the cluster had offset")
 }
 
 func TestOldLogWithAnotherOffset(t *testing.T) {
