@@ -73,6 +73,7 @@ var floorPlan = map[string][]string{
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/simnet":           {},
 	"e2e/sqldriver":        {},
+	"e2e/wan":              {},
 
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
@@ -206,13 +207,14 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
 		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
-		"e2e/requests/grammar", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
+		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
 		"replication", "replication/failpoint",
 	},
 	"e2e/clients": {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node"},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
+	"e2e/wan":      {"internal/ports"},
 	"fsm":          {"fsm/sqlite/syntax"},
 	"fsm/doc":      {"e2e/corpus"},
 	"fsm/search":   {"e2e/corpus"},

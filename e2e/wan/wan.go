@@ -1,0 +1,119 @@
+// Package wan puts a distance between processes on one machine. Each node advertises the address
+// of a TCP proxy, which delays the data and limits its rate.
+//
+// Every ordered pair of nodes has a link, whose bandwidth all their connections share. A new
+// connection costs one round trip. Packet loss and congestion control are not modeled, and a node
+// that is down appears to close connections rather than to refuse them.
+package wan
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"sync"
+	"time"
+)
+
+// receiveBuffer keeps the kernel from accepting megabytes that a slow link has yet to send.
+const receiveBuffer = 256 << 10
+
+// Network is the proxies of one cluster, and the links between its nodes.
+type Network struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu    sync.Mutex
+	shape Shape
+	nodes map[string]string   // the id of each node, by the address of its proxy
+	free  map[route]time.Time // when each link will have sent what it has accepted
+}
+
+// Shape describes all links of a network. The zero value adds no delay and no limit.
+type Shape struct {
+	RoundTrip     time.Duration
+	BitsPerSecond int64 // in each direction; 0 means unlimited
+}
+
+// New returns a network without nodes. The caller must close it.
+func New(shape Shape) *Network {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Network{ctx: ctx, cancel: cancel, shape: shape, nodes: map[string]string{}, free: map[route]time.Time{}}
+}
+
+// SetShape changes the links for all data that is sent from now on.
+func (n *Network) SetShape(shape Shape) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.shape = shape
+}
+
+func (n *Network) currentShape() Shape {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.shape
+}
+
+// Add starts the proxy of the node id. It listens on advertised, and forwards to bound.
+func (n *Network) Add(id, advertised, bound string) error {
+	listener, err := net.Listen("tcp", advertised)
+	if err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.nodes[advertised] = id
+	n.running.Go(func() {
+		<-n.ctx.Done()
+		listener.Close()
+	})
+	n.running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			n.running.Go(func() { n.serve(conn, id, bound) })
+		}
+	})
+	return nil
+}
+
+// Close stops the proxies and ends their connections.
+func (n *Network) Close() {
+	n.cancel()
+	n.running.Wait()
+}
+
+// serve forwards a connection to the node id until one side closes it. The side that dials must
+// speak first.
+func (n *Network) serve(caller net.Conn, id, bound string) {
+	defer n.adopt(caller)()
+	in := bufio.NewReader(caller)
+	if _, err := in.Peek(1); err != nil {
+		return
+	}
+	greeting, _ := in.Peek(in.Buffered()) // This cannot fail, because the bytes are buffered.
+	from := n.dialer(greeting)
+
+	n.waitUntil(time.Now().Add(n.currentShape().RoundTrip)) // This stands for TCP's handshake.
+	callee, err := new(net.Dialer).DialContext(n.ctx, "tcp", bound)
+	if err != nil {
+		return
+	}
+	defer n.adopt(callee)()
+	var both sync.WaitGroup
+	both.Go(func() { n.carry(route{from, id}, callee, in) })
+	both.Go(func() { n.carry(route{id, from}, caller, callee) })
+	both.Wait()
+}
+
+// adopt limits the buffer of a connection, and closes it with the network or when release is called.
+func (n *Network) adopt(conn net.Conn) (release func()) {
+	_ = conn.(*net.TCPConn).SetReadBuffer(receiveBuffer) // It fails only on a closed connection.
+	stop := context.AfterFunc(n.ctx, func() { conn.Close() })
+	return func() {
+		stop()
+		conn.Close()
+	}
+}
