@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -59,6 +60,33 @@ func TestPage(t *testing.T) {
 	}
 	if strings.Contains(text, "|---|") {
 		t.Errorf("the command does not measure a table of the page:\n%s", text)
+	}
+}
+
+func TestOnlyNeededProgramsAreBuilt(t *testing.T) {
+	all := plan("/bin", "", "", fullSize)
+	for _, one := range all {
+		var built []string
+		for _, c := range builds("/bin", []table{one}) {
+			built = append(built, c.args[len(c.args)-1])
+		}
+		for _, c := range one.commands {
+			if !slices.Contains(built, c.args[0]) {
+				t.Errorf("%s runs %s, but builds %v", one.name, c.args[0], built)
+			}
+		}
+		if one.name == "network" && !slices.Equal(built, []string{"/bin/kissvdb", "/bin/peers"}) {
+			t.Errorf("network builds %v", built)
+		}
+	}
+}
+
+func TestFollowerThatNeverCatchesUp(t *testing.T) {
+	r := results{}
+	r.parse("BenchmarkCatchUp 1 +Inf s\n")
+	seconds, _ := r.Median("CatchUp", "s")
+	if got, err := render("caught up", seconds); got != "over 30 s\n" || err != nil {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

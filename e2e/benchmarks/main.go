@@ -78,11 +78,13 @@ func (r *run) do(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	host, err := describeMachine()
-	if err != nil {
-		return err
+	var host *machine
+	if len(r.tables) == 0 { // The description needs all peers to be installed.
+		if host, err = describeMachine(); err != nil {
+			return err
+		}
 	}
-	for _, c := range builds(bin) {
+	for _, c := range builds(bin, tables) {
 		if _, err := c.output(ctx); err != nil {
 			return err
 		}

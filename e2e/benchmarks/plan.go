@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -31,19 +32,30 @@ type table struct {
 	commands []command
 }
 
-// builds returns the commands that compile all programs into the directory bin.
-func builds(bin string) []command {
-	all := []command{
-		{args: []string{"go", "build", "-o", bin, "./cmd/kissvdb"}},
-		{dir: "e2e/peers", args: []string{"go", "build", "-o", bin, "."}},
-		{dir: "e2e/drivers", args: []string{"go", "test", "-c", "-vet=off", "-o", bin, "."}},
-		{args: []string{"g++", "-O3", "-march=native", "-std=c++17",
-			"-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
-		{args: []string{"g++", "-O2", "-std=c++17",
-			"-o", filepath.Join(bin, "textpeers"), "e2e/textpeers/bench.cc", "-lxapian", "-lsqlite3"}},
+// uses reports whether a command of the table runs the program at path, or passes it on.
+func (t table) uses(path string) bool {
+	return slices.ContainsFunc(t.commands, func(c command) bool {
+		return slices.ContainsFunc(slices.Concat(c.args, c.env), func(s string) bool { return strings.HasSuffix(s, path) })
+	})
+}
+
+// builds returns the commands that compile the programs of some tables into the directory bin.
+func builds(bin string, tables []table) []command {
+	var needed []command
+	add := func(program, dir string, args ...string) {
+		path := filepath.Join(bin, program)
+		if slices.ContainsFunc(tables, func(t table) bool { return t.uses(path) }) {
+			needed = append(needed, command{dir: dir, args: append(args, "-o", path)})
+		}
 	}
-	return append(all, command{args: []string{"go", "test", "-c", "-vet=off", "-o", bin,
-		"./e2e", "./fsm/doc", "./fsm/state", "./fsm/vector/hnsw"}})
+	add("kissvdb", "cmd/kissvdb", "go", "build")
+	add("peers", "e2e/peers", "go", "build")
+	add("hnswlib", "e2e/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
+	add("textpeers", "e2e/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
+	for _, pkg := range []string{"e2e", "e2e/drivers", "fsm/doc", "fsm/vector/hnsw"} {
+		add(filepath.Base(pkg)+".test", pkg, "go", "test", "-c", "-vet=off")
+	}
+	return needed
 }
 
 // plan returns all tables but that of the machine.
@@ -120,6 +132,7 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"resident", "", []command{peers("memory", 1, 50*s.keys)}},
 		{"disk", "", []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
 		{"failover", "", []command{peers("failover", s.failovers, 0)}},
+		{"network", "", []command{peers("network", s.runs, 0)}},
 		{"recovery", "", []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
 	}
 }

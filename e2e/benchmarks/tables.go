@@ -15,8 +15,9 @@ var tables string
 // render returns a table in Markdown.
 func render(name string, data any) (string, error) {
 	t, err := template.New("").Funcs(template.FuncMap{
-		"num": number,
-		"per": func(divisor, x float64) float64 { return x / divisor },
+		"num":      number,
+		"infinite": func(x float64) bool { return math.IsInf(x, 1) },
+		"per":      func(divisor, x float64) float64 { return x / divisor },
 	}).Parse(tables)
 	if err != nil {
 		return "", err

@@ -179,7 +179,10 @@ func (c etcdGRPC) get(key string, linearizable bool) error {
 	if !linearizable {
 		options = append(options, clientv3.WithSerializable())
 	}
-	_, err := c.Client.Get(ctx, key, options...)
+	response, err := c.Client.Get(ctx, key, options...)
+	if err == nil && len(response.Kvs) == 0 {
+		return fmt.Errorf("there is no key %s", key)
+	}
 	return err
 }
 

@@ -30,17 +30,29 @@ func (n *node) start() error {
 	return n.cmd.Start()
 }
 
+// stop kills the node and waits for it.
+func (n *node) stop() {
+	if n.cmd != nil && n.cmd.Process != nil {
+		_ = n.cmd.Process.Kill() // it may have exited
+		_ = n.cmd.Wait()
+	}
+}
+
 // cluster is the nodes of one product, and a protocol for its clients.
 type cluster struct {
 	name  string
 	nodes []*node
 	dial  func(address string) (client, error)
 	conns int // connections to a node that the clients share; 0 = one for each client
+
+	// bindFlag, with an address appended, makes a node listen for its peers there. It overrides
+	// earlier flags, and leaves the advertised address as it is.
+	bindFlag string
 }
 
 // newKissVDB returns a cluster that listens on two addresses per node.
 func newKissVDB(program, dir string, addresses []string) *cluster {
-	c := &cluster{name: "kissvdb", dial: dialKissVDB}
+	c := &cluster{name: "kissvdb", dial: dialKissVDB, bindFlag: "--cluster-bind="}
 	for i := range size {
 		id := nodeID(i)
 		_, port, _ := strings.Cut(addresses[i], ":")
@@ -52,7 +64,7 @@ func newKissVDB(program, dir string, addresses []string) *cluster {
 
 // newEtcd is like newKissVDB. program is this command, which has etcd linked in.
 func newEtcd(program, dir string, addresses []string) *cluster {
-	c := &cluster{name: "etcd", dial: dialEtcdHTTP}
+	c := &cluster{name: "etcd", dial: dialEtcdHTTP, bindFlag: "--listen-peer-urls=http://"}
 	for i := range size {
 		id, clients, peers := nodeID(i), "http://"+addresses[i], "http://"+addresses[size+i]
 		c.nodes = append(c.nodes, &node{address: addresses[i], args: []string{program, "etcd", "--name", id,
@@ -66,7 +78,7 @@ func newEtcd(program, dir string, addresses []string) *cluster {
 
 // overGRPC returns etcd with its own client, of which the clients of a load share conns.
 func overGRPC(etcd *cluster, conns int) *cluster {
-	return &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: conns}
+	return &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: conns, bindFlag: etcd.bindFlag}
 }
 
 func nodeID(i int) string { return fmt.Sprint("n", i+1) }
@@ -92,10 +104,7 @@ func (c *cluster) start() error {
 // stop kills the nodes and waits for them.
 func (c *cluster) stop() {
 	for _, n := range c.nodes {
-		if n.cmd != nil && n.cmd.Process != nil {
-			_ = n.cmd.Process.Kill() // it may have exited
-			_ = n.cmd.Wait()
-		}
+		n.stop()
 	}
 }
 

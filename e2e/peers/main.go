@@ -6,6 +6,7 @@
 //	peers -kissvdb PROGRAM memory     resident bytes for each key
 //	peers -kissvdb PROGRAM lock       hand-overs of a lock
 //	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
+//	peers -kissvdb PROGRAM network    puts and catching up when the nodes are far apart
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
 // these into tables. It is a module of its own, so that KissVDB does not depend on the peers.
@@ -30,6 +31,7 @@ var (
 	count    = flag.Int("count", 3, "number of runs")
 	duration = flag.Duration("duration", 2*time.Second, "duration of a run of a load")
 	keys     = flag.Int("keys", 100_000, "number of keys of a load")
+	only     = flag.String("only", "", "run only the trials of network whose names contain this, such as kissvdb or 80ms/etcd")
 )
 
 func main() {
@@ -74,8 +76,10 @@ func run(ctx context.Context, mode string) error {
 		return with(func() error { return measureLocks(ctx, kissvdb, etcd) }, kissvdb, etcd)
 	case "failover":
 		return with(func() error { return measureFailovers(ctx, kissvdb, etcd) }, kissvdb, etcd)
+	case "network":
+		return measureNetworks(ctx, self, dir)
 	}
-	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover")
+	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network")
 }
 
 // with calls measure while some clusters run.
