@@ -35,6 +35,7 @@ type Process struct {
 
 	t       testing.TB
 	log     *tail
+	peer    string // the address at which the other nodes reach it
 	args    []string
 	environ []string // in addition to that of every node
 	cmd     *exec.Cmd
@@ -111,6 +112,7 @@ func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 			Client: NewClient("http://" + listen),
 			t:      t,
 			log:    newTail(t),
+			peer:   addresses[i],
 		}
 		p.args = slices.Concat([]string{bin, "serve", "--node-id", id, "--port", port,
 			"--data-dir", p.Dir, "--peers", strings.Join(peers, ",")}, flags)

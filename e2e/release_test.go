@@ -19,6 +19,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 var release = flag.String("release", "", "the commit of the last release, with which TestRelease compares; it needs the history, Python, Node and TypeScript")
@@ -71,8 +73,9 @@ func TestRelease(t *testing.T) {
 		}
 	})
 	t.Run("expected rows", func(t *testing.T) { expectRows(t, before) })
-	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before) })
-	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now) })
+	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before, 0) })
+	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now, 0) })
+	t.Run("update of distant nodes", func(t *testing.T) { update(t, before, now, now, 80*time.Millisecond, "-large=100000") })
 	t.Run("requests during an update", func(t *testing.T) { requestsDuringUpdate(t, before, now) })
 	t.Run("tests of its clients", func(t *testing.T) { runClientTests(t, before, now) })
 }
@@ -121,9 +124,13 @@ func expectRows(t *testing.T, v tree) {
 // update replaces the nodes of a cluster one by one, while e2e/compose of a version writes and
 // checks the stream. Each mixture of versions must have equal data under a leader of either.
 // The continuous backup, which both versions have written, must restore all of it.
-func update(t *testing.T, from, to, writer tree) {
+// The nodes are roundTrip apart, and e2e/compose gets writerFlags.
+func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writerFlags ...string) {
 	backup := t.TempDir() + "/"
 	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
+	if roundTrip > 0 {
+		c.separate(wan.Shape{RoundTrip: roundTrip})
+	}
 	var urls []string
 	nodes := map[string]*Client{}
 	for _, p := range c.nodes {
@@ -131,7 +138,7 @@ func update(t *testing.T, from, to, writer tree) {
 	}
 	c.start()
 	var report bytes.Buffer
-	work := exec.CommandContext(t.Context(), filepath.Join(writer.bin, "compose"), urls...)
+	work := exec.CommandContext(t.Context(), filepath.Join(writer.bin, "compose"), slices.Concat(writerFlags, urls)...)
 	work.Stdout, work.Stderr = &report, &report
 	if err := work.Start(); err != nil {
 		t.Fatal(err)
@@ -177,6 +184,20 @@ func update(t *testing.T, from, to, writer tree) {
 	}
 	c.Leader().stop()
 	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
+}
+
+// separate makes the nodes, which have not started yet, reach each other over links of a shape.
+func (c *Processes) separate(shape wan.Shape) {
+	c.t.Helper()
+	bound := ports.Addresses(c.t, len(c.nodes))
+	network := wan.New(shape)
+	c.t.Cleanup(network.Close)
+	for i, p := range c.nodes {
+		p.args = append(p.args, "--cluster-bind", bound[i])
+		if err := network.Add(p.ID, p.peer, bound[i]); err != nil {
+			c.t.Fatal(err)
+		}
+	}
 }
 
 // checkNeverRebuilt fails if a node has replaced its data with a copy, after which no comparison finds a difference.

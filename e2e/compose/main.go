@@ -1,6 +1,6 @@
 // Command compose is a client of a cluster in containers, on their network:
 //
-//	compose http://n1:9917 http://n2:9917 http://n3:9917
+//	compose [-large BYTES] http://n1:9917 http://n2:9917 http://n3:9917
 //
 // It writes to all models and follows the stream, whatever happens to the
 // nodes, until it gets SIGTERM. Then it compares the events that it received
@@ -9,6 +9,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -25,10 +26,13 @@ const (
 	verifyTimeout = 2 * time.Minute       // for the final comparison
 )
 
+var large = flag.Int("large", 0, "add this many bytes to every fourth transaction")
+
 func main() {
+	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1:]); err != nil {
+	if err := run(ctx, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
 		os.Exit(1)
 	}

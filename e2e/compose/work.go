@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"fmt"
 	"os"
 
@@ -25,11 +27,21 @@ func prepare(ctx context.Context, c *client.Client) error {
 
 func name(writer, n int) string { return fmt.Sprintf("%d-%d", writer, n) }
 
+// value returns what the nth transaction of a writer puts under its key.
+func value(n int) any {
+	if *large == 0 || n%4 != 0 {
+		return n
+	}
+	random := make([]byte, base64.StdEncoding.DecodedLen(*large))
+	rand.Read(random)
+	return base64.StdEncoding.EncodeToString(random)
+}
+
 // write is one transaction over all models.
 func write(ctx context.Context, c *client.Client, writer, n int) error {
 	name := name(writer, n)
 	var tx client.Tx
-	tx.Put(name, n)
+	tx.Put(name, value(n))
 	tx.PutDocument(visits, name, map[string]int{"n": n})
 	tx.UpsertVector(visits, client.Point{ID: name, Vector: []float32{1, float32(n)}})
 	tx.Exec("INSERT INTO "+visits+" VALUES (?)", name)
