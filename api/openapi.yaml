@@ -2425,6 +2425,7 @@ paths:
       tags: [cluster]
       operationId: transferLeadership
       summary: Hand over leadership
+      description: The choice overrides `CLUSTER_PRIORITY` until the next election.
       requestBody:
         required: false
         content:
@@ -2432,7 +2433,7 @@ paths:
             schema:
               type: object
               properties:
-                id: {type: string, minLength: 1, nullable: true, description: The new leader. By default the member that is furthest ahead.}
+                id: {type: string, minLength: 1, nullable: true, description: The new leader. By default an up-to-date voter.}
       responses:
         '200': {$ref: '#/components/responses/OK'}
         '400': {$ref: '#/components/responses/BadRequest'}

@@ -44,6 +44,7 @@ type Config struct {
 	Peers       []Peer   // founding members, including this one; empty = a single node
 	Join        []string // peer addresses of a running cluster to join
 	NonVoter    bool     // with Join: remain a read replica
+	Priority    int      // the leadership moves to a voter with a higher priority
 	Permanent   []string // ids of the members that remain while they are down; empty = all
 
 	// Credentials returns the credentials for the peer port. It is called for each

@@ -94,7 +94,7 @@ func (e *expirer) enableLag(ctx context.Context) {
 		return
 	}
 	e.polledAt = time.Now()
-	poll, cancel := context.WithTimeout(ctx, lagPollTimeout)
+	poll, cancel := context.WithTimeout(ctx, lagPollTimeout+e.replica.RoundTrip())
 	defer cancel()
 	if e.formats.allSupport(poll, record.FormatLag) {
 		request := record.Wrap(record.Header{Format: record.FormatLag}, new(record.StateExpire).Append(nil))

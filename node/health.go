@@ -34,7 +34,7 @@ type Health struct {
 // Live reports whether this process can still work. If not, only a restart helps.
 func (h *Health) Live() []Check { return []Check{h.checkStore()} }
 
-// readyTimeout is how long Ready waits for the leader.
+// readyTimeout is how long Ready waits for the leader on a local network.
 const readyTimeout = time.Second
 
 // Ready reports whether this node should receive requests. Like a linearizable read, it
@@ -44,7 +44,7 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	if h.replica.Halter.Err() != nil {
 		return h.LocalChecks()
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel := h.replica.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	err := h.replica.ReadIndex(ctx)
 	if err == nil {
@@ -79,6 +79,9 @@ func (h *Health) LocalChecks() []Check {
 	}
 	voters := Check{Name: "voters", Warning: h.replica.Members.MissingVotes()}
 	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
+	if delay := h.replica.Delay(); delay != "" {
+		checks = append(checks, Check{Name: "replication", Warning: delay})
+	}
 	if h.apiKey.missing.Load() {
 		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
 	}

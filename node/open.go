@@ -185,6 +185,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		MachineVersion: fsm.Version,
 		LogEnds:        b.store.LogEnds,
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
+		MemoryLimit:    b.memory.Limit,
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
 			Dial: h.Dial, Listen: h.Listen,
@@ -239,7 +240,7 @@ func (b *builder) admit(frees bool) error {
 // when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
 	i := cluster.Info{
-		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed,
+		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
 		SQLBusy: b.store.SQLTransactions().Stats().Busy, Indexing: isIndexing(b.store),
 		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(),
@@ -329,6 +330,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 		loops = append(loops, func(ctx context.Context) { b.apiKey.run(ctx, n.Members) })
 	}
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
-	loops = append(loops, n.Reserves.Clean, n.Backups.Run, runClock)
+	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
+	loops = append(loops, n.Reserves.Clean, n.Backups.Run, runClock, followPriorities)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.replica.Snapshots))
 }

@@ -81,7 +81,7 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 }
 
 func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, advanceTimeout)
+	ctx, cancel := q.replica.WithTimeout(ctx, advanceTimeout)
 	defer cancel()
 	_, err := q.replicate(ctx, record.Encode(a))
 	if err != nil {
@@ -155,10 +155,11 @@ func awaitMembers(ctx context.Context, members *cluster.Members, took time.Durat
 	if took < sqlite.LongStep {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*took+lanePollTimeout)
+	pollTimeout := lanePollTimeout + members.RoundTrip() // a member beyond the majority must not delay every statement
+	ctx, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
 	defer cancel()
 	busy := func() bool {
-		ctx, cancel := context.WithTimeout(ctx, lanePollTimeout)
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
 		return slices.ContainsFunc(members.Poll(ctx), func(m replication.MemberStatus) bool {
 			return m.Reachable && isBusy(cluster.DecodeInfo(m.Info))

@@ -59,6 +59,8 @@ type Config struct {
 	LogEnds func(index uint64)
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
+	// MemoryLimit returns the bytes that this process may use; nil or 0 = unknown.
+	MemoryLimit func() uint64
 
 	Network   Network
 	Cluster   Cluster
@@ -115,6 +117,9 @@ func (c Config) withDefaults() Config {
 	c.Retention.TrailingLogs = cmp.Or(c.Retention.TrailingLogs, math.MaxUint64)
 	if c.Dir == "" {
 		c.Retention.TrailingLogs = 64 // no other node needs them
+	}
+	if c.MemoryLimit == nil {
+		c.MemoryLimit = func() uint64 { return 0 }
 	}
 	c.Network.Bind = cmp.Or(c.Network.Bind, c.Network.Address)
 	return c

@@ -136,7 +136,7 @@ func (h *Halter) close() {
 // announce tells a member of the halt, until the member answers.
 func (h *Halter) announce(m Member) {
 	for ok := true; ok; ok = task.Sleep(h.tasks, announceInterval) {
-		ctx, cancel := context.WithTimeout(h.tasks, h.r.cfg.Timeouts.Probe)
+		ctx, cancel := h.r.WithTimeout(h.tasks, h.r.cfg.Timeouts.Probe)
 		_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodHalted, struct{}{})
 		cancel()
 		if _, refused := errors.AsType[*fault.Error](err); err == nil || refused {
@@ -237,7 +237,7 @@ func (h *Halter) serveRebuild(ctx context.Context, _ string, _ struct{}) (struct
 // othersHaveQuorum asks the members that this node knows, because they may have changed since the halt.
 func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
 	return slices.ContainsFunc(h.others(), func(m Member) bool {
-		ctx, cancel := context.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
+		ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
 		defer cancel()
 		_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
 		if fault.Is(err, fault.NotEnabled) { // the member runs version 0.4, and can answer only as the leader

@@ -43,6 +43,7 @@ func (r *Replica) serve() {
 		peer.MethodHalted:           r.membersOnly(peer.ServeJSON(r.Halter.serveHalted)),
 		peer.MethodRebuild:          r.membersOnly(peer.ServeJSON(r.Halter.serveRebuild)),
 		peer.MethodQuorum:           peer.ServeJSON(r.Halter.serveQuorum),
+		peer.MethodCopyInfo:         peer.ServeJSON(r.Members.ServeCopyInfo),
 		peer.MethodHello:            peer.ServeJSON(r.Gossip.ServeHello),
 		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
 	} {

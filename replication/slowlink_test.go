@@ -5,9 +5,12 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 const (
@@ -121,5 +124,120 @@ func TestFollowerCatchesUpOnAThinLink(t *testing.T) {
 			c.write(100e3, time.Second)
 		}
 		c.catchUp(away, 10*time.Second) // The link needs 8 s.
+	})
+}
+
+// distantNode is slowLinks for the connections from and to n1 only.
+func (c *testCluster) distantNode(mbit int, roundTrip time.Duration) {
+	c.tune = func(cfg *Config) {
+		near := cfg.Network.Dial
+		slowLinks(mbit, roundTrip)(cfg)
+		far := cfg.Network.Dial
+		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if cfg.ID == "n1" || address == c.peers[0].Address {
+				return far(ctx, network, address)
+			}
+			return near(ctx, network, address)
+		}
+	}
+	c.found()
+	must(c.t, c.leader().Members.Appoint(c.t.Context(), "n2"))
+}
+
+func TestDistantFollowerKeepsUpWithSmallEntries(t *testing.T) {
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.distantNode(1000, 300*time.Millisecond)
+		for range 3000 {
+			c.write(1, time.Second)
+			<-time.After(time.Millisecond)
+		}
+		if lag := c.leader().Status().LastIndex - c.nodes["n1"].Status().LastIndex; lag > 1000 {
+			t.Errorf("n1 is %d entries behind", lag)
+		}
+	})
+}
+
+func TestNearVoterSucceedsTheLeader(t *testing.T) {
+	for name, end := range map[string]func(*testCluster, string){"stop": (*testCluster).stop, "crash": (*testCluster).crash} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+				c.distantNode(1000, 150*time.Millisecond)
+				<-time.After(10 * time.Second)
+				end(c, "n2")
+				if id := c.leader().id; id != "n3" {
+					t.Errorf("%s leads", id)
+				}
+			})
+		})
+	}
+}
+
+func TestElectionsOnLongLinks(t *testing.T) {
+	simulate(t, 3, slowLinks(1000, 350*time.Millisecond), func(t *testing.T, c *testCluster) {
+		c.found()
+		chosen := c.follower()
+		must(t, chosen.Members.Appoint(t.Context(), chosen.id))
+		if !chosen.Members.Appointed() {
+			t.Fatalf("%s is not the appointed leader", chosen.id)
+		}
+		<-time.After(10 * time.Second)
+		term := chosen.Status().Term
+		c.crash(chosen.id)
+		if next := c.leader(); next.Status().Term != term+1 || next.Members.Appointed() {
+			t.Errorf("after term %d: %+v", term, next.Status())
+		}
+	})
+}
+
+func TestEntriesGrowOnLongLinks(t *testing.T) {
+	for name, through := range map[string]func(*testCluster) *testNode{"leader": (*testCluster).leader, "follower": (*testCluster).follower} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 3, slowLinks(1000, 80*time.Millisecond), func(t *testing.T, c *testCluster) {
+				c.found()
+				n, first := through(c), c.leader().Status().LastIndex
+				var writers sync.WaitGroup
+				for range 128 {
+					writers.Go(func() { propose(t, n, strings.Repeat("x", 100e3)) })
+				}
+				writers.Wait()
+				if entries := c.leader().Status().LastIndex - first; entries > 24 {
+					t.Errorf("12.8 MB took %d entries", entries)
+				}
+			})
+		})
+	}
+}
+
+func TestOverdueEntryIsReported(t *testing.T) {
+	simulate(t, 3, slowLinks(5, 20*time.Millisecond), func(t *testing.T, c *testCluster) {
+		c.found()
+		var writer sync.WaitGroup
+		writer.Go(func() { c.write(4e6, time.Minute) })
+		testenv.Eventually(t, "a warning", func() bool { return strings.Contains(c.leader().Delay(), "has not been committed") })
+		writer.Wait()
+		if delay := c.leader().Delay(); delay != "" {
+			t.Error(delay)
+		}
+	})
+}
+
+func TestLongCopyIsReported(t *testing.T) {
+	tune := func(cfg *Config) {
+		slowLinks(1, 20*time.Millisecond)(cfg)
+		cfg.Retention.TrailingLogs, cfg.Cluster.Peers = 1, nil
+		cfg.Cluster.Info = func() []byte { return []byte(cfg.ID) }
+	}
+	simulate(t, 2, tune, func(t *testing.T, c *testCluster) {
+		leader := c.start("n1", nil)
+		for range 30 {
+			c.write(100e3, time.Minute)
+		}
+		must(t, leader.raft.Snapshot(t.Context()))
+		joiner := c.start("n2", func(cfg *Config) { cfg.Cluster.Join = []string{leader.addr} })
+		testenv.Eventually(t, "the first megabyte", func() bool { return strings.Contains(joiner.Delay(), "from the leader: 1.") })
+		if m := leader.Members.List(t.Context())[1]; m.Role != "non-voter" || string(m.DisplayInfo) != "n2" {
+			t.Errorf("the leader sees %+v", m)
+		}
+		testenv.Eventually(t, "a vote", func() bool { return joiner.Status().Voter && joiner.Delay() == "" })
 	})
 }

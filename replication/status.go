@@ -2,9 +2,13 @@ package replication
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 // Status is the status of this node.
@@ -52,6 +56,20 @@ func (r *Replica) Status() Status {
 func (r *Replica) Trouble() string {
 	all := []string{r.Gossip.Rivals(), r.Gossip.Copies(), r.joiner.DemotionBlockedBy()}
 	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
+}
+
+// Delay describes a snapshot that this node is copying, or an entry that it cannot commit. Empty = neither.
+func (r *Replica) Delay() string { return cmp.Or(r.raft.Receiving(), r.raft.Overdue()) }
+
+// RoundTrip returns the measured time in which this node hears from a majority of the voters.
+func (r *Replica) RoundTrip() time.Duration {
+	majority, _ := r.raft.VoterRoundTrips()
+	return majority
+}
+
+// WithTimeout returns a context for requests to other members. local is their timeout on a local network.
+func (r *Replica) WithTimeout(ctx context.Context, local time.Duration) (context.Context, context.CancelFunc) {
+	return r.port.WithTimeout(ctx, local, peer.NestedTrips)
 }
 
 // Refusals returns which voters refuse connections from this node, or are refused by it,

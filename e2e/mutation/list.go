@@ -523,7 +523,7 @@ var mutations = []mutation{
 		name:   "full-for-leaders",
 		breaks: "nodes on full disks serve reads after a restart",
 		file:   "replication/consensus/transport.go",
-		old:    "return !opens || size > session.MaxEntryBytes",
+		old:    "return !opens || size > maxOpeningBytes",
 		new:    "return !opens || size >= 0",
 		by:     test("e2e", "TestStartOnFullDisks"), says: "a read on n",
 	},

@@ -20,6 +20,7 @@ type Info struct {
 	Offset   uint64 `json:"offset"`
 	Version  string `json:"version"`
 	Format   uint64 `json:"format,omitempty"`   // the newest record format that it understands
+	Priority int    `json:"priority,omitempty"` // CLUSTER_PRIORITY
 	DiskLow  bool   `json:"disk_low,omitempty"` // its disk has no space for writes that make the store larger
 	Keyed    bool   `json:"keyed,omitempty"`    // its API requires a key
 	Damaged  bool   `json:"damaged,omitempty"`  // it has damaged files and waits for a quorum of the others
@@ -63,3 +64,5 @@ func (i *Info) newestChecksum() *fsm.Checksum {
 	}
 	return &i.Checksums[len(i.Checksums)-1]
 }
+
+func (i *Info) canLead() bool { return !i.DiskLow && !i.Damaged }

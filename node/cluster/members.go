@@ -15,9 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// Timeout limits the requests that a node sends to the other members on its own
-// initiative.
-const Timeout = 2 * time.Second
+// localTimeout limits the requests that a node sends to the other members on its own
+// initiative, on a local network.
+const localTimeout = 2 * time.Second
 
 // StartPollInterval is how often a starting node checks whether it knows the members.
 const StartPollInterval = 20 * time.Millisecond
@@ -72,6 +72,14 @@ func NewMembers(self string, replica *replication.Replica, log *slog.Logger) *Me
 // Self returns the id of this member.
 func (ms *Members) Self() string { return ms.self }
 
+// WithTimeout returns a context for a request that this node sends to the other members on its own initiative.
+func (ms *Members) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return ms.replica.WithTimeout(ctx, localTimeout)
+}
+
+// RoundTrip returns the measured time in which this node hears from a majority of the voters.
+func (ms *Members) RoundTrip() time.Duration { return ms.replica.RoundTrip() }
+
 // Poll asks every member for its status, and remembers the infos.
 func (ms *Members) Poll(ctx context.Context) []replication.MemberStatus {
 	members := ms.replica.Members.List(ctx)
@@ -123,8 +131,8 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 	}
 	var head uint64
 	for _, m := range ms.Poll(ctx) {
-		if m.HaltedInfo != nil {
-			m.Reachable, m.Info = true, m.HaltedInfo
+		if m.DisplayInfo != nil {
+			m.Reachable, m.Info = true, m.DisplayInfo
 		}
 		i := DecodeInfo(m.Info)
 		c.Members = append(c.Members, Member{
@@ -148,7 +156,7 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 // URLs returns the addresses for clients that each member last reported, by member id. It
 // includes members that cannot be reached at present.
 func (ms *Members) URLs(ctx context.Context) map[string][]string {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := ms.WithTimeout(ctx)
 	defer cancel()
 	urls := map[string][]string{}
 	for _, m := range ms.Poll(ctx) {
@@ -188,10 +196,10 @@ func (ms *Members) Membership() context.Context { return ms.replica.Self.Members
 // for its peers after a restore, or has halted.
 func (ms *Members) Withheld() error { return cmp.Or(ms.replica.Halter.Err(), ms.replica.Withheld()) }
 
-// TransferLeadership makes the member id the leader. If id is empty, the member with
-// the longest log becomes the leader.
+// TransferLeadership makes the member id the leader until the next election, whatever its priority. If id is empty,
+// an up-to-date member becomes the leader.
 func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
-	return fault.From(ms.replica.Members.TransferLeadership(ctx, id))
+	return fault.From(ms.replica.Members.Appoint(ctx, id))
 }
 
 // StepDown hands over leadership if this node leads. The node continues to serve, and
@@ -206,25 +214,28 @@ func (ms *Members) Resign(ctx context.Context) error { return ms.replica.Resign(
 // a low disk nor damaged files, the one with the highest offset. If there is none, this
 // node continues to lead.
 func (ms *Members) HandOver(ctx context.Context, reason string) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := ms.WithTimeout(ctx)
 	defer cancel()
 	var best string
 	var bestOffset uint64
 	for _, m := range ms.Poll(ctx) {
 		info := DecodeInfo(m.Info)
-		if m.ID == ms.self || !m.Voter || !m.Reachable || info.DiskLow || info.Damaged {
+		if m.ID == ms.self || !m.Voter || !m.Reachable || !info.canLead() {
 			continue
 		}
 		if best == "" || info.Offset > bestOffset {
 			best, bestOffset = m.ID, info.Offset
 		}
 	}
-	if best == "" {
+	if best != "" {
+		ms.handOverTo(ctx, best, reason)
+	}
+}
+
+func (ms *Members) handOverTo(ctx context.Context, id, reason string) {
+	if err := ms.replica.Members.TransferLeadership(ctx, id); err != nil {
+		ms.log.Warn("cannot hand over leadership", "reason", reason, "to", id, "error", err)
 		return
 	}
-	if err := ms.replica.Members.TransferLeadership(ctx, best); err != nil {
-		ms.log.Warn("cannot hand over leadership", "reason", reason, "to", best, "error", err)
-		return
-	}
-	ms.log.Info("leadership handed over", "reason", reason, "to", best)
+	ms.log.Info("leadership handed over", "reason", reason, "to", id)
 }

@@ -147,6 +147,9 @@ func (m *Memory) ForTables() uint64 { return m.tableRoom.Load() }
 // Usage returns the bytes in use and their limit at the last measurement; 0 = no limit.
 func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Load() }
 
+// Limit returns the bytes that the process may use, or 0 if that is unknown.
+func (m *Memory) Limit() uint64 { return m.limit.Load() }
+
 // Total returns the bytes in use at the last measurement, with the cached indexes.
 func (m *Memory) Total() int64 { return int64(m.heap + m.offHeap.Load()) }
 

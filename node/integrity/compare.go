@@ -116,7 +116,7 @@ func (c *comparer) newerChecksum(index uint64) bool {
 // unknown. Voters of another version count as unknown, because they may hash
 // differently.
 func (c *comparer) voterHashes(ctx context.Context, index uint64) (hashes []string) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := c.Members.WithTimeout(ctx)
 	defer cancel()
 	for _, m := range c.Members.Poll(ctx) {
 		if !m.Voter {

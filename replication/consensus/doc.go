@@ -8,6 +8,8 @@
 //	commit.go      the commit index, sooner than raft would send it
 //	transport.go   raft's messages; install.go: snapshots; sendahead.go: entries
 //	followers.go   what a leader learns from its messages
+//	catchup.go     the size of the messages to a member that is behind
+//	progress.go    what operators and timers learn about transfers and distances
 //	errors.go      which errors mean that nothing was written
 //	logger.go      raft's log lines
 //
@@ -25,7 +27,7 @@
 //  3. A follower commits up to the end of its own log, not of the message (clampCommit;
 //     TestOldSuffixIsNotCommitted).
 //  4. A leader stores entries before it sends them, and takes a follower's progress from
-//     args.Entries after the call, so the transport may shorten them (sendahead.go, truncate;
+//     args.Entries after the call, so the transport may shorten or extend them (sendahead.go, catchup.go;
 //     TestEntryIsSentWhileTheLeaderWrites). Pipelining is off: it can block after a refusal.
 //  5. Failed calls to a follower back off for up to 10 s (transport.waitReachable;
 //     TestPeerThatWasDownIsNotBackedOff).

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 // followers is what a leader learns about the other members from its messages to them.
@@ -31,11 +32,13 @@ type follower struct {
 	notified     uint64     // last entry whose commit it was sent
 	laggingSince time.Time  // since when it is down or behind; zero = it is up to date
 	ahead        *sentAhead // nil = nothing was sent ahead of raft
+	window       peer.Window
 
 	// After a snapshot was sent, the log keeps the entries from needs on until the member
 	// has caught up; 0 = none.
 	needs      uint64
 	installing bool
+	sending    bool      // entries are on their way to it, and it has answered the message before
 	seen       time.Time // the last answer
 	logLimit   uint64    // size of the log at which it stops keeping them
 }
@@ -65,7 +68,7 @@ func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, term)
-	m.unreachable = true
+	m.unreachable, m.sending = true, false
 	if m.laggingSince.IsZero() {
 		m.laggingSince = time.Now()
 		f.log.Info("a member does not accept entries", "member", id, "error", err)
@@ -79,7 +82,7 @@ func (f *followers) answered(id raft.ServerID, term, index, committed, newest ui
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, term)
-	m.unreachable, m.seen = false, time.Now()
+	m.unreachable, m.sending, m.seen = false, false, time.Now()
 	if index == 0 {
 		return
 	}
@@ -161,7 +164,7 @@ func (f *followers) needed(term, bytes, limit uint64) uint64 {
 			if m.logLimit == 0 {
 				m.logLimit = 2 * max(bytes, limit)
 			}
-			if bytes > m.logLimit || time.Since(m.seen) > catchUpTimeout {
+			if bytes > m.logLimit || !m.sending && time.Since(m.seen) > catchUpTimeout {
 				m.needs = 0
 				continue
 			}

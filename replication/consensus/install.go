@@ -2,11 +2,13 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // raft (1.7.3) installs every snapshot that a leader sends. That is right only if the log lacks
@@ -24,7 +26,8 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	if !present && req.LastLogIndex <= t.applied() { // it was compacted while the question waited for raft
 		present = t.hasEntry(req)
 	}
-	content, stop := t.abortIfStalled(rpc.Reader, string(req.ID))
+	content := newTransfer(rpc.Reader, req.Size)
+	stop := t.abortIfStalled(content, string(req.ID))
 	if present {
 		t.wg.Go(func() {
 			defer stop()
@@ -34,9 +37,40 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 		return
 	}
 	defer stop()
+	t.incoming.Store(content)
+	defer t.incoming.Store(nil)
+	installing, installed := context.WithCancel(t.ctx)
+	defer installed()
+	t.wg.Go(func() { t.refuseWaiting(installing) })
 	t.expect(req)
 	resp := t.call(t.ctx, req, content)
 	rpc.Respond(resp.Response, resp.Error)
+}
+
+var errInstalling = errors.New("replication: this node is installing a snapshot")
+
+// refuseWaiting periodically refuses the messages that wait for a long installation, until ctx ends. Each holds a
+// connection even after its sender has given up, and a peer may have only so many connections.
+func (t *transport) refuseWaiting(ctx context.Context) {
+	for task.Sleep(ctx, messageTimeout) {
+		for waiting := true; waiting; {
+			select {
+			case rpc := <-t.NetworkTransport.Consumer():
+				t.wg.Go(func() { refuse(rpc) })
+			default:
+				waiting = false
+			}
+		}
+	}
+}
+
+// refuse answers a message with errInstalling. The content of a snapshot is skipped first, because raft would take
+// it for the next message on the connection.
+func refuse(rpc raft.RPC) {
+	if rpc.Reader != nil {
+		_, _ = io.Copy(io.Discard, rpc.Reader) // after an error, the connection has ended
+	}
+	rpc.Respond(nil, errInstalling)
 }
 
 // hasEntry reports whether this node has the last entry of a snapshot. It injects an
@@ -67,8 +101,8 @@ func (t *transport) call(ctx context.Context, command any, content io.Reader) ra
 // abortIfStalled closes the connections of a node if its snapshot makes no progress for
 // installStall, until stop is called. raft reads it on its main loop without a deadline, so a
 // leader that stops in between would block this node.
-func (t *transport) abortIfStalled(content io.Reader, from string) (_ io.Reader, stop func()) {
-	r, stopped := &progressReader{Reader: content}, make(chan struct{})
+func (t *transport) abortIfStalled(r *transfer, from string) (stop func()) {
+	stopped := make(chan struct{})
 	t.wg.Go(func() {
 		tick := time.NewTicker(t.stall)
 		defer tick.Stop()
@@ -85,22 +119,5 @@ func (t *transport) abortIfStalled(content io.Reader, from string) (_ io.Reader,
 			last = n
 		}
 	})
-	return r, func() { close(stopped) }
-}
-
-// progressReader counts what was read.
-type progressReader struct {
-	io.Reader
-	n    atomic.Int64
-	done atomic.Bool // all is read, and is being restored
-}
-
-// Read implements io.Reader.
-func (r *progressReader) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	r.n.Add(int64(n))
-	if err != nil {
-		r.done.Store(true)
-	}
-	return n, err
+	return func() { close(stopped) }
 }

@@ -23,7 +23,7 @@ import (
 type Timeouts struct {
 	Request        time.Duration // of a forwarded batch; default 30 s
 	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
-	Probe          time.Duration // of one round of calls to peers; default 1 s
+	Probe          time.Duration // of one round of calls to peers on a local network; default 1 s
 	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
 	CommitInterval time.Duration // until followers are told of a commit that no entry follows, at most; default 10 ms
 	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
@@ -48,6 +48,9 @@ type Config struct {
 	Failpoint failpoint.Hook
 }
 
+// messageTimeout is how long a message may make no progress. The stream layer renews it.
+const messageTimeout = 5 * time.Second
+
 // Forever is an interval that never ends.
 const Forever = 100 * 365 * 24 * time.Hour
 
@@ -63,6 +66,7 @@ type Raft struct {
 	transport *transport
 	commits   *commits
 	started   atomic.Bool
+	pending   atomic.Pointer[pendingEntry]
 }
 
 // state is the part of raft that other packages read directly.
@@ -90,14 +94,14 @@ func New(cfg Config) *Raft {
 			// No pipelining: it gains nothing with one entry in flight, and raft's can
 			// block forever after a peer has refused an entry.
 			MaxRPCsInFlight: 1,
-			Timeout:         5 * time.Second, // without progress; the stream layer renews it
+			Timeout:         messageTimeout,
 			Logger:          NewLogger(cfg.Logger, "raft.net"),
 		}),
 		ctx: cfg.Tasks, port: cfg.Port, addresses: &r.Roster.addresses, failpoint: cfg.Failpoint,
 		consumer: make(chan raft.RPC), stall: installStall, followers: newFollowers(cfg.Logger),
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
-		endCandidacy: r.endCandidacy,
+		endCandidacy: r.endCandidacy, read: r.readEntry,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
@@ -116,7 +120,7 @@ func (r *Raft) Start() (err error) {
 	c.HeartbeatTimeout, c.ElectionTimeout = 2*timeouts.Heartbeat, 2*timeouts.Heartbeat
 	c.LeaderLeaseTimeout = timeouts.Heartbeat
 	c.CommitTimeout = max(timeouts.CommitRepeat, timeouts.CommitInterval)
-	c.MaxAppendEntries = maxAppendEntries
+	c.MaxAppendEntries = ReadEntries
 	c.BatchApplyCh = true
 	// Package snapshot schedules snapshots and compaction by bytes; raft counts entries.
 	c.SnapshotInterval = Forever
@@ -159,6 +163,8 @@ func (r *Raft) Shutdown() error {
 // Append appends an entry to the leader's log, and returns when it is applied here or has failed.
 func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err error) {
 	r.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforePropose})
+	r.pending.Store(&pendingEntry{len(entry), time.Now()})
+	defer r.pending.Store(nil)
 	return r.core.append(entry)
 }
 

@@ -85,15 +85,14 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 	return ahead
 }
 
-// exchange gets a member's answer to args, and cuts args down to what was sent. raft sends the
+// exchange gets a member's answer to args, and changes args to what was sent. raft sends the
 // other entries next.
 func (t *transport) exchange(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	m := t.followers.takeAhead(id, args)
 	if m == nil {
-		truncate(args)
-		return t.NetworkTransport.AppendEntries(id, target, args, resp)
+		return t.sendAll(id, target, args, resp)
 	}
 	<-m.done
 	args.Entries, args.LeaderCommitIndex = args.Entries[:len(m.args.Entries)], m.args.LeaderCommitIndex

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,13 +17,6 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
-
-// maxAppendBytes limits one AppendEntries message: raft counts entries, not
-// bytes, and everything after a big message waits for it.
-const maxAppendBytes = 32 << 20
-
-// maxAppendEntries is how many entries of the usual size fit into maxAppendBytes.
-const maxAppendEntries = maxAppendBytes / session.MaxEntryBytes
 
 // maxPool is how many idle connections to a member raft keeps.
 const maxPool = 4
@@ -36,7 +30,7 @@ const maxPool = 4
 //   - A node takes no part in elections until a majority has confirmed its start.
 //   - A node whose disk is full accepts only the entries that let it serve reads.
 //   - Entries that a snapshot has replaced count as present. See also install.go.
-//   - Messages are limited in bytes, and a snapshot that makes no progress is aborted.
+//   - Messages have a size that suits the link (catchup.go), and a snapshot that makes no progress is aborted.
 type transport struct {
 	*raft.NetworkTransport
 	ctx       context.Context
@@ -48,11 +42,14 @@ type transport struct {
 	stall     time.Duration  // timeout of an incoming snapshot without progress
 	wg        sync.WaitGroup // of the goroutines of install
 
+	incoming atomic.Pointer[transfer] // the snapshot that is being installed, or nil
+
 	confirmed func() bool                        // see Config.Confirmed
 	full      func() bool                        // see Config.DiskFull
 	term      func() uint64                      // raft's current term
 	applied   func() uint64                      // index of the last applied entry
 	last      func() uint64                      // index of the last entry in the log
+	read      func(index uint64) *raft.Log       // see Raft.readEntry
 	compacted func(index uint64) bool            // see storage.Log.Compacted
 	expect    func(*raft.InstallSnapshotRequest) // called before raft stores another node's snapshot
 	// endCandidacy is called before raft gets a TimeoutNow, which a candidate would ignore.
@@ -130,6 +127,9 @@ func asksForVote(command any) bool {
 // process.
 var errNoRoom = errors.New("replication: no room for entries on this node's disk")
 
+// maxOpeningBytes is the largest message that a node accepts with a full disk.
+const maxOpeningBytes = 256 << 10
+
 // needsRoom reports whether a message has entries that a full disk must refuse. The first
 // entries of a new leader are accepted: they are small and fit the allocated segment of
 // the log, and until they are committed, a restarted node cannot serve reads.
@@ -144,7 +144,7 @@ func needsRoom(command any) bool {
 	}
 	last := req.Entries[len(req.Entries)-1]
 	opens := last.Type != raft.LogCommand || len(last.Data) > 0 && last.Data[0] == session.EntryOpening
-	return !opens || size > session.MaxEntryBytes
+	return !opens || size > maxOpeningBytes
 }
 
 // inject passes a message to raft as if it had come from the network.
@@ -233,7 +233,7 @@ func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, t
 		if try%2 == 0 {
 			address = t.addresses.of(raft.Server{ID: id, Address: target})
 		}
-		ctx, cancel := context.WithTimeout(t.ctx, 2*peer.DialTimeout) // longer than any answer takes
+		ctx, cancel := t.port.WithTimeout(t.ctx, 2*peer.DialTimeout, peer.CallTrips)
 		err := t.port.WaitReachable(ctx, address, string(id))
 		cancel()
 		if err == nil {
@@ -245,19 +245,6 @@ func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, t
 		}
 	}
 	return nil
-}
-
-// truncate drops entries beyond maxAppendBytes, but keeps at least one. raft sends the
-// others next.
-func truncate(args *raft.AppendEntriesRequest) {
-	size := 0
-	for i, e := range args.Entries {
-		size += len(e.Data)
-		if i > 0 && size > maxAppendBytes {
-			args.Entries = args.Entries[:i]
-			return
-		}
-	}
 }
 
 // RequestVote implements raft.Transport.

@@ -178,7 +178,7 @@ func TestVoteNamesTheNode(t *testing.T) {
 	}
 }
 
-func TestTruncateLimitsBytes(t *testing.T) {
+func TestMessagesAreLimitedInBytes(t *testing.T) {
 	entry := func(size int) *raft.Log { return &raft.Log{Data: make([]byte, size)} }
 	for _, c := range []struct {
 		name  string
@@ -187,18 +187,17 @@ func TestTruncateLimitsBytes(t *testing.T) {
 	}{
 		{"none", nil, 0},
 		{"small", []int{10, 10, 10}, 3},
-		{"one too large stays", []int{maxAppendBytes + 1}, 1},
-		{"large first", []int{maxAppendBytes + 1, 1}, 1},
-		{"cut in the middle", []int{maxAppendBytes / 2, maxAppendBytes / 2, 1, 1}, 2},
+		{"one too large stays", []int{maxMessageBytes + 1}, 1},
+		{"large first", []int{maxMessageBytes + 1, 1}, 1},
+		{"cut in the middle", []int{maxMessageBytes / 2, maxMessageBytes / 2, 1, 1}, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var args raft.AppendEntriesRequest
 			for _, s := range c.sizes {
 				args.Entries = append(args.Entries, entry(s))
 			}
-			truncate(&args)
-			if len(args.Entries) != c.want {
-				t.Fatalf("%d entries, want %d", len(args.Entries), c.want)
+			if n, _ := fitting(args.Entries, maxMessageBytes); n != c.want {
+				t.Fatalf("%d entries, want %d", n, c.want)
 			}
 		})
 	}

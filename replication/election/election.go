@@ -4,6 +4,7 @@ package election
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"time"
 )
@@ -22,10 +23,26 @@ type View struct {
 	LastIndex  uint64 `json:"index"`    // of the last entry of its log
 	LastTerm   uint64 `json:"last_term"`
 	Stalled    bool   `json:"stalled"` // its log has been waiting for the disk for a while
+	// Distance grades the round trip from the node to a majority; see Distance. Version 0.4 sends none.
+	Distance int `json:"distance,omitempty"`
+}
+
+// nearby is the round trip below which all distances are equal.
+const nearby = 10 * time.Millisecond
+
+// Distance grades a round trip from 1 upwards, by powers of two, so that noise seldom changes the order of the nodes.
+func Distance(roundTrip time.Duration) int { return 1 + bits.Len64(uint64(roundTrip/nearby)) }
+
+// compareDistance orders two nodes by their distances, if both know them and so arrive at the same order.
+func compareDistance(a, b View) int {
+	if a.Distance == 0 || b.Distance == 0 {
+		return 0
+	}
+	return cmp.Compare(a.Distance, b.Distance)
 }
 
 // compare orders the nodes that could stand: the longest log first, since no
-// other could win, then candidates, then by id.
+// other could win, then candidates, then the node nearest to a majority, then by id.
 func compare(a, b View) int {
 	rank := func(v View) int {
 		if v.Standing {
@@ -34,7 +51,7 @@ func compare(a, b View) int {
 		return 1
 	}
 	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex),
-		cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
+		cmp.Compare(rank(a), rank(b)), compareDistance(a, b), cmp.Compare(a.ID, b.ID))
 }
 
 // Watch decides when a leader is silent. It counts checks instead of time: a process that
@@ -130,8 +147,17 @@ func Successors(voters int, answers []View) []View {
 		return nil
 	}
 	slices.SortFunc(eligible, compare)
+	// A leader completes the log of its successor, so a few entries count less than the distance.
+	current := 0
+	for current < len(eligible) && eligible[current].LastIndex+fewEntries >= eligible[0].LastIndex {
+		current++
+	}
+	slices.SortStableFunc(eligible[:current], compareDistance)
 	return eligible
 }
+
+// fewEntries is by how much the logs of healthy followers differ while they are asked.
+const fewEntries = 16
 
 // FirstPause is the initial backoff: how long an election may run undisturbed.
 const FirstPause = 150 * time.Millisecond
@@ -140,6 +166,8 @@ const FirstPause = 150 * time.Millisecond
 // machines candidates do not cancel each other forever.
 type Backoff struct {
 	Longest time.Duration
+	// Transit is how long the messages of an election are on their way. It extends the pause after a new term.
+	Transit time.Duration
 
 	term  uint64
 	pause time.Duration // the last one
@@ -156,6 +184,9 @@ func (b *Backoff) Due(now time.Time, term uint64) bool {
 	b.term = term
 	if over {
 		b.Started(now)
+	}
+	if end := now.Add(b.Transit); end.After(b.next) {
+		b.next = end
 	}
 	return false
 }

@@ -17,7 +17,7 @@ const (
 	// stallThreshold is how long a write to the log may take before the disk counts as
 	// stalled, and its node cannot become the leader.
 	stallThreshold = 500 * time.Millisecond
-	// successorTimeout is how long to wait for the views of possible successors.
+	// successorTimeout is how long to wait for the views of possible successors, on a local network.
 	successorTimeout = 250 * time.Millisecond
 )
 
@@ -92,7 +92,8 @@ func (h *Handover) ifDiskStalled(last time.Time) time.Time {
 
 // successors returns the voters that could lead, the best first.
 func (h *Handover) successors(ctx context.Context) (candidates []peer.Member) {
-	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+	_, farthest := h.cfg.Raft.VoterRoundTrips()
+	ctx, cancel := context.WithTimeout(ctx, successorTimeout+peer.CallTrips*farthest)
 	defer cancel()
 	voters := h.cfg.Roster.Voters()
 	others := slices.DeleteFunc(slices.Clone(voters), func(m peer.Member) bool { return m.ID == h.cfg.ID })

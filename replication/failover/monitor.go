@@ -15,7 +15,6 @@
 package failover
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -51,8 +50,10 @@ const (
 	leaderSilenceTimeout = 300 * time.Millisecond
 	// watchPeriod is how often to check for one.
 	watchPeriod = 50 * time.Millisecond
-	// turnTime is half of the time that a node gives each one that should stand before it.
+	// turnTime is half of the time that a node gives each one that should stand before it, on a local network.
 	turnTime = 20 * time.Millisecond
+	// electionTrips covers a request for a vote on a new connection, and the first message of the winner.
+	electionTrips = peer.CallTrips + 2
 )
 
 // Monitor watches the leader, and makes this node stand for election when a majority finds that
@@ -154,7 +155,7 @@ func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time
 
 // ping reports whether the leader answers a call that needs no disk.
 func (m *Monitor) ping(leader peer.Member) bool {
-	ctx, cancel := context.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe)
+	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
 	ctx, stop := m.cfg.Leadership.While(ctx, leader)
 	defer stop()
@@ -180,6 +181,8 @@ func (m *Monitor) checkLeader(backoff *election.Backoff, suspected bool) (stillS
 		backoff.Reset(mine.Term)
 		return false
 	}
+	_, farthest := m.cfg.Raft.VoterRoundTrips()
+	backoff.Transit = electionTrips * farthest
 	if backoff.Due(time.Now(), mine.Term) {
 		m.replaceLeader(mine.Term, leader.ID)
 		backoff.Started(time.Now())
@@ -203,7 +206,8 @@ func (m *Monitor) replaceLeader(now uint64, suspect string) {
 		if turn, term = s.Turn(m.View()); waited >= 2*turn {
 			break
 		}
-		if !task.Sleep(m.cfg.Tasks, turnTime) || m.cfg.Raft.CurrentTerm() != now {
+		majority, _ := m.cfg.Raft.VoterRoundTrips()
+		if !task.Sleep(m.cfg.Tasks, turnTime+peer.CallTrips*majority/2) || m.cfg.Raft.CurrentTerm() != now {
 			return
 		}
 	}

@@ -23,12 +23,13 @@ type Query struct {
 func (m *Monitor) View() election.View {
 	state, term, last := m.cfg.Raft.State(), m.cfg.Raft.CurrentTerm(), m.cfg.Raft.LastEntry()
 	_, known := m.cfg.Leadership.Leader()
+	majority, _ := m.cfg.Raft.VoterRoundTrips()
 	return election.View{
 		ID: m.cfg.ID, Confirmed: m.cfg.Confirmed(), Term: term,
 		Leads: state == raft.Leader, Standing: state == raft.Candidate,
 		Leaderless: state != raft.Leader && (!known || m.silent.Load() == term),
 		LastIndex:  last.Index, LastTerm: last.Term,
-		Stalled: m.cfg.PendingWrite() > stallThreshold,
+		Stalled: m.cfg.PendingWrite() > stallThreshold, Distance: election.Distance(majority),
 	}
 }
 
@@ -63,14 +64,14 @@ func (m *Monitor) leaderGone(ctx context.Context, leader peer.Member) bool {
 }
 
 // processTimeout limits the check of a leader's process. One that has ended refuses
-// connections within a millisecond; one that is paused never answers.
+// connections within a round trip; one that is paused never answers.
 const processTimeout = 300 * time.Millisecond
 
 // ProcessEnded reports whether a leader has certainly ended: its port refuses
 // connections, or a process answers there that does not lead. No answer proves nothing,
 // and is left to the timers: the process may be paused, or the link broken.
 func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool {
-	ctx, cancel := context.WithTimeout(ctx, processTimeout)
+	ctx, cancel := context.WithTimeout(ctx, processTimeout+peer.CallTrips*port.RoundTrip(leader.ID))
 	defer cancel()
 	for ctx.Err() == nil {
 		_, err := port.Probe(ctx, leader.Address, leader.ID)
@@ -104,7 +105,7 @@ const surveyGrace = 30 * time.Millisecond
 // survey asks the other voters whether they see a leader. suspect is the one that may
 // have ended.
 func (m *Monitor) survey(suspect string) *election.Survey {
-	ctx, cancel := context.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe)
+	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
 	term := m.cfg.Raft.CurrentTerm()
 	others := m.cfg.Roster.OtherVoters()
@@ -113,7 +114,8 @@ func (m *Monitor) survey(suspect string) *election.Survey {
 	var enough <-chan time.Time
 	for range others {
 		if enough == nil && s.Agreed() {
-			enough = time.After(surveyGrace)
+			majority, _ := m.cfg.Raft.VoterRoundTrips()
+			enough = time.After(surveyGrace + majority/2)
 		}
 		select {
 		case v := <-answers:

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -23,6 +23,8 @@ type Admin struct {
 	cfg      *Config
 	gossip   *Gossip
 	changing chan struct{} // holds a token during a change
+
+	appointedIn atomic.Uint64 // the term for which an operator has chosen this node as the leader
 }
 
 // NewAdmin returns an Admin. It starts no goroutine.
@@ -51,82 +53,12 @@ func (a *Admin) Run() {
 	}
 }
 
-// Status is the status of a member, as seen from this node.
-type Status struct {
-	peer.Member
-	Voter        bool
-	Role         string // leader, follower, candidate, non-voter, halted, or unknown when it does not answer
-	Reachable    bool   // it answers and has not halted
-	Applied      uint64 // index
-	Info         []byte // from its Settings.Info
-	SnapshotTurn int32  // see package snapshot
-
-	// HaltedInfo replaces Info for a member that has halted. It is for display: the other members decide as
-	// if that member were down.
-	HaltedInfo []byte
-}
-
-// RoleHalted is the role of a member that has halted because its data differs.
-const RoleHalted = "halted"
-
-// info is the reply of peer.MethodInfo.
-type info struct {
-	Role         string `json:"role"`
-	Applied      uint64 `json:"applied"`
-	Info         []byte `json:"info"`
-	SnapshotTurn int32  `json:"snapshot,omitempty"`
-	Complete     bool   `json:"complete,omitempty"` // its start is confirmed, and it does not rejoin
-}
-
-// List asks all members for their status, for at most Timeouts.Probe.
-func (a *Admin) List(ctx context.Context) []Status {
-	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeouts.Probe)
-	defer cancel()
-	servers := a.cfg.Roster.Servers()
-	all := make([]Status, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		m := &all[i]
-		*m = Status{Member: a.cfg.Roster.Member(s), Voter: s.Suffrage == raft.Voter, Role: "unknown"}
-		wg.Go(func() {
-			switch in, err := a.askInfo(ctx, m.Member); {
-			case err != nil:
-			case in.Role == RoleHalted:
-				m.Role, m.HaltedInfo = in.Role, in.Info
-			default:
-				m.Reachable = true
-				m.Role, m.Applied, m.Info, m.SnapshotTurn = in.Role, in.Applied, in.Info, in.SnapshotTurn
-			}
-		})
-	}
-	wg.Wait()
-	return all
-}
-
-func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
-	if m.ID == a.cfg.ID {
-		return a.ServeInfo(ctx, m.ID, struct{}{})
-	}
-	return peer.CallJSON[info](ctx, a.cfg.Port, m, peer.MethodInfo, struct{}{})
-}
-
-// ServeInfo serves peer.MethodInfo.
-func (a *Admin) ServeInfo(context.Context, string, struct{}) (info, error) {
-	if a.cfg.Halted() != nil {
-		return info{Role: RoleHalted, Info: a.cfg.Info()}, nil //nolint:nilerr // the halt is the status
-	}
-	return info{
-		Role: a.cfg.Roster.Role(), Applied: a.cfg.Applied.Index(),
-		Info: a.cfg.Info(), SnapshotTurn: a.cfg.SnapshotTurn(),
-		Complete: !a.cfg.Self.Joining(),
-	}, nil
-}
-
 // The operations on the membership, run by the leader.
 const (
 	opAdd      = "add"
 	opRemove   = "remove"
 	opTransfer = "transfer"
+	opAppoint  = "appoint" // version 0.4 lacks it
 )
 
 type adminRequest struct {
@@ -156,12 +88,29 @@ func (a *Admin) Remove(ctx context.Context, id string) error {
 }
 
 // TransferLeadership hands leadership to the voter id, or to the most
-// up-to-date one when id is empty. It waits at most Timeouts.Enqueue.
+// up-to-date one when id is empty.
 func (a *Admin) TransferLeadership(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeouts.Enqueue)
+	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue, peer.NestedTrips)
 	defer cancel()
 	return a.onLeader(ctx, adminRequest{Op: opTransfer, Member: peer.Member{ID: id}})
 }
+
+// Appoint is TransferLeadership at the request of an operator. See Appointed.
+func (a *Admin) Appoint(ctx context.Context, id string) error {
+	if err := a.TransferLeadership(ctx, id); err != nil {
+		return err
+	}
+	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue, peer.NestedTrips)
+	defer cancel()
+	err := a.onLeader(ctx, adminRequest{Op: opAppoint, Member: peer.Member{ID: id}})
+	if fault.Is(err, fault.InvalidArgument) {
+		return nil // the leader has an older version, which keeps the leadership anyway
+	}
+	return err
+}
+
+// Appointed reports whether an operator has chosen this node as the leader of the current term.
+func (a *Admin) Appointed() bool { return a.appointedIn.Load() == a.cfg.Raft.CurrentTerm() }
 
 // onLeader runs req on the leader, wherever it is.
 func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
@@ -215,6 +164,10 @@ func (a *Admin) ServeAdmin(ctx context.Context, _ string, req adminRequest) (str
 		err = a.exclusively(ctx, func() error { return a.remove(ctx, req.Member.ID) })
 	case opTransfer:
 		err = a.transfer(ctx, req.Member.ID)
+	case opAppoint:
+		if req.Member.ID == "" || req.Member.ID == a.cfg.ID {
+			a.appointedIn.Store(a.cfg.Raft.CurrentTerm())
+		}
 	default:
 		err = fault.New(fault.InvalidArgument, "unknown operation %q", req.Op)
 	}
@@ -274,7 +227,7 @@ func (a *Admin) waitCaughtUp(ctx context.Context, m peer.Member) error {
 		if in.Role == RoleHalted {
 			return fault.New(fault.InvalidArgument, "%s has halted, and gets no vote until it is rebuilt", m.ID)
 		}
-		if err == nil && a.caughtUp(in.Applied) {
+		if err == nil && a.caughtUp(m.ID, in.Applied) {
 			return nil
 		}
 		if !task.Sleep(ctx, retryPause) {
@@ -334,7 +287,7 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	if !a.cfg.Roster.IsVoter(id) {
 		return nil
 	}
-	probing, cancel := context.WithTimeout(ctx, a.cfg.Timeouts.Enqueue/2)
+	probing, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue/2, peer.NestedTrips)
 	defer cancel()
 	left, up := a.countVoters(probing, id)
 	// A busy voter may be slow to answer.

@@ -96,17 +96,25 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 		return true, nil
 	case !req.Voter && !req.Fresh:
 		return true, a.withdraw(m.ID)
-	case !a.caughtUp(req.Applied) || req.Fresh || a.cfg.Identity.State().Restored: // as a leader it would take writes
+	case !a.caughtUp(m.ID, req.Applied) || req.Fresh || a.cfg.Identity.State().Restored:
+		// A member of a restored cluster that still waits for its peers would take writes as a leader.
 		return false, nil
 	}
 	return true, roster.AddVoter(ctx, m)
 }
 
-// maxLag is how many entries a non-voter may be behind to become a voter.
-const maxLag = 256
+// A non-voter may become a voter if it is at most maxLag entries behind. A distant node trails a busy leader by a few
+// round trips, so it is allowed lagPerMS more entries for each millisecond of its round trip.
+const (
+	maxLag   = 256
+	lagPerMS = 10
+)
 
 // caughtUp reports whether a non-voter that has applied an index may become a voter.
-func (a *Admin) caughtUp(applied uint64) bool { return applied+maxLag >= a.cfg.Applied.Index() }
+func (a *Admin) caughtUp(id string, applied uint64) bool {
+	inTransit := lagPerMS * uint64(a.cfg.Port.RoundTrip(id).Milliseconds())
+	return applied+maxLag+inTransit >= a.cfg.Applied.Index()
+}
 
 // refuseRemoved refuses a removed node that asks to join with its old settings. It may
 // join if the operator has changed them, or if another machine uses the same id.

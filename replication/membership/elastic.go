@@ -43,7 +43,7 @@ func (j *Joiner) Resign(ctx context.Context) error {
 }
 
 func (a *Admin) removeStopped(id string) {
-	ctx, cancel := context.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Enqueue)
+	ctx, cancel := a.cfg.Port.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Enqueue, peer.NestedTrips)
 	defer cancel()
 	if err := a.exclusively(ctx, func() error { return a.remove(ctx, id) }); err != nil {
 		a.cfg.Logger.Warn("cannot remove a member that has stopped", "member", id, "error", err)
@@ -58,7 +58,7 @@ func (a *Admin) runs(ctx context.Context, m peer.Member) bool {
 	if m.ID == a.cfg.ID {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeouts.Probe)
+	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
 	_, err := a.cfg.Port.Probe(ctx, m.Address, m.ID)
 	return err == nil

@@ -125,7 +125,7 @@ func (g *Gossip) AnnounceStop(ctx context.Context) {
 	if g.cfg.Identity.NextBoot(g.cfg.LastStored) != nil || len(g.cfg.Roster.Voters()) < 2 {
 		return // an error is reported by the stable store
 	}
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	ctx, cancel := g.cfg.Port.WithTimeout(ctx, helloTimeout, 1)
 	defer cancel()
 	done := make(chan struct{})
 	g.cfg.Tasks.Go(func() {
@@ -255,7 +255,7 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 	if g.cfg.Self.IsCopy() { // a hello would claim the member's place
 		return helloReply{Duplicate: true}, errCopy(g.cfg.ID, g.cfg.Identity.State().CopyOf)
 	}
-	ctx, cancel := context.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe)
+	ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
 	h, began, sent := g.hello(), time.Now(), g.cfg.Steady()
 	reply, err := peer.CallJSON[helloReply](ctx, g.cfg.Port, m, peer.MethodHello, h)

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -276,7 +275,7 @@ func (j *Joiner) staleLog() bool {
 func (j *Joiner) rejoin() error {
 	j.cfg.Self.confirmed.Store(false)
 	if j.cfg.Raft.State() == raft.Leader {
-		ctx, cancel := context.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue)
+		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
 		defer cancel()
 		return cmp.Or(j.cfg.HandOver(ctx, ""), errors.New("this node has given up the leadership to join again"))
 	}
@@ -338,7 +337,7 @@ func (j *Joiner) join(fresh bool) (joinReply, error) {
 // about this node, and who made it. Only if no node names a leader is the error consensus.NotWritten.
 func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ error) {
 	if j.cfg.Leadership.Leads() {
-		ctx, cancel := context.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue)
+		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
 		defer cancel()
 		reply, err := j.admin.ServeJoin(ctx, j.cfg.ID, req)
 		return reply, req.Member, err
@@ -347,7 +346,7 @@ func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ err
 	var last error = consensus.ErrNotLeader
 	for _, m := range j.candidates() {
 		for hops := range 3 {
-			ctx, cancel := context.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue)
+			ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
 			reply, err := peer.CallJSON[joinReply](ctx, j.cfg.Port, m, peer.MethodJoin, req)
 			cancel()
 			switch {

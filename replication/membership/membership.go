@@ -4,7 +4,7 @@
 //	gossip.go  Gossip: hellos between nodes; clock.go: the clocks that they carry;
 //	           sightings.go: nodes of other clusters; twins.go: two processes with one id
 //	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests;
-//	           votes.go: why a member has no vote
+//	           votes.go: why a member has no vote; status.go: what the members report
 //	joiner.go  Joiner: the states of this node, and the step that leads out of each;
 //	           founding.go: the steps that begin a cluster, empty or restored
 //	elastic.go what Admin and Joiner do in a cluster whose members are the nodes that run

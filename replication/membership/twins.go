@@ -136,7 +136,7 @@ func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Star
 	if !doubt && !replaces {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.cfg.Timeouts.Probe*3/4) // the caller waits for Probe
+	ctx, cancel := g.cfg.Port.WithTimeout(ctx, g.cfg.Timeouts.Probe*3/4, peer.CallTrips) // the caller waits longer
 	defer cancel()
 	probe := g.hello()
 	probe.Probe = true
@@ -174,7 +174,7 @@ func (g *Gossip) yield(recorded string) error {
 // reportCopy tells the voters that this refused copy runs, and returns the refusal.
 func (g *Gossip) reportCopy() error {
 	helloAll(g.cfg.Roster.OtherVoters(), func(v peer.Member) (helloReply, error) {
-		ctx, cancel := context.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe)
+		ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.CallTrips)
 		defer cancel()
 		return peer.CallJSON[helloReply](ctx, g.cfg.Port, v, peer.MethodCopy, g.cfg.Address)
 	})

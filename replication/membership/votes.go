@@ -49,9 +49,9 @@ func (c *Config) suspended(s raft.Server) bool {
 // restoreVote returns its vote to a suspended member that is complete and has caught up. Such a
 // member does not ask by itself if it runs on its own directory again, which has never lost the vote.
 func (a *Admin) restoreVote(m peer.Member) {
-	ctx, cancel := context.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Probe)
+	ctx, cancel := a.cfg.Port.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
-	if in, err := a.askInfo(ctx, m); err != nil || !in.Complete || !a.caughtUp(in.Applied) {
+	if in, err := a.askInfo(ctx, m); err != nil || !in.Complete || !a.caughtUp(m.ID, in.Applied) {
 		return
 	}
 	err := a.exclusively(ctx, func() error {

@@ -73,11 +73,17 @@ type clientConn struct {
 	out   *outbox
 	stall time.Duration // how long a peer that works on a call may be silent
 
+	measured func(roundTrip time.Duration) // may be nil
+
 	mu      sync.Mutex              // guards what follows
 	pending map[uint64]*pendingCall // nil if the caller has abandoned the call
 	lastSeq uint64
 	busy    time.Time // since when pending has not been empty
 	err     error     // why the connection ended
+
+	// One call at a time is timed, even after its caller has abandoned it.
+	timedSeq   uint64
+	timedSince time.Time
 
 	silent int // checks in a row that found the peer silent; used by the reader
 }
@@ -187,6 +193,9 @@ func (c *clientConn) start(x *pendingCall) error {
 		return errBacklog
 	}
 	c.pending[x.seq] = x
+	if _, timing := c.pending[c.timedSeq]; !timing && c.measured != nil && timed(x.code) {
+		c.timedSeq, c.timedSince = x.seq, time.Now()
+	}
 	return nil
 }
 
@@ -248,6 +257,9 @@ func (c *clientConn) read() error {
 		c.mu.Lock()
 		x := c.pending[f.seq]
 		delete(c.pending, f.seq)
+		if f.seq == c.timedSeq {
+			c.measured(time.Since(c.timedSince))
+		}
 		c.mu.Unlock()
 		if x != nil {
 			x.status, x.reply = f.code, payload

@@ -88,11 +88,12 @@ func (p *Port) attemptOf(r *remote, e endpoint) (*attempt, *clientConn, error) {
 
 // maintain dials the connection and serves it until it ends.
 func (p *Port) maintain(r *remote, e endpoint, a *attempt) {
-	conn, _, err := p.dialPeer(p.ctx, kindRPC, e.addr, e.id)
+	conn, other, err := p.dialPeer(p.ctx, kindRPC, e.addr, e.id)
 	if err != nil {
 		a.err = err
 	} else {
 		a.conn = newClientConn(conn, p.cfg.stall)
+		a.conn.measured = func(roundTrip time.Duration) { p.distances.add(other.Node, roundTrip) }
 	}
 	r.finish(a)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -163,7 +164,7 @@ func (o *outbox) close() {
 type writer struct {
 	out  *outbox
 	conn net.Conn
-	// timeout limits one write; 0 = none.
+	// timeout limits the write of progressBytes; 0 = none.
 	timeout time.Duration
 	// written is called for every frame that has left the outbox; may be nil.
 	written func(*outgoing)
@@ -227,12 +228,19 @@ func (w *writer) writeAll(buf *bufio.Writer, batch []*outgoing) error {
 	return nil
 }
 
-// Write implements io.Writer for the buffer: one write with a deadline.
-func (w *writer) Write(b []byte) (int, error) {
-	if w.timeout > 0 {
+// Write implements io.Writer for the buffer. It times out only if it makes no progress.
+func (w *writer) Write(b []byte) (total int, _ error) {
+	if w.timeout == 0 {
+		return w.conn.Write(b)
+	}
+	for part := range slices.Chunk(b, progressBytes) {
 		if err := w.conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {
-			return 0, err
+			return total, err
+		}
+		n, err := w.conn.Write(part)
+		if total += n; err != nil {
+			return total, err
 		}
 	}
-	return w.conn.Write(b)
+	return total, nil
 }

@@ -34,9 +34,10 @@ const (
 	MethodCopy = 12 // reports that a refused copy of a member's directory runs
 
 	// Version 0.4 lacks these.
-	MethodHalted  = 13 // reports that the caller has halted
-	MethodRebuild = 14 // asks a member that has halted to replace its data
-	MethodQuorum  = 15 // asks a member to confirm that its cluster has a leader with a majority
+	MethodHalted   = 13 // reports that the caller has halted
+	MethodRebuild  = 14 // asks a member that has halted to replace its data
+	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
+	MethodCopyInfo = 16 // is MethodInfo for a node that learns the members from the snapshot that it receives
 )
 
 var errMalformed = errors.New("replication: malformed message")

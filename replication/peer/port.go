@@ -7,6 +7,7 @@
 //	client.go, server.go    calls, over the frames of frame.go
 //	methods.go              the methods that nodes call
 //	streamlayer.go          connections for raft; progress.go has their deadlines
+//	distance.go, window.go  round trips to the nodes; how much to send at a time
 package peer
 
 import (
@@ -30,7 +31,7 @@ const (
 	maxConnsOfPeer = 64   // accepted connections of one node
 
 	acceptTimeout = 5 * time.Second        // for the handshake of an accepted connection
-	DialTimeout   = time.Second            // for dial and handshake
+	DialTimeout   = time.Second            // for each step of a connection, on a local network
 	probeTimeout  = 300 * time.Millisecond // after which another probe is sent although the last has no answer
 	probePause    = 100 * time.Millisecond // between two probes
 	stallTimeout  = 3 * time.Second        // a peer that works on a call and is silent for so long is down
@@ -120,7 +121,8 @@ type Port struct {
 	inbound int
 	remotes map[endpoint]*remote
 
-	refusals LogLimiter
+	refusals  LogLimiter
+	distances distances
 }
 
 // connInfo describes a connection.
@@ -264,10 +266,12 @@ func (c *peerConn) Close() error {
 // dialPeer connects to addr, where node want is expected. The preface is the peer's, and
 // also valid with a *RefusedError.
 func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*peerConn, Preface, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	raw, err := p.cfg.Dial(ctx, "tcp", addr)
+	dialing, stop := p.dialStep(ctx, want)
+	defer stop()
+	raw, err := p.cfg.Dial(dialing, "tcp", addr)
 	if err != nil {
 		return nil, Preface{}, err
 	}
@@ -288,17 +292,29 @@ func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*pee
 	return c, remote, nil
 }
 
+// dialStep returns the context for one round trip of a new connection. Each step has its own timeout, because the
+// distance of a node is unknown before the first connection.
+func (p *Port) dialStep(ctx context.Context, node string) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, DialTimeout+2*p.RoundTrip(node))
+}
+
+// handshakeStep runs one exchange of a handshake within the timeout of a step.
+func (p *Port) handshakeStep(ctx context.Context, c *peerConn, node string, exchange func() error) error {
+	ctx, cancel := p.dialStep(ctx, node)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })
+	err := exchange()
+	if !stop() && err == nil {
+		return ctx.Err() // the deadline is set, or is being set
+	}
+	return err
+}
+
 // dialHandshake is the handshake of the side that dials.
 func (p *Port) dialHandshake(ctx context.Context, c *peerConn, kind Kind, want string) (remote Preface, err error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })
-	defer func() {
-		if !stop() && err == nil {
-			err = ctx.Err() // the deadline is set, or is being set
-		}
-	}()
 	if p.cfg.Credentials != nil {
 		secured := tls.Client(c.raw, p.cfg.Credentials().config(x509.ExtKeyUsageServerAuth))
-		if err := secured.Handshake(); err != nil {
+		if err := p.handshakeStep(ctx, c, want, secured.Handshake); err != nil {
 			p.logHandshakeAdvice(c.raw, err)
 			return Preface{}, fmt.Errorf("secure the connection: %w", err)
 		}
@@ -306,7 +322,14 @@ func (p *Port) dialHandshake(ctx context.Context, c *peerConn, kind Kind, want s
 	}
 	self := p.cfg.Self()
 	self.Kind, self.want = kind, want
-	remote, err = offerPreface(c, self, func(node string) bool { return certifies(c.Conn, node) }, p.cfg.Admit)
+	began := time.Now()
+	err = p.handshakeStep(ctx, c, want, func() (err error) {
+		remote, err = offerPreface(c, self, func(node string) bool { return certifies(c.Conn, node) }, p.cfg.Admit)
+		return err
+	})
+	if err == nil && p.RoundTrip(remote.Node) == 0 {
+		p.distances.add(remote.Node, time.Since(began))
+	}
 	if want == "" || want == remote.Node {
 		p.met(c, self, remote)
 	}

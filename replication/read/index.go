@@ -106,7 +106,7 @@ func (x *Index) Recover() {
 // askLeader is one round on a follower. It does not depend on the context of any
 // single reader.
 func (x *Index) askLeader() (session.Position, error) {
-	ctx, cancel := context.WithTimeout(x.cfg.Tasks, x.cfg.Timeout)
+	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()
 	leader, ok := x.cfg.Leadership.Remote()
 	if !ok {
@@ -165,7 +165,7 @@ func (x *Index) leadsIn(term uint64) bool {
 // confirmLeadership is one round on the leader. It returns what was committed when the
 // round began, not what was applied: a follower may already have applied more.
 func (x *Index) confirmLeadership() (session.Position, error) {
-	ctx, cancel := context.WithTimeout(x.cfg.Tasks, x.cfg.Timeout)
+	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()
 	term, ok := x.cfg.Leadership.Leading()
 	if !ok {

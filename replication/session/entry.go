@@ -59,8 +59,5 @@ func TakeBatches(b []byte) (parts []Batch, frame []byte, err error) {
 // Position is the index and term of an entry.
 type Position struct{ Index, Term uint64 }
 
-// Limits of one entry. A record above MaxEntryBytes gets an entry of its own.
-const (
-	MaxRecords    = 4096
-	MaxEntryBytes = 256 << 10
-)
+// MaxRecords limits the records of one entry.
+const MaxRecords = 4096

@@ -6,10 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Limits of the cache: at most 8 MiB.
+// Limits of the cache.
 const (
-	recentEntries    = 16
-	recentEntryBytes = 512 << 10 // longer entries are read from the disk
+	recentEntries = 16
+	recentBytes   = 8 << 20
 )
 
 // recent caches the newest entries of the log with their checksums. Every entry is read soon after
@@ -24,11 +24,22 @@ func (r *recent) add(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs[max(0, len(logs)-recentEntries):] {
-		slot := &r.entries[l.Index%recentEntries]
-		*slot = raft.Log{}
-		if len(l.Data) <= recentEntryBytes {
-			*slot = *l
+		r.entries[l.Index%recentEntries] = *l
+	}
+	if len(logs) > 0 {
+		r.trim(logs[len(logs)-1].Index)
+	}
+}
+
+// trim keeps the newest entries that fit recentBytes. It is called with mu held.
+func (r *recent) trim(newest uint64) {
+	room := recentBytes
+	for age := range uint64(recentEntries) {
+		slot := &r.entries[(newest+recentEntries-age)%recentEntries]
+		if len(slot.Data) > room {
+			*slot = raft.Log{}
 		}
+		room -= len(slot.Data)
 	}
 }
 

@@ -60,7 +60,7 @@ func TestRecentEntries(t *testing.T) {
 	read(last-1, 2, 0)
 	read(last-2, 1, 0)
 
-	long := &raft.Log{Index: last, Term: 2, Data: make([]byte, recentEntryBytes+1)}
+	long := &raft.Log{Index: last, Term: 2, Data: make([]byte, recentBytes+1)}
 	must(t, s.StoreLog(long))
 	disk.reads = 0
 	must(t, s.GetLog(last, new(raft.Log)))

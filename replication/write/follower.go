@@ -2,6 +2,7 @@ package write
 
 import (
 	"context"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -48,7 +49,7 @@ func (w *Writer) forward() bool {
 		w.cfg.Leadership.WaitChange(w.cfg.Tasks)
 	} else if queued {
 		var forwarded []*proposal
-		own, forwarded = split(w.queue.take())
+		own, forwarded = split(w.queue.take(w.batchSize.Bytes()))
 		finishAll(forwarded, outcome{err: consensus.ErrNotLeader})
 	}
 	if len(own) == 0 {
@@ -152,10 +153,12 @@ func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
 	}
 	ctx, cancel := w.cfg.Leadership.While(ctx, leader)
 	defer cancel()
+	began := time.Now()
 	reply, err := w.callForward(ctx, leader, b, encodeForward(t, b.records))
 	if err != nil {
 		return outcome{}, err
 	}
+	w.sizeBatches(leader, sizeOf(b.own), time.Since(began))
 	o, err := decodeForwarded(reply, len(b.records))
 	if err == nil {
 		w.cfg.Raft.LearnCommit(consensus.Commit{Leader: leader, Term: o.leaderTerm, At: o.at})

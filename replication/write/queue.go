@@ -84,7 +84,7 @@ func (p *proposal) finish(o outcome) {
 	close(p.done)
 }
 
-// queue holds proposals until the pump takes them, in order.
+// queue holds proposals until the pump takes them.
 type queue struct {
 	mu     sync.Mutex
 	items  []*proposal
@@ -147,19 +147,34 @@ func (q *queue) due() bool {
 	return slices.ContainsFunc(q.items, isDue)
 }
 
-// take removes proposals from the front up to the limits of one entry, at
-// least one, and marks them taken. Abandoned ones are dropped.
-func (q *queue) take() []*proposal {
+// Proposals of up to smallBytes may overtake larger proposals, with at most overtakingBytes in one batch.
+const (
+	smallBytes      = 16 << 10
+	overtakingBytes = 64 << 10
+)
+
+// take removes the proposals for one batch, and marks them taken. Abandoned proposals are dropped. It takes up to
+// limit bytes from the front, and at least one proposal, so none starves. If a large proposal is next, small
+// proposals behind it are added. That is allowed because proposals that wait together are concurrent.
+func (q *queue) take(limit int) []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var batch []*proposal
+	var batch, overtaken []*proposal
 	bytes, records, n := 0, 0, 0
 	for _, p := range q.items {
-		full := len(batch) > 0 && (bytes+p.bytes > session.MaxEntryBytes || records+len(p.records) > session.MaxRecords)
-		if full {
+		fits := len(batch) == 0 || bytes+p.bytes <= limit && records+len(p.records) <= session.MaxRecords
+		small := p.bytes <= smallBytes
+		if small && !fits {
 			break
 		}
 		n++
+		if !small && (!fits || len(overtaken) > 0) {
+			if len(overtaken) == 0 {
+				limit = bytes + overtakingBytes
+			}
+			overtaken = append(overtaken, p)
+			continue
+		}
 		q.bytes -= p.bytes
 		if !p.state.CompareAndSwap(stateQueued, stateTaken) {
 			continue
@@ -168,6 +183,8 @@ func (q *queue) take() []*proposal {
 		bytes += p.bytes
 		records += len(p.records)
 	}
+	n -= len(overtaken)
+	copy(q.items[n:], overtaken)
 	clear(q.items[:n])
 	q.items = q.items[n:]
 	if len(q.items) == 0 {

@@ -9,32 +9,35 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
+const entryBytes = 256 << 10
+
 func recordOf(n int) []byte { return bytes.Repeat([]byte{'x'}, n) }
 
 func TestQueueTakesUpToOneEntry(t *testing.T) {
 	q := newQueue()
 	for range 5 {
-		if err := q.put(newProposal([][]byte{recordOf(session.MaxEntryBytes / 2)}, session.Ticket{})); err != nil {
+		if err := q.put(newProposal([][]byte{recordOf(entryBytes / 2)}, session.Ticket{})); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, want := range []int{2, 2, 1, 0} {
-		if got := len(q.take()); got != want {
+		if got := len(q.take(entryBytes)); got != want {
 			t.Fatalf("took %d proposals, want %d", got, want)
 		}
 	}
 }
 
-func TestQueueLargeRecordTravelsAlone(t *testing.T) {
+func TestSmallRecordsOvertakeLargeRecords(t *testing.T) {
+	const large = 4 * entryBytes
 	q := newQueue()
-	for _, size := range []int{10, 4 * session.MaxEntryBytes, 10} {
+	for _, size := range []int{1, large, large + 1, 2, large + 2, 3} {
 		if err := q.put(newProposal([][]byte{recordOf(size)}, session.Ticket{})); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i := range 3 {
-		if got := len(q.take()); got != 1 {
-			t.Fatalf("entry %d holds %d proposals, want 1", i, got)
+	for i, want := range []int{1 + 2 + 3, large, large + 1, large + 2, 0} {
+		if got := sizeOf(q.take(entryBytes)); got != want {
+			t.Fatalf("entry %d has %d bytes, want %d", i, got, want)
 		}
 	}
 }
@@ -46,7 +49,7 @@ func TestQueueDropsAbandoned(t *testing.T) {
 	if first.abandon() != stateQueued {
 		t.Fatal("a queued proposal could not be abandoned")
 	}
-	batch := q.take()
+	batch := q.take(entryBytes)
 	if len(batch) != 1 || batch[0] != second {
 		t.Fatalf("took %d proposals, want the second only", len(batch))
 	}
@@ -65,10 +68,10 @@ func TestRequeueKeepsOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 1 {
-			q.requeue(q.take())
+			q.requeue(q.take(entryBytes))
 		}
 	}
-	batch := q.take()
+	batch := q.take(entryBytes)
 	if len(batch) != len(all) {
 		t.Fatalf("took %d, want %d", len(batch), len(all))
 	}
@@ -91,7 +94,7 @@ func TestQueueRejectsForwardedOnly(t *testing.T) {
 	if !fault.Is(remote.outcome.err, fault.NoLeader) {
 		t.Fatalf("forwarded proposal ended with %v", remote.outcome.err)
 	}
-	if batch := q.take(); len(batch) != 1 || batch[0] != local {
+	if batch := q.take(entryBytes); len(batch) != 1 || batch[0] != local {
 		t.Fatal("the local proposal is gone")
 	}
 }
@@ -154,10 +157,10 @@ func TestQueueConcurrent(t *testing.T) {
 	go func() {
 		n := 0
 		for {
-			n += len(q.take())
+			n += len(q.take(entryBytes))
 			select {
 			case <-stop:
-				for rest := q.take(); len(rest) > 0; rest = q.take() {
+				for rest := q.take(entryBytes); len(rest) > 0; rest = q.take(entryBytes) {
 					n += len(rest)
 				}
 				taken <- n

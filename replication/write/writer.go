@@ -32,6 +32,10 @@ type Config struct {
 	Port       *peer.Port
 	Timeout    time.Duration // of a forwarded batch
 
+	// These limit the size of entries; see size.go.
+	LogBytes    uint64
+	MemoryLimit func() uint64 // in bytes; 0 = unknown
+
 	// Encode is machine.StateMachine.EncodeEntry.
 	Encode func(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 
@@ -53,6 +57,9 @@ type Writer struct {
 	session *session.Session
 	tracer  tracer
 
+	entrySize peer.Window
+	batchSize peer.Window // for the batches that this node forwards
+
 	// Only the pump uses these.
 	route         route
 	scratch       [][]byte
@@ -73,8 +80,8 @@ func (w *Writer) Close() { w.queue.close() }
 
 type lingerKey struct{}
 
-// Linger returns a context for records that are not urgent. Each waits up to d for a later record of this
-// node, with which it shares an entry. It keeps its place in the order.
+// Linger returns a context for small records that are not urgent. Each waits up to d for a later record of this
+// node, with which it shares an entry. No later record overtakes it.
 func Linger(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, lingerKey{}, d)
 }
@@ -140,7 +147,7 @@ func (w *Writer) pumpOnce() bool {
 		if !w.queue.due() {
 			return false
 		}
-		taken := w.queue.take()
+		taken := w.queue.take(w.entrySize.Bytes())
 		if len(taken) == 0 {
 			return false
 		}
@@ -148,7 +155,10 @@ func (w *Writer) pumpOnce() bool {
 		if b := w.commit(term, taken); b != nil {
 			w.cfg.Tasks.Go(func() { w.forwardUntilDecided(b) })
 		}
-		w.gather(len(taken), time.Since(began))
+		took := time.Since(began)
+		roundTrip := w.sizeEntries(taken, took)
+		// Clients need longer for large records, and on a long link they lose more by missing an entry.
+		w.gather(len(taken), max(gatherTime(len(taken), took), roundTrip/2))
 		return true
 	}
 	w.queue.rejectForwarded()
@@ -182,7 +192,7 @@ func gatherTime(answered int, took time.Duration) time.Duration {
 // costs as much processor time as dozens of records. gather does not wait for a single client.
 // If it times out, because the clients are far away or write seldom, it backs off: it skips
 // exponentially more entries.
-func (w *Writer) gather(answered int, took time.Duration) {
+func (w *Writer) gather(answered int, longest time.Duration) {
 	const share, maxSkips = 7. / 8, 63
 	if w.gatherSkips > 0 {
 		w.gatherSkips--
@@ -191,7 +201,7 @@ func (w *Writer) gather(answered int, took time.Duration) {
 	if !w.queue.setWakeThreshold(int(share * float64(answered+w.queue.len()))) {
 		return
 	}
-	timer := time.NewTimer(gatherTime(answered, took))
+	timer := time.NewTimer(longest)
 	defer timer.Stop()
 	select {
 	case <-w.queue.wake:

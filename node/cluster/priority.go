@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// Priorities play no part in elections, so they cannot delay a failover. Instead, a leader hands over to a voter of
+// higher priority that has been fit for a while.
+
+const (
+	priorityInterval = 2 * time.Second
+
+	// probation is how long a voter must be fit without a restart before it gets the leadership.
+	probation = 15 * time.Second
+	// After freeHandovers to the same voter, its probation doubles with each further handover, up to maxDoublings
+	// times. The handovers are forgotten when none has been needed for handoverMemory.
+	freeHandovers  = 2
+	maxDoublings   = 5
+	handoverMemory = 20 * time.Minute
+)
+
+// A contender is what a leader knows about a voter of higher priority.
+type contender struct {
+	start    uint64    // identifies its process
+	fitSince time.Time // zero = it is not fit
+
+	handovers  int
+	handedOver time.Time
+}
+
+// observe records a poll, and reports whether the probation is over.
+func (c *contender) observe(start uint64, fit bool, now time.Time) bool {
+	if !fit {
+		c.fitSince = time.Time{}
+		return false
+	}
+	if c.fitSince.IsZero() || c.start != start {
+		c.start, c.fitSince = start, now
+	}
+	if now.Sub(c.handedOver) > handoverMemory {
+		c.handovers = 0
+	}
+	doublings := min(max(c.handovers+1-freeHandovers, 0), maxDoublings)
+	return now.Sub(c.fitSince) >= probation<<doublings
+}
+
+// contest decides when a leader hands over because of the priorities.
+type contest struct {
+	priority   int // this node's
+	contenders map[string]*contender
+}
+
+// winner returns the voter that should lead instead of this node, or "". A voter counts as caught up if it has
+// applied the index that the leader had applied at the previous poll.
+func (c *contest) winner(members []replication.MemberStatus, applied uint64, now time.Time) (id string) {
+	highest := c.priority
+	for _, m := range members {
+		if c.contenders[m.ID] == nil {
+			c.contenders[m.ID] = &contender{}
+		}
+		info := DecodeInfo(m.Info)
+		fit := m.Voter && m.Reachable && m.Applied >= applied && info.canLead() && info.MemoryLow == ""
+		// A member of an older version names no start. It could not hand the leadership back.
+		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > highest {
+			id, highest = m.ID, info.Priority
+		}
+	}
+	if id != "" {
+		c.contenders[id].handovers++
+		c.contenders[id].handedOver = now
+		c.suspend()
+	}
+	return id
+}
+
+// suspend restarts all probations, because this node no longer observes the members.
+func (c *contest) suspend() {
+	for _, other := range c.contenders {
+		other.fitSince = time.Time{}
+	}
+}
+
+// FollowPriorities moves the leadership from this node to voters of a higher priority, until ctx ends.
+func (ms *Members) FollowPriorities(ctx context.Context, priority int) {
+	c := contest{priority: priority, contenders: map[string]*contender{}}
+	for {
+		applied := ms.replica.Status().AppliedIndex
+		if !task.Sleep(ctx, priorityInterval) {
+			return
+		}
+		if !ms.Leads() || ms.replica.Members.Appointed() {
+			c.suspend()
+			continue
+		}
+		id := c.winner(ms.Poll(ctx), applied, time.Now())
+		if id != "" && ms.Leads() && !ms.replica.Members.Appointed() {
+			ms.handOverTo(ctx, id, "higher CLUSTER_PRIORITY")
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package peer
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// The numbers of round trips that timeouts allow for.
+const (
+	// CallTrips covers a call on a new connection: TCP, TLS, the preface and the call itself.
+	CallTrips = 4
+	// NestedTrips covers a call whose handler calls another node.
+	NestedTrips = 2 * CallTrips
+)
+
+const (
+	// keptSamples is the number of samples of which the shortest counts. A single slow answer, as from a process
+	// that was paused, therefore changes nothing.
+	keptSamples = 3
+	// sampleLifetime is how long the distance of a silent node is remembered.
+	sampleLifetime = time.Minute
+	// longestRoundTrip limits how much a measurement can extend a timeout.
+	longestRoundTrip = time.Second
+)
+
+// timed reports whether the handler of a method waits for no other node, so that its calls measure the round trip.
+// Members make these calls every few seconds anyway.
+func timed(method byte) bool {
+	return method == MethodTerm || method == MethodInfo || method == MethodHello
+}
+
+// distances holds the latest round trips to other nodes. The zero value is ready to use.
+type distances struct {
+	mu    sync.Mutex
+	nodes map[string]distance
+}
+
+type distance struct {
+	samples []time.Duration
+	at      time.Time // when the last sample was taken
+}
+
+func (d distance) expired() bool { return time.Since(d.at) > sampleLifetime }
+
+func (d distance) roundTrip() time.Duration {
+	if d.expired() {
+		return 0
+	}
+	return slices.Min(d.samples)
+}
+
+func (ds *distances) add(node string, sample time.Duration) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if ds.nodes == nil {
+		ds.nodes = map[string]distance{}
+	}
+	d := ds.nodes[node]
+	if d.expired() {
+		d.samples = nil
+	}
+	if len(d.samples) == keptSamples {
+		d.samples = slices.Delete(d.samples, 0, 1)
+	}
+	d.samples = append(d.samples, min(max(sample, 1), longestRoundTrip))
+	d.at = time.Now()
+	ds.nodes[node] = d
+}
+
+// RoundTrip returns the measured round trip to a node, or 0 if it is unknown.
+func (p *Port) RoundTrip(node string) time.Duration {
+	p.distances.mu.Lock()
+	defer p.distances.mu.Unlock()
+	return p.distances.nodes[node].roundTrip()
+}
+
+// Farthest returns the longest measured round trip to any node.
+func (p *Port) Farthest() (roundTrip time.Duration) {
+	p.distances.mu.Lock()
+	defer p.distances.mu.Unlock()
+	for node, d := range p.distances.nodes {
+		if d.expired() {
+			delete(p.distances.nodes, node)
+		}
+		roundTrip = max(roundTrip, d.roundTrip())
+	}
+	return roundTrip
+}
+
+// WithTimeout returns a context for calls to any node. It ends after the time that the calls may take on a local
+// network, plus a number of round trips to the farthest node.
+func (p *Port) WithTimeout(
+	ctx context.Context, local time.Duration, roundTrips int,
+) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, local+time.Duration(roundTrips)*p.Farthest())
+}
