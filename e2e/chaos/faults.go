@@ -20,6 +20,7 @@ type fault struct {
 	// An exclusive fault starts and ends with a healthy cluster, because it takes away data or
 	// votes. Only benign faults overlap with it: those that merely delay.
 	exclusive, benign bool
+	alone             bool // not even benign faults overlap with it
 	// needs reports whether a cluster of so many nodes is fit for the fault; nil = all are.
 	needs  func(nodes int, elastic bool) bool
 	inject func(c *cluster, victim *member, r *rand.Rand) error

@@ -21,6 +21,7 @@
 //	seeds.go, simulation.go           simulated runs, one process for each seed
 //	simnode.go, machine.go            a simulated node and its computer
 //	steps.go, invariants.go           faults and assertions at single steps of replication
+//	geography.go, progress.go         lasting latencies and bandwidths, and the progress that they allow
 //	scenarios.go                      faults that are timed against each other
 package main
 

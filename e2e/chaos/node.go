@@ -74,8 +74,9 @@ type tuning struct {
 	SegmentBytes     int64 // of the event log
 	Ring             int   // events in memory
 	ManyKeys         int64
-	Elastic          bool // the nodes beyond the founders are members while they run
-	TLS              bool // between nodes
+	Preferred        string // the node with a higher priority; empty = none
+	Elastic          bool   // the nodes beyond the founders are members while they run
+	TLS              bool   // between nodes
 	Traced           bool
 	Uncompressed     bool // clients do not ask for compressed responses
 }
@@ -124,6 +125,9 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		NonVoter: c.NonVoter, PeerAddress: c.Address, MaxPeerConns: maxPeerConns,
 		SnapshotInterval: t.SnapshotInterval, ChecksumInterval: t.ChecksumInterval,
 		LogBytes: t.LogBytes, Events: t.events(),
+	}
+	if c.ID == t.Preferred {
+		cfg.Priority = 1
 	}
 	cfg.Peers, cfg.Join, cfg.Permanent = c.membership()
 	hooks := node.Hooks{
@@ -181,7 +185,7 @@ func (s *server) serve(ctx, abort context.Context) error {
 	server := api.New(api.Config{
 		APIKey:         apiKey,
 		RequestTimeout: 10 * time.Second,
-		MaxBodyBytes:   1 << 20, MaxJSONBytes: 1 << 16, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
+		MaxBodyBytes:   largestWrite, MaxJSONBytes: largestWrite, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
 		MaxVectorDim: 4096, MaxK: 256, MaxStateBatch: 256, MaxVectorBatch: 256, MaxDocFind: 100,
 		Version: "chaos", Logger: s.node.Logger, Tracer: s.node.Tracer,
 	}, n)

@@ -234,6 +234,9 @@ func (r *run) injectFaults(stop func()) {
 // nextRound picks faults that may overlap. Only benign ones share a victim with another.
 func (r *run) nextRound() []fault {
 	round := []fault{choose(r.random, r.Faults...)}
+	if round[0].alone {
+		return round
+	}
 	for range r.Overlap - 1 {
 		f := choose(r.random, r.Faults...)
 		if f.benign || !f.exclusive && !round[0].exclusive && len(round) < r.Nodes {

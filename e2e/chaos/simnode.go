@@ -23,6 +23,8 @@ type simulator struct {
 	network    simnet.Network
 	outside    *simnet.Host // of the clients and the links
 	delays     delays
+	geography  geography
+	wires      sync.Map // from the ids of two nodes to a *wire
 	invariants *invariants
 	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
 	compacting sync.Mutex // held by compactDuringStall
@@ -78,6 +80,7 @@ func (s *simulator) provision(c nodeConfig) *machine {
 	m := s.machines[c.host()]
 	if m == nil {
 		m = &machine{links: newLinks(c.Peers, s.dial), booted: time.Now()}
+		m.links.dial = s.dialFrom(c.ID, m.links.names)
 		m.links.latency = s.delays.Link
 		s.machines[c.host()] = m
 	}

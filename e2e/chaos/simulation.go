@@ -50,13 +50,14 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	}
 	p.Workload.Products = []int{0, smallCatalog, largeCatalog, smallCatalog}[seed%4]
 	p.Workload.Think = time.Duration(p.Clients) * choose(r, 25*ms, 50*ms, 100*ms)
-	all := slices.Concat(faults, s.faults())
+	all := slices.Concat(faults, s.faults(), s.progressFaults())
 	if slices.Contains(names, "restore") {
 		p.Tuning.BackupInterval = 30 * time.Second
 	}
 	if p.Tuning.BackupInterval > 0 { // the log must last until it is backed up
 		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
 	}
+	s.spread(&p, rand.New(rand.NewPCG(seed, 2<<32)))
 	var err error
 	if p.Faults, err = pick(all, names); err != nil {
 		return p, err
@@ -72,13 +73,28 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	for p.Faults = nil; len(p.Faults) < 3; {
 		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
 			odds := 2
-			if f.exclusive {
+			if f.exclusive && !f.alone {
 				odds = exclusiveOdds
 			}
 			return r.IntN(odds) > 0 || f.name == "restore" && p.Tuning.BackupInterval == 0
 		})
 	}
 	return p, nil
+}
+
+// spread chooses the geography, and adapts the plan to it.
+func (s *simulator) spread(p *plan, r *rand.Rand) {
+	p.Tuning.Preferred = choose(r, "", "", "n1", "n3")
+	if s.geography = randomGeography(r); s.geography.local() {
+		return
+	}
+	s.delays.Link = time.Millisecond / 5
+	p.Progress += s.geography.needs(0, 30)
+	p.Tuning.Heartbeat = 2 * time.Second // as in the product
+	p.Tuning.TLS = r.IntN(3) == 0
+	if r.IntN(2) == 0 { // a follower catches up from the log
+		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 32<<20
+	}
 }
 
 // chooseCluster sets the size and the kind of the cluster, so that it is fit for all required faults.
@@ -112,8 +128,8 @@ func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(
 		}
 		p.Dir, p.Out = dir, out
 		s := p.Platform.(*simulator)
-		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v\n",
-			p.Nodes, p.Clients, p.Tuning, p.Workload, s.delays)
+		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v, %+v\n",
+			p.Nodes, p.Clients, p.Tuning, p.Workload, s.delays, s.geography)
 		exit(r.execute(p))
 	}
 	// synctest is only available to a test.
