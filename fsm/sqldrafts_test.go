@@ -137,7 +137,7 @@ func TestCommitWithoutADraftUndoesIt(t *testing.T) {
 func TestDraftsFollowTheLog(t *testing.T) {
 	d := newDrafting(t)
 	began := d.now
-	d.now += 99
+	d.now += 199
 	d.draft(record.StepSavepoint, "s")
 	if a := d.f.SQLTransactions().Agenda(d.now+1600, began); a.Due {
 		t.Errorf("the transaction times out early: %+v", a)
@@ -154,5 +154,34 @@ func TestDraftsFollowTheLog(t *testing.T) {
 	}
 	if res := d.send(record.StepCommit, ""); res.Fault != nil {
 		t.Error(res.Fault)
+	}
+}
+
+// TestDraftWindow checks that the window outlasts the commit of a begin between distant nodes, unless a node of
+// version 0.4 may lead, and that the leader extends the timeout by exactly the window.
+func TestDraftWindow(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		format          uint64
+		timeout, window int64
+	}{
+		{record.FormatVersioned, 5000, 625},
+		{record.FormatVersioned, 60_000, 1000},
+		{record.FormatDrafts, 5000, 100},
+		{record.FormatDrafts, 800, 50},
+	} {
+		l := newSQLLogOf(t, c.format, onDisk(t.TempDir()))
+		id := l.do(&record.SQLBegin{TimeoutMS: c.timeout}).done().Transaction
+		restore(t, l.f, snapshot(t, l.f))
+		d, began := &drafting{sqlLog: l, id: id, after: sqltx.Start(id)}, l.now
+		if end := d.f.SQLTransactions().Agenda(began, 0).Next - began; end != c.timeout+c.window {
+			t.Errorf("%+v: the transaction ends after %d ms", c, end)
+		}
+		if d.now += c.window - 1; !d.try(record.StepSavepoint, "s") || !d.handle().HasFullTimeout(d.now) {
+			t.Errorf("%+v: the window closes early", c)
+		}
+		if d.now++; d.try(record.StepRelease, "s") || d.handle().HasFullTimeout(d.now) {
+			t.Errorf("%+v: the window closes late", c)
+		}
 	}
 }

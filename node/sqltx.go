@@ -271,7 +271,7 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 		if !timer.Stop() {
 			<-stopped
 		}
-		if time.Since(began) > timeout/16 && ctx.Err() == nil {
+		if time.Since(began) > timeout/16 && ctx.Err() == nil && !t.local().HasFullTimeout(t.s.n.fsm.Now()) {
 			ping()
 		}
 	}

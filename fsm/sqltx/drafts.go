@@ -22,7 +22,9 @@ const (
 	maxDraftWork = sqlite.LongStep / 2
 	// maxDraftWindowMS limits the time after the last step in the log. Drafts do not restart the timeout,
 	// so it is extended by this window.
-	maxDraftWindowMS = 100
+	maxDraftWindowMS = 1000
+	// legacyDraftWindowMS is the most by which a leader of version 0.4 extends the timeout.
+	legacyDraftWindowMS = 100
 )
 
 var (
@@ -40,7 +42,18 @@ type drafts struct {
 }
 
 // draftWindowMS returns how long after its last step in the log a transaction may go on without one.
-func (t *transaction) draftWindowMS() int64 { return min(t.timeoutMS/16, maxDraftWindowMS) }
+// The window opens when the leader proposes that step, so it includes the round trip that commits it.
+func (t *transaction) draftWindowMS() int64 {
+	if t.format == 0 { // A node of version 0.4 may lead.
+		return min(t.timeoutMS/16, legacyDraftWindowMS)
+	}
+	return min(t.timeoutMS/8, maxDraftWindowMS)
+}
+
+// inDraftWindow reports whether t holds the lock and its window is open. It is called with Table.mu held.
+func (t *transaction) inDraftWindow(now int64) bool {
+	return t.lane != nil && now-t.active < t.draftWindowMS()
+}
 
 // tip returns the head after all steps in the lane.
 func (t *transaction) tip() *head {
@@ -53,7 +66,7 @@ func (t *transaction) tip() *head {
 // continuesAt reports whether this node may answer a request that follows a position without the log.
 // It is called with Table.mu held.
 func (t *transaction) continuesAt(after record.SQLPosition, now int64) bool {
-	return t.lane != nil && t.tip().SQLPosition == after && now-t.active < t.draftWindowMS()
+	return t.inDraftWindow(now) && t.tip().SQLPosition == after
 }
 
 // draft adds a step to the lane only, unless it must go through the log. It is called with Table.mu held.

@@ -64,6 +64,16 @@ func (h Handle) Timeout() (timeout time.Duration, open bool) {
 	return a.timeout, open
 }
 
+// HasFullTimeout reports whether the transaction holds the lock and may be idle for its whole timeout from now
+// on, without another record. now is the store's time.
+func (h Handle) HasFullTimeout(now int64) bool {
+	tb := h.s.Table
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	t := tb.find(h.id, h.owner)
+	return t != nil && t.inDraftWindow(now)
+}
+
 // Progress returns how far this node has run the steps; the zero value without the write lock.
 func (h Handle) Progress() sqlite.Progress {
 	if a, _ := h.peek(); a.lane != nil {
