@@ -125,7 +125,7 @@ func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*htt
 // final.
 func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 	for start := time.Now(); ; {
-		e, healthy := k.pick(k.request.kind != read || k.linearizable)
+		e, healthy := k.pick(k.destination())
 		k.attempts++
 		err := attempt(e)
 		if err == nil {
@@ -146,20 +146,36 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 	}
 }
 
+// destination returns where the request is answered soonest. Writes and linearizable reads pass through the
+// leader in any case.
+func (k *call) destination() destination {
+	switch {
+	case k.tx != nil || k.request.sql != nil && k.request.sql.announcesDrafts:
+		return toHome
+	case k.request.kind != read || k.linearizable:
+		return toLeader
+	}
+	return toNear
+}
+
 // pick returns the endpoint for the next attempt, and whether it is healthy.
-func (k *call) pick(leader bool) (*endpoint, bool) {
+func (k *call) pick(to destination) (*endpoint, bool) {
 	if e := k.untried(); e != nil {
 		return e, false
 	}
-	return k.Client.pick(leader)
+	return k.Client.pick(to, k.attempts)
 }
 
-func (c *Client) pick(leader bool) (*endpoint, bool) {
+func (c *Client) pick(to destination, failures int) (*endpoint, bool) {
 	if c.only != nil {
 		return c.only, false
 	}
 	c.core.firstDiscovery.Do(c.core.discoverNow)
-	return c.core.nodes.pick(leader)
+	select {
+	case c.core.used <- struct{}{}:
+	default:
+	}
+	return c.core.nodes.pick(to, failures)
 }
 
 // canFailOver reports whether there is a healthy node to try next.
@@ -167,7 +183,7 @@ func (c *Client) canFailOver() bool {
 	if c.only != nil {
 		return false
 	}
-	_, healthy := c.core.nodes.pick(false)
+	_, healthy := c.core.nodes.pick(toNear, 0)
 	return healthy
 }
 

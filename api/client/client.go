@@ -9,7 +9,7 @@
 //	err = item.Decode(&job)
 //
 // One endpoint is enough: the client discovers the other nodes from it. It sends writes
-// to the leader, spreads reads over all nodes, and fails over when a node is lost, so a
+// to the leader, spreads reads over the nearest nodes, and fails over to any node, so a
 // node failure causes a slow call rather than an error. Every write carries an
 // idempotency key: the client can retry it after a lost response, and it still takes
 // effect only once.
@@ -148,6 +148,7 @@ type core struct {
 
 	firstDiscovery sync.Once
 	discoveryDue   chan struct{} // wakes the discovery loop
+	used           chan struct{} // wakes the loop that measures latencies
 	cancel         context.CancelFunc
 	loops          sync.WaitGroup
 }
@@ -177,6 +178,7 @@ func Open(cfg Config) (*Client, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &core{cfg: cfg, http: cfg.HTTP, log: cfg.Logger, nodes: newNodes(urls), discoveryDue: make(chan struct{}, 1)}
+	c.used = make(chan struct{}, 1)
 	c.heads.open = map[headKey]*headWatch{}
 	if c.http == nil {
 		c.http = &http.Client{Transport: newTransport(cfg.TLS)}
@@ -189,6 +191,7 @@ func Open(cfg Config) (*Client, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.loops.Go(func() { c.discover(ctx) })
+	c.loops.Go(func() { c.measure(ctx) })
 	return &Client{core: c, session: newSession(0), alone: cfg.NoCombining}, nil
 }
 

@@ -13,10 +13,10 @@ const (
 	discoveryInterval   = 30 * time.Second       // while all nodes are healthy
 	discoveryMinBackoff = 100 * time.Millisecond // after a node has failed, or without a leader
 	discoveryMaxBackoff = 5 * time.Second
-	discoveryMinGap     = 50 * time.Millisecond   // between two rounds, however often they are requested
-	discoveryTimeout    = 5 * time.Second         // the node queries its peers before it responds
-	probeTimeout        = 1500 * time.Millisecond // a node needs a second to notice that it is isolated
-	probeTTL            = 250 * time.Millisecond  // how long a successful probe is reused
+	discoveryMinGap     = 50 * time.Millisecond  // between two rounds, however often they are requested
+	discoveryTimeout    = 5 * time.Second        // the node queries its peers before it responds
+	probeTimeout        = 3 * time.Second        // covers connecting to a distant node, which then consults its peers
+	probeTTL            = 250 * time.Millisecond // how long a successful probe is reused
 )
 
 // discover keeps the endpoints up to date: which have recovered, which node leads, and
@@ -75,6 +75,7 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 	if time.Since(e.readyAt) < probeTTL {
 		return nil
 	}
+	start := time.Now()
 	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/readyz", anonymous: !e.configured}, nil)
 	if err != nil {
 		return err
@@ -86,6 +87,7 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 		return fmt.Errorf("%s is not the node that the cluster knows there", e.url)
 	}
 	e.readyAt = time.Now()
+	c.nodes.noteProbe(e, e.readyAt.Sub(start))
 	return nil
 }
 
@@ -93,7 +95,7 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 // a leader. It also returns true if the token may not read the membership, since retrying
 // would not help.
 func (c *core) refreshMembers(ctx context.Context) bool {
-	e, healthy := c.nodes.pick(false)
+	e, healthy := c.nodes.pick(toNear, nearAttempts) // Any node will do, since no call waits.
 	if !healthy {
 		return false
 	}

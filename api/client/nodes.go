@@ -19,6 +19,7 @@ type endpoint struct {
 	id       string // member id; empty = no response yet
 	down     bool   // failed, or not yet probed
 	verified bool   // configured, or has responded as the expected member
+	distance
 }
 
 func newEndpoint(url string) *endpoint {
@@ -27,11 +28,12 @@ func newEndpoint(url string) *endpoint {
 
 // nodes tracks the endpoints of the cluster and their health.
 type nodes struct {
-	mu      sync.Mutex
-	all     []*endpoint
-	cluster string // cluster id; empty = unknown
-	leader  string // member id; empty = unknown
-	next    int    // round-robin position in all
+	mu       sync.Mutex
+	all      []*endpoint
+	cluster  string // cluster id; empty = unknown
+	leader   string // member id; empty = unknown
+	next     int    // round-robin position in all
+	nextNear int    // the same for calls that prefer near nodes
 }
 
 func newNodes(urls []string) *nodes {
@@ -42,14 +44,42 @@ func newNodes(urls []string) *nodes {
 	return n
 }
 
-// pick returns the endpoint for a request: the leader, if requested and known, or else
-// the next healthy one. If none is healthy, it returns a verified one and false.
-func (n *nodes) pick(leader bool) (picked *endpoint, healthy bool) {
+// A destination says which of the healthy nodes a request prefers.
+type destination int
+
+const (
+	toNear   destination = iota // the near nodes in turn
+	toLeader                    // the leader; toNear if that is unknown
+	// toHome is for SQL transactions, whose drafts stay on one node. That is the leader if it is near,
+	// and otherwise the first near node.
+	toHome
+)
+
+// nearAttempts is the number of failures after which a call no longer prefers near nodes, which may all be
+// overloaded.
+const nearAttempts = 2
+
+// pick returns the endpoint for a call that has failed so many times: a preferred one, or
+// else the next healthy one. If none is healthy, it returns a verified one and false.
+func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if leader && n.leader != "" {
+	limit, anywhere := n.nearLimit(), failures >= nearAttempts
+	if to != toNear && n.leader != "" {
 		for _, e := range n.all {
-			if e.id == n.leader && !e.down {
+			if e.id == n.leader && !e.down && (to == toLeader || anywhere || e.isNear(limit)) {
+				return e, true
+			}
+		}
+	}
+	first := slices.IndexFunc(n.all, func(e *endpoint) bool { return e.isNear(limit) })
+	if first >= 0 && !anywhere {
+		if to == toHome {
+			return n.all[first], true
+		}
+		for {
+			n.nextNear = (n.nextNear + 1) % len(n.all)
+			if e := n.all[n.nextNear]; e.isNear(limit) {
 				return e, true
 			}
 		}

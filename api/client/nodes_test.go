@@ -22,16 +22,16 @@ func TestUpdateNodes(t *testing.T) {
 	if got := n.urls(); !slices.Equal(got, []string{"https://one:9917", "https://two:9917"}) {
 		t.Errorf("learned %v: n1 is known, n3 would get the key in clear, n4 has no address", got)
 	}
-	if e, healthy := n.pick(true); !healthy || e.id != "n1" {
+	if e, healthy := n.pick(toLeader, 0); !healthy || e.id != "n1" {
 		t.Errorf("picked %s, which nobody has asked", e.id)
 	}
 	n.markUp(n.all[1], "n2", "c")
-	if e, healthy := n.pick(true); !healthy || e.id != "n2" {
+	if e, healthy := n.pick(toLeader, 0); !healthy || e.id != "n2" {
 		t.Errorf("picked %s instead of the leader", e.id)
 	}
 	n.markDown(n.all[1])
 	for range 4 {
-		if e, healthy := n.pick(true); !healthy || e.id != "n1" {
+		if e, healthy := n.pick(toLeader, 0); !healthy || e.id != "n1" {
 			t.Errorf("picked %s, which has failed", e.id)
 		}
 	}

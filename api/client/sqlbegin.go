@@ -86,7 +86,6 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	if err := c.do(ctx, r, &begun); err != nil {
 		return nil, err
 	}
-	// Queries of a transaction pass through the log or follow its drafts, so they too are sent to the leader.
 	tx := &SQLTx{
 		c: c.Linearizable(), id: begun.Transaction, mode: options.Mode,
 		turn: make(chan struct{}, 1), stopKeepAlive: func() {},

@@ -105,7 +105,7 @@ func (s *stream) run(ctx context.Context) error {
 	k := &call{Client: s.Client, request: r}
 	openBy := time.Now().Add(s.core.cfg.RetryFor)
 	for {
-		e, healthy := k.pick(false)
+		e, healthy := k.pick(toNear)
 		k.attempts++
 		if s.want.Snapshot && s.want.ordered() {
 			s.position = 0 // it cannot be resumed

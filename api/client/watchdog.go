@@ -12,7 +12,7 @@ const (
 	requestCheckInterval = 500 * time.Millisecond
 	// streamCheckInterval is the same for a stream.
 	streamCheckInterval = 5 * time.Second
-	// hedgeDelay is how long that probe may take before the other nodes are probed too.
+	// hedgeDelay is how long that probe may take, beyond its travel time, before the other nodes are probed too.
 	hedgeDelay = 300 * time.Millisecond
 )
 
@@ -55,7 +55,7 @@ func (c *core) shouldFailOver(ctx context.Context, e *endpoint) bool {
 	defer probes.Wait()
 	defer cancel()
 	probes.Go(func() { result <- c.probe(ctx, e) })
-	hedge := time.NewTimer(hedgeDelay)
+	hedge := time.NewTimer(hedgeDelay + c.nodes.travelTime(e))
 	defer hedge.Stop()
 	select {
 	case err := <-result:

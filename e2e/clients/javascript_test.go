@@ -21,6 +21,15 @@ func TestConsoleScript(t *testing.T) {
 	}
 }
 
+// TestJavaScriptLatency checks which nodes the client chooses.
+func TestJavaScriptLatency(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/latency.test.js").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func needNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")

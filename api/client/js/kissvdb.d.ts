@@ -1075,6 +1075,15 @@ export type Node = {
      * the probe in progress
      */
     asked?: Promise<boolean> | undefined;
+    /**
+     * the cluster and member id that it has last presented
+     */
+    member?: string | undefined;
+    /**
+     * whether it may get reads; it is unset until a discovered node is probed
+     */
+    up?: boolean | undefined;
+    distance: Distance;
 };
 export type Connection = {
     node: Node;
@@ -1149,6 +1158,30 @@ declare class Offer {
     renew(): boolean;
     /** Ends the offer, because no attempt has had an effect or because none will follow. */
     settle(): void;
+    #private;
+}
+/** The measurements of a node, in ms. */
+declare class Distance {
+    /** It is infinite if none of the pings was answered. */
+    latency: number;
+    /** The median of the answered pings. */
+    median: number;
+    /** When the next round is due, by `performance.now`. */
+    pingAt: number;
+    /** The duration of the last successful probe. */
+    probeTook: number;
+    /** Records the duration of a ping, which is infinite if it has failed.
+     *  @param {number} took */
+    notePing(took: number): void;
+    /** Schedules the next round. */
+    endRound(pause?: number): void;
+    /**
+     * Returns how much of a probe the network may account for: three round trips to connect and to ask, and those in
+     * which the node consults its peers. The last probe shows the latter. It may also have waited for an election, so it
+     * counts only as far as the most distant node explains it.
+     * @param {Distance[]} all
+     */
+    travelTime(all: Distance[]): number;
     #private;
 }
 export {};

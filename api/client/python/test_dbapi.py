@@ -12,6 +12,7 @@ from unittest import mock
 
 from kissvdb import Client, dbapi
 from kissvdb.sql import TransactionStatements
+from kissvdb.nodes import Destination
 
 URL = os.environ["KISSVDB_URL"]
 
@@ -332,7 +333,7 @@ class DBAPITest(unittest.TestCase):
             sql = "INSERT INTO parent (v) VALUES (random()) RETURNING *"
             answers += self.db.execute(sql).fetchall()
         nodes = self.db._session._statements._core.nodes
-        other = nodes.others(nodes.pick(True)[0])[0]
+        other = nodes.others(nodes.pick(Destination.LEADER)[0])[0]
         with mock.patch.object(nodes, "pick", return_value=(other, True)):
             self.db.commit()
         self.assertEqual(self.db.execute(ALL).fetchall(), answers)

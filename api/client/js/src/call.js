@@ -149,8 +149,10 @@ export class Caller {
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // the credential of the last attempt, once the write may have taken effect
-    for (let idempotencyKey = newKey(), first = true; ; first = false) {
-      const body = call.group?.body();
+    // The drafts of a transaction stay on one node, and so do the requests that describe a node.
+    const spreads = reads && !call.step && path !== '/v1/cluster' && path !== '/v1/metrics';
+    for (let idempotencyKey = newKey(), failures = 0; ; failures++) {
+      const first = failures === 0, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
@@ -160,7 +162,8 @@ export class Caller {
       if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
       if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
-      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
+      const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
+      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal, node);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {

@@ -1,7 +1,16 @@
 // Discovery, health checks and failover.
 
-/** The timeout of a probe. */
+import { fetchWhole } from './http.js';
+import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
+
+/** How long a probe may take beyond its travel time. */
 const PROBE_TIMEOUT = 1_000;
+/** The timeout for a node at an unknown distance. It covers connecting, and the node's consulting its peers. */
+const DISTANT_TIMEOUT = 3_000;
+/** How long after its discovery a node is first measured. A request in flight would delay a short program's exit. */
+const MEASURE_AFTER = 1_000;
+/** The number of failures after which a read no longer prefers near nodes, which may all be overloaded. */
+const NEAR_ATTEMPTS = 2;
 /** How often the membership is refreshed. */
 const DISCOVERY_INTERVAL = 30_000;
 
@@ -10,15 +19,21 @@ const DISCOVERY_INTERVAL = 30_000;
  * @property {string} url
  * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
  * @property {Promise<boolean>} [asked] the probe in progress
+ * @property {string} [member] the cluster and member id that it has last presented
+ * @property {boolean} [up] whether it may get reads; it is unset until a discovered node is probed
+ * @property {Distance} distance
  */
 
 /** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
 
-/** The known nodes of the cluster. All requests go to the current one until it fails. */
+/** The known nodes of the cluster. Reads go to the near ones in turn. All other requests go to the current one, until
+ *  it fails or turns out to be distant. */
 export class Nodes {
   /** @type {Node[]} */ #configured;
   /** @type {Node[]} */ #discovered = [];
   /** @type {Promise<boolean> | undefined} */ #failover;
+  /** @type {Node[]} */ #near = [];
+  #turn = 0;
   #refreshAt = 0;
   /** How far the nodes' clock is ahead of the local one, in ms. */
   skew = 0;
@@ -28,24 +43,67 @@ export class Nodes {
   /** @param {string[]} endpoints */
   constructor(endpoints) {
     this.#configured = endpoints.map(url => {
-      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url) };
+      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url), up: true, distance: new Distance() };
       throw new TypeError(`endpoint ${url} is no URL such as http://10.0.0.1:9917`);
     });
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
   }
 
+  get #all() { return [...this.#configured, ...this.#discovered]; }
+
+  /** Returns the node for a read that has failed so many times. */
+  forRead(failures = 0) {
+    const anywhere = failures >= NEAR_ATTEMPTS;
+    // A page stays with its own origin, because any other costs a CORS preflight for each URL.
+    if (!anywhere && this.current.url === globalThis.location?.origin) return this.current;
+    const choice = anywhere ? this.#all.filter(node => node.up) : this.#near;
+    return choice.length ? choice[this.#turn++ % choice.length] : this.current;
+  }
+
+  /** Determines the near nodes, with one URL for each member, and leaves a current node that is distant. */
+  #rank() {
+    const near = nearest(this.#all.filter(node => node.up));
+    this.#near = near.filter(node => node === near.find(other => other.member === node.member));
+    if (near.length && !near.includes(this.current) && this.current.distance.latency < Infinity) {
+      this.current = near[Math.floor(Math.random() * near.length)];
+    }
+  }
+
+  /** Pings, in the background, the nodes whose round is due. A single node leaves no choice, and is not measured. */
+  #measure() {
+    const all = this.#all, now = performance.now();
+    if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#ping(node);
+  }
+
+  /** @param {Node} node */
+  async #ping(node) {
+    const { distance } = node;
+    distance.pingAt = Infinity;
+    await unlessExiting();
+    if (!node.up) await this.#healthy(node, DISTANT_TIMEOUT);
+    for (let i = 0; i < PINGS_PER_ROUND; i++) {
+      await unlessExiting();
+      const start = performance.now(), answered = node.up && await this.#probe(node, '/v1/health', DISTANT_TIMEOUT);
+      distance.notePing(answered && node.member ? performance.now() - start : Infinity);
+      this.#rank();
+    }
+    distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL); // The URL may be for another network.
+  }
+
   /**
-   * Starts a request to the current node and probes that node at each interval. The returned signal aborts with the
+   * Starts a request to a node and probes that node at each interval. The returned signal aborts with the
    * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
-   * @type {(interval: number, deadline: number, caller?: AbortSignal) => Connection}
+   * @type {(interval: number, deadline: number, caller?: AbortSignal, node?: Node) => Connection}
    */
-  connect(interval, deadline, caller) {
-    const node = this.current, controller = new AbortController();
+  connect(interval, deadline, caller, node = this.current) {
+    this.#measure();
+    const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
       if (await this.#healthy(node)) return;
-      if (await this.failOver(node) || Date.now() > deadline) {
+      const { current } = this;
+      if ((current !== node && await this.#healthy(current)) || await this.failOver(current) || Date.now() > deadline) {
         controller.abort(new Error('the node does not work any more'));
       }
     }, interval);
@@ -62,9 +120,11 @@ export class Nodes {
    *  @type {(failed: Set<Node>) => boolean} */
   unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
 
-  /** Replaces the current node after a failure, and returns whether the new one is healthy.
+  /** Avoids a node after a failure, and returns whether another one is healthy.
    *  @type {(failed: Node) => Promise<boolean>} */
   async failOver(failed) {
+    failed.up = false;
+    this.#near = this.#near.filter(node => node !== failed);
     if (this.current !== failed) return true;
     this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
     return this.#failover;
@@ -72,9 +132,11 @@ export class Nodes {
 
   /** @param {Node} failed */
   async #replace(failed) {
-    const all = [...this.#configured, ...this.#discovered], others = all.filter(node => node !== failed);
+    const all = this.#all, others = all.filter(node => node !== failed);
     try {
-      const probes = others.map(async node => await this.#healthy(node) ? node : Promise.reject(node));
+      const probes = others.map(async node => (
+        await this.#healthy(node, node.distance.probeTook ? undefined : DISTANT_TIMEOUT) ? node : Promise.reject(node)
+      ));
       this.current = await Promise.any(probes);
       return true;
     } catch { // none is ready, but one that runs still serves local reads
@@ -86,25 +148,46 @@ export class Nodes {
   /** Returns the first of the nodes that passes its liveness check.
    *  @type {(nodes: Node[]) => Promise<Node | undefined>} */
   async #firstLive(nodes) {
-    const probes = nodes.map(node => this.#probe(node, '/livez').catch(() => false));
+    const probes = nodes.map(node => this.#probe(node, '/livez'));
     for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
   }
 
   /** Returns whether a node is ready. Concurrent callers share one probe.
-   *  @type {(node: Node) => Promise<boolean>} */
-  #healthy(node) {
-    node.asked ??= this.#probe(node, '/readyz').catch(() => false).finally(() => { node.asked = undefined; });
+   *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+  #healthy(node, timeout = this.#patience(node)) {
+    const start = performance.now();
+    node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
+      if (ready) node.distance.probeTook = performance.now() - start;
+      else this.#near = this.#near.filter(other => other !== node);
+      node.asked = undefined;
+      node.up = ready;
+      return ready;
+    });
     return node.asked;
   }
 
-  /** @type {(node: Node, check: string) => Promise<boolean>} */
-  async #probe({ url, id }, check) {
-    // No credential is sent, because a discovered URL may lead to some other server.
-    const response = await fetch(url + check, { signal: /** @type {any} */ (AbortSignal).timeout(PROBE_TIMEOUT) });
-    this.reached = true;
-    await response.text();
-    const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
-    return response.ok && found === (id ?? found);
+  /** Returns how long a probe of a node may take.
+   *  @param {Node} node */
+  #patience({ distance }) {
+    return PROBE_TIMEOUT + Math.ceil(distance.travelTime(this.#all.map(other => other.distance)));
+  }
+
+  /** Returns whether a node passes a check.
+   *  @type {(node: Node, check: string, timeout?: number) => Promise<boolean>} */
+  async #probe(node, check, timeout = this.#patience(node)) {
+    const signal = /** @type {any} */ (AbortSignal).timeout(timeout);
+    try {
+      // No credential is sent, because a discovered URL may lead to some other server.
+      const response = await fetchWhole(node.url + check, { method: 'GET', headers: new Headers(), signal });
+      this.reached = true;
+      await response.text();
+      const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
+      if (found !== (node.id ?? found)) return false;
+      if (response.headers.get('Kiss-Node') !== null) node.member = found;
+      return response.ok;
+    } catch {
+      return false;
+    }
   }
 
   /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
@@ -119,9 +202,23 @@ export class Nodes {
   update({ cluster, members }) {
     const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
     this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
-      urls.map(url => ({ url: trimmed(url), id: `${cluster}/${id}` }))
+      urls.map(url => this.#discover(trimmed(url), `${cluster}/${id}`))
     )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
+    this.#rank();
   }
+
+  /** Returns the node for a member's URL. One that is known keeps its measurements.
+   *  @type {(url: string, id: string) => Node} */
+  #discover(url, id) {
+    const distance = new Distance();
+    distance.endRound(MEASURE_AFTER);
+    return this.#discovered.find(node => node.url === url && node.id === id) ?? { url, id, distance };
+  }
+}
+
+/** Resolves soon, but does not keep a program alive that has nothing else to do. */
+function unlessExiting() {
+  return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve)).unref?.(); });
 }
 
 /** Returns the nodes in the order in which they take turns after `last`.

@@ -38,7 +38,7 @@ from .credential import APIKey, bearer, current
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
-from .nodes import Endpoint
+from .nodes import Destination, Endpoint
 from .process import ForkSafe
 from .request import Kind, Request
 
@@ -122,6 +122,7 @@ class Options:
     only: Optional[Endpoint] = None
     combine: bool = True
     drafts: bool = True
+    in_transaction: bool = False
     # Only calls with the same options share requests: `replace` creates other combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
@@ -182,9 +183,8 @@ class Call:
         return Call(self.core, options, self.request)
 
     async def _retry(self, attempt: Callable[[Endpoint], Awaitable[T]]) -> T:
-        leader = self.request.kind is not Kind.READ or self.options.consistency == "linearizable"
         while True:
-            e, healthy = self.pick(leader)
+            e, healthy = self.pick(self._destination())
             try:
                 return await attempt(e)
             except (Error, OSError) as error:
@@ -269,7 +269,18 @@ class Call:
             headers["Kiss-Min-Offset"] = str(self.options.required_offset())
         return headers
 
-    def pick(self, leader: bool) -> Tuple[Endpoint, bool]:
+    def _destination(self) -> Destination:
+        """Return where the request is answered soonest.
+
+        Writes and linearizable reads pass through the leader in any case.
+        """
+        if self.options.in_transaction:
+            return Destination.HOME
+        if self.request.kind is not Kind.READ or self.options.consistency == "linearizable":
+            return Destination.LEADER
+        return Destination.NEAR
+
+    def pick(self, to: Destination) -> Tuple[Endpoint, bool]:
         """Return the endpoint for the next attempt, and whether it is healthy."""
         self.attempts += 1
         if self.options.only:
@@ -278,8 +289,9 @@ class Call:
             e, self._limited = self._limited, None
             return e, False
         self.core.discover(self.options.api_key)
+        self.core.measure()
         untried = self._untried()
-        return (untried[0], False) if untried else self.core.nodes.pick(leader)
+        return (untried[0], False) if untried else self.core.nodes.pick(to, self.attempts - 1)
 
     def retry_delay(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> float:
         """Return the delay before the next attempt, or raise the final error."""
@@ -378,7 +390,7 @@ class Call:
             self.core.discover(self.options.api_key, now=True)
 
     def _can_fail_over(self) -> bool:
-        return self.options.only is None and self.core.nodes.pick(False)[1]
+        return self.options.only is None and self.core.nodes.pick(Destination.NEAR)[1]
 
     def _backoff(self, healthy: bool) -> float:
         """Return the delay before the next attempt.

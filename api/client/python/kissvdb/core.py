@@ -14,7 +14,8 @@ from weakref import WeakSet
 
 from .credential import APIKey, current
 from .http import Address, Connection, Response, UnexpectedEOF
-from .nodes import Endpoint, Nodes
+from .latency import PINGS_PER_ROUND, UNANSWERED
+from .nodes import Destination, Endpoint, Nodes
 from .process import CannotStart, ForkSafe
 from .request import Kind, Request, as_text, query_values
 from .strays import Strays
@@ -29,8 +30,8 @@ LONG_CHECK_INTERVAL = 5.0  # the same for streams, and for calls that cannot be 
 DISCOVERY_INTERVAL = 30.0  # while all nodes are healthy
 DISCOVERY_MIN_BACKOFF, DISCOVERY_MAX_BACKOFF = 0.1, 5.0  # after a failure, or without a leader
 DISCOVERY_TIMEOUT = 5.0  # the node queries its peers before it responds
-DISCOVERY_LEASE = 15.0  # after which an unfinished round counts as lost, as with its event loop
-PROBE_TIMEOUT = 1.5  # a node needs a second to notice that it is isolated
+DISCOVERY_LEASE = 25.0  # after which an unfinished round counts as lost, as with its event loop
+PROBE_TIMEOUT = 3.0  # covers connecting to a distant node, which then consults its peers
 PROBE_TTL = 0.25  # how long a successful probe is reused
 
 # Errors of a request on an idle connection that the node has closed.
@@ -230,22 +231,45 @@ class Core(ForkSafe):
         """Report whether a node is ready for requests."""
         if time.monotonic() - e.ready_at < PROBE_TTL and e.ready_at:
             return True
-        watchdog = Watchdog(self, None, time.monotonic() + timeout)
-        try:
-            # A discovered URL may lead to some other server, so its probe carries no credential.
-            credential = current(self._api_key) if e.configured else ""
-            request = Request("GET", "/readyz", credential=credential)
-            response = await self.exchange(e, request, {}, watchdog)
-        except (OSError, ValueError):
+        # A discovered URL may lead to some other server, so its probe carries no credential.
+        api_key = self._api_key if e.configured else ""
+        response, took = await self._ask(e, "/readyz", timeout, api_key)
+        if not response or response.status != 200 or not self.nodes.mark_up(e, response.headers):
             return False
-        if response.status != 200 or not self.nodes.mark_up(e, response.headers):
-            return False
-        e.ready_at = time.monotonic()
+        e.ready_at, e.distance.probe_took = time.monotonic(), took
         return True
+
+    async def _ask(
+        self, e: Endpoint, path: str, timeout: float, api_key: APIKey = ""
+    ) -> Tuple[Optional[BufferedResponse], float]:
+        """Return the response to a health check, if there is one, and how long it has taken."""
+        try:
+            request, start = Request("GET", path, credential=current(api_key)), time.monotonic()
+            response = await self.exchange(e, request, {}, Watchdog(self, None, start + timeout))
+        except (OSError, ValueError):
+            return None, UNANSWERED
+        return response, time.monotonic() - start
+
+    def measure(self) -> None:
+        """Ping, in the background, the nodes whose round is due."""
+        if not self.closed:
+            for e in self.nodes.start_rounds(time.monotonic(), PINGS_PER_ROUND * PROBE_TIMEOUT):
+                with suppress(CannotStart):
+                    self.net.spawn(self._ping(e))
+
+    async def _ping(self, e: Endpoint) -> None:
+        try:
+            for _ in range(PINGS_PER_ROUND):
+                response, took = await self._ask(e, "/v1/health", PROBE_TIMEOUT)
+                from_node = response and "kiss-node" in response.headers
+                e.distance.note_ping(took if from_node else UNANSWERED)
+        finally:
+            e.distance.end_round(time.monotonic())
 
     async def should_fail_over(self, e: Endpoint, watchdog: Watchdog) -> bool:
         """Report whether a node fails a probe, or is slow to answer it, while another is ready."""
-        if await self.probe(e, min(watchdog.timeout(), PROBE_TIMEOUT)):
+        patience = min(watchdog.interval + self.nodes.travel_time(e), PROBE_TIMEOUT)
+        if await self.probe(e, watchdog.capped(patience)):
             return False
         for other in self.nodes.others(e):
             if await self.probe(other, watchdog.capped(PROBE_TIMEOUT)):
@@ -285,7 +309,7 @@ class Core(ForkSafe):
 
     async def _refresh_members(self, api_key: APIKey) -> bool:
         """Fetch the membership from a healthy node, and report whether the cluster is healthy."""
-        e, healthy = self.nodes.pick(False)
+        e, healthy = self.nodes.pick(Destination.NEAR)
         if not healthy:
             return False
         watchdog = Watchdog(self, None, time.monotonic() + DISCOVERY_TIMEOUT)

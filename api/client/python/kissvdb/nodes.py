@@ -3,10 +3,24 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from enum import Enum, auto
 from typing import Any, Dict, Iterable, List, Mapping, Optional, Set, Tuple
 from urllib.parse import urlsplit
 
+from .latency import UNANSWERED, Distance, near_limit
 from .process import ForkSafe
+
+NEAR_ATTEMPTS = 2  # after which a call no longer prefers near nodes, which may all be overloaded
+
+
+class Destination(Enum):
+    """Which of the healthy nodes a request prefers."""
+
+    NEAR = auto()  #: the near nodes in turn
+    LEADER = auto()  #: the leader; NEAR if that is unknown
+    #: For SQL transactions, whose drafts stay on one node. That is the leader if it is near, and
+    #: otherwise the first near node.
+    HOME = auto()
 
 
 class Endpoint:
@@ -30,6 +44,7 @@ class Endpoint:
         self.configured = not member  #: by the user; a discovered one must prove its identity
         self.down = not self.configured  #: failed, or not yet probed
         self.ready_at = 0.0  #: time of the last successful probe; 0 = never
+        self.distance = Distance()
 
 
 class Nodes(ForkSafe):
@@ -44,23 +59,42 @@ class Nodes(ForkSafe):
         if not self._all:
             raise ValueError("there are no endpoints")
 
-    def pick(self, leader: bool) -> Tuple[Endpoint, bool]:
-        """Return the endpoint for a request, and whether it is healthy.
+    def pick(self, to: Destination, failures: int = 0) -> Tuple[Endpoint, bool]:
+        """Return the endpoint for a call that has failed so many times, and whether it is healthy.
 
-        This is the leader, if requested and known, or else the next healthy endpoint. If none is
-        healthy, it is one that is configured or has passed a probe.
+        This is a preferred endpoint, or else the next healthy one. If none is healthy, it is one
+        that is configured or has passed a probe.
         """
         with self._lock:
-            if leader and self._leader:
-                for e in self._all:
-                    if e.member == self._leader and not e.down:
+            healthy = [e for e in self._all if not e.down]
+            near = nearest(healthy) if healthy and failures < NEAR_ATTEMPTS else []
+            if to is not Destination.NEAR and self._leader:
+                for e in healthy if to is Destination.LEADER else near or healthy:
+                    if e.member == self._leader:
                         return e, True
+            if to is Destination.HOME and near:
+                return near[0], True
             self._next += 1
-            order = [self._all[(self._next + i) % len(self._all)] for i in range(len(self._all))]
-            for e in order:
-                if not e.down:
-                    return e, True
-            return next(e for e in order if e.configured or e.ready_at), False
+            choice = near or healthy or [e for e in self._all if e.configured or e.ready_at]
+            return choice[self._next % len(choice)], bool(healthy)
+
+    def start_rounds(self, now: float, lease: float) -> List[Endpoint]:
+        """Return the healthy endpoints that the caller must ping within `lease` seconds.
+
+        A single endpoint leaves no choice, and is not measured.
+        """
+        with self._lock:
+            if len(self._all) == 1:
+                return []
+            due = [e for e in self._all if not e.down and e.distance.ping_at <= now]
+            for e in due:
+                e.distance.ping_at = now + lease
+            return due
+
+    def travel_time(self, e: Endpoint) -> float:
+        """Return how much of a probe of an endpoint the network may account for."""
+        with self._lock:
+            return e.distance.travel_time(other.distance for other in self._all)
 
     def mark_up(self, e: Endpoint, headers: Mapping[str, str]) -> bool:
         """Record that an endpoint responded, and as which member.
@@ -122,6 +156,14 @@ class Nodes(ForkSafe):
     def _redundant(self, e: Endpoint) -> bool:
         """Report whether the endpoint's member is already reachable at another URL."""
         return any(o is not e and o.member == e.member and not o.down for o in self._all)
+
+
+def nearest(endpoints: List[Endpoint]) -> List[Endpoint]:
+    """Return the near endpoints. Until one is measured, those are the configured ones."""
+    limit = near_limit(e.distance for e in endpoints)
+    if limit == UNANSWERED:
+        return [e for e in endpoints if e.configured]
+    return [e for e in endpoints if e.distance.latency <= limit]
 
 
 def has_url(addresses: Optional[Set[str]], url: str) -> bool:

@@ -60,9 +60,8 @@ class Statements:
         request = replace(request, sql=sql)
         if self._options.drafts:
             request = replace(request, headers={"Kiss-Drafts": "allow"})
-        id = await _begin(Call(self._core, self._options, request))
-        # Its queries pass through the log or follow its drafts, so the leader answers them soonest.
-        options = replace(self._options, consistency="linearizable")
+        options = replace(self._options, consistency="linearizable", in_transaction=True)
+        id = await _begin(Call(self._core, options, request))
         members = {**self._members, "transaction": id}
         transaction = TransactionStatements(self._core, options, **members)
         transaction.busy_timeout, transaction._mode = self.busy_timeout, mode

@@ -14,6 +14,7 @@ from .core import CHECK_INTERVAL, LONG_CHECK_INTERVAL, Core, DeadlineExceeded, W
 from .errors import AccessDenied, Error
 from .http import Connection, split
 from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
+from .nodes import Destination
 from .request import Request, as_text
 
 IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
@@ -91,7 +92,7 @@ async def stream(
     call = Call(core, replace(options, timeout=FOREVER), request)
     open_by = time.monotonic() + options.timeout  # under the rate of the token
     while not stop.requested:
-        e, healthy = call.pick(leader=False)
+        e, healthy = call.pick(Destination.NEAR)
         opened_at, start = time.monotonic(), cursor.at
         probed = None if options.only else e
         watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT)

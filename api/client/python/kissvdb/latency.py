@@ -1,0 +1,59 @@
+"""The latency of a node, which is the shortest of its recent pings.
+
+A ping waits neither for data nor for other nodes, and the minimum leaves out the time for
+connecting and most of that in queues. The clients for Go and JavaScript follow the same rules.
+"""
+
+from __future__ import annotations
+
+from typing import Iterable, List
+
+PINGS_PER_ROUND = 3
+PINGS_KEPT = 12
+PING_INTERVAL = 5.0  # between the rounds of a node
+PING_WARMUP = 0.25  # replaces PING_INTERVAL until PINGS_KEPT pings are known
+NEAR_MARGIN = 0.005
+UNANSWERED = float("inf")  # the duration of a ping that has failed
+
+
+class Distance:
+    """The measurements of an endpoint, in seconds."""
+
+    def __init__(self) -> None:
+        self.latency = UNANSWERED
+        self.median = UNANSWERED  #: of the answered pings
+        self.ping_at = 0.0  #: when the next round is due
+        self.probe_took = 0.0  #: duration of the last successful probe
+        self._pings: List[float] = []
+
+    def note_ping(self, took: float) -> None:
+        """Record the duration of a ping."""
+        self._pings = [*self._pings, took][-PINGS_KEPT:]
+        answered = sorted(ping for ping in self._pings if ping != UNANSWERED) or [UNANSWERED]
+        self.latency, self.median = answered[0], answered[len(answered) // 2]
+
+    def end_round(self, now: float) -> None:
+        """Schedule the next round."""
+        self.ping_at = now + (PING_WARMUP if len(self._pings) < PINGS_KEPT else PING_INTERVAL)
+
+    def travel_time(self, distances: Iterable[Distance]) -> float:
+        """Return how much of a probe the network may account for.
+
+        That is three round trips to connect and to ask, and those in which the node consults its
+        peers. The last probe shows the latter. It may also have waited for an election, so it
+        counts only as far as the most distant node explains it.
+        """
+        farthest = max(d._known() for d in distances)
+        return 3 * self._known() + min(2 * self.probe_took, 4 * farthest)
+
+    def _known(self) -> float:
+        return 0.0 if self.latency == UNANSWERED else self.latency
+
+
+def near_limit(distances: Iterable[Distance]) -> float:
+    """Return the highest latency of a near node, or UNANSWERED if no node is measured.
+
+    The medians rise when the client or all nodes are busy, so that one lucky ping excludes no
+    other node.
+    """
+    return 1.5 * min(d.median for d in distances) + NEAR_MARGIN
