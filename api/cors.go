@@ -16,7 +16,7 @@ var (
 
 	corsAllowed = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, " +
 		"Last-Event-ID, Kiss-Cluster, Kiss-Min-Offset, " +
-		"Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, X-Request-Id, *"}
+		"Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, Kiss-Statement-Timeout, X-Request-Id, *"}
 	corsExposed = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, " +
 		"Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag"}
 )

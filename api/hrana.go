@@ -50,6 +50,7 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 	client := hrana.Client{
 		DB: h.db, Log: w.log,
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
+		Trusted:  r.write.SQLLimits.Trusted,
 		Executed: func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) },
 	}
 	res, err := serve(client, r.deadline(), body)

@@ -1878,6 +1878,7 @@ paths:
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/Step'
+        - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
         required: true
         content:
@@ -1931,6 +1932,7 @@ paths:
         - $ref: '#/components/parameters/BusyTimeout'
         - $ref: '#/components/parameters/Step'
         - $ref: '#/components/parameters/Drafts'
+        - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
         required: true
         content:
@@ -1986,6 +1988,7 @@ paths:
           in: header
           description: Announces drafts. The id then begins with `0`, and a commit by it needs `Kiss-Step`.
           schema: {type: string, enum: [allow]}
+        - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
         required: false
         content:
@@ -2032,6 +2035,7 @@ paths:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Step'
+        - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
         required: true
         content:
@@ -2078,6 +2082,7 @@ paths:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Step'
+        - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
         required: true
         content:
@@ -2139,6 +2144,45 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Done'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/sql/abort:
+    post:
+      tags: [sql]
+      operationId: sqlAbort
+      summary: Abort the running statement
+      description: |
+        Ends the statement or the transaction that holds the write lock, without an effect. A statement outside a transaction
+        fails with `SQLITE_INTERRUPT`. A token needs the permission to write `*`.
+      responses:
+        '200':
+          description: The holder of the lock has ended, if there was one.
+          headers:
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [aborted]
+                properties:
+                  aborted: {type: boolean, description: False if nothing held the lock.}
         '400': {$ref: '#/components/responses/BadSQL'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3010,6 +3054,13 @@ components:
         422 means that the key belongs to a different request, that a UUIDv7 or ULID is too old to be remembered (a day at most), or that
         the answer was over 1 MiB and was not kept.
       schema: {type: string, minLength: 1, maxLength: 255}
+    StatementTimeout:
+      name: Kiss-Statement-Timeout
+      in: header
+      description: |
+        How many milliseconds the SQL of the request may run, or on a begin the whole transaction. Then it fails with
+        `SQLITE_INTERRUPT` and has no effect. Unless the request has a token, this replaces the limits on steps, growth and time.
+      schema: {type: integer, minimum: 1, maximum: 604800000}
     BusyTimeout:
       name: Kiss-Busy-Timeout
       in: header

@@ -200,6 +200,7 @@ func (rr *router) dispatch(rt *route) handler {
 		if err := r.decodeIdempotencyKey(); err != nil {
 			return err
 		}
+		r.write.SQLLimits.Trusted = r.bearer.token == nil
 		return run(w, r)
 	}
 }

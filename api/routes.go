@@ -94,6 +94,7 @@ func (h *handlers) sqlRoutes() []*route {
 		post("/v1/sql/redo", h.sql.redo, writes("sql"), withSQL, takesStatements),
 		post("/v1/sql/begin", h.sql.begin, writesPerItem, withSQL, takes(wire.ShapeOf[beginBody]())),
 		post("/v1/sql/commit", h.sql.commit, writesPerItem, renews, withSQL, takesTransaction),
+		post("/v1/sql/abort", h.sql.abort, writes("*"), withSQL),
 		post("/v1/sql/rollback", h.sql.rollback, writesPerItem, renews, withSQL, takesTransaction),
 
 		get("/v2", h.sql.hranaVersion),

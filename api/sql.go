@@ -33,7 +33,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	tx, err := h.transaction(r, body.transactionMember)
+	tx, err := h.transaction(w, r, body.transactionMember)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	case lines:
 		return h.streamRows(w, r, statement, body.rowFormat)
 	default:
-		res, offset, err = h.db.Query(r.deadline(), statement, r.level)
+		res, offset, err = h.db.Query(node.WithQueryLimits(r.deadline(), r.write.SQLLimits), statement, r.level)
 	}
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		cancel()
 		w.interrupt()
 	})()
-	err = rows.Stream(ctx, statement, out)
+	err = rows.Stream(node.WithQueryLimits(ctx, r.write.SQLLimits), statement, out)
 	closeRows() // the last lines may have to wait for the client
 	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
 		err = fault.New(fault.Overloaded, "this node is shutting down: ask another node").At(rows.Offset)
@@ -147,7 +147,7 @@ func (h *sqlHandlers) run(w *response, r *request, x *exec) (res record.Result, 
 	if err := decodeLockWait(r); err != nil {
 		return res, err
 	}
-	tx, err := h.transaction(r, x.transactionMember)
+	tx, err := h.transaction(w, r, x.transactionMember)
 	if err != nil {
 		return res, err
 	}

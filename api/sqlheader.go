@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -18,6 +19,7 @@ const (
 	stepHeader     = "Kiss-Step"
 	draftsHeader   = "Kiss-Drafts"
 	lockWaitHeader = "Kiss-Busy-Timeout"
+	timeoutHeader  = "Kiss-Statement-Timeout"
 )
 
 // decodeLockWait decodes how long a request may wait for the write lock.
@@ -32,6 +34,28 @@ func decodeLockWait(r *request) error {
 			"%s is %q, it must be a number of milliseconds", lockWaitHeader, wire.Clip(text))
 	}
 	r.write.LockWaitMS = record.Some(ms)
+	return nil
+}
+
+// decodeTimeout decodes how long the SQL of a request may run. tx may be nil. It must be called before r.deadline.
+func decodeTimeout(w *response, r *request, tx *node.SQLTransaction) error {
+	limits := &r.write.SQLLimits
+	if values := r.Header[timeoutHeader]; values != nil {
+		ms, err := strconv.ParseInt(values[0], 10, 64)
+		if err != nil || ms < 1 || ms > record.MaxSQLTimeoutMS {
+			return fault.New(fault.InvalidArgument, "%s is %q, it must be a number of milliseconds from 1 to %d",
+				timeoutHeader, wire.Clip(values[0]), record.MaxSQLTimeoutMS)
+		}
+		limits.TimeoutMS = ms
+	}
+	if tx != nil {
+		*limits = tx.Limit(*limits)
+	}
+	if limits.Lifted() {
+		// The request may wait that long for the lock, run that long, and wait twice as long for slower members.
+		r.timeout += 4 * limits.Timeout()
+		w.setWriteDeadline(time.Now().Add(2 * r.timeout))
+	}
 	return nil
 }
 

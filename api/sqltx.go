@@ -69,6 +69,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	if err := decodeLockWait(r); err != nil {
 		return err
 	}
+	if err := decodeTimeout(w, r, nil); err != nil {
+		return err
+	}
 	tx, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout, &r.write)
 	if err != nil {
 		return err
@@ -83,14 +86,18 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}{id})
 }
 
-// transaction returns the transaction that a body names, or nil. It waits for the drafts that the id names.
-func (h *sqlHandlers) transaction(r *request, m transactionMember) (*node.SQLTransaction, error) {
+// transaction returns the transaction that a body names, or nil, and decodes the timeout of the request. It
+// waits for the drafts that the id names.
+func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) (*node.SQLTransaction, error) {
 	if m.Transaction == nil {
-		return nil, nil
+		return nil, decodeTimeout(w, r, nil)
 	}
 	id := parseTransactionID(string(m.Transaction))
 	tx := h.db.Transaction(id.plain, r.bearer.principal)
 	tx.Meter = r.write.Meter
+	if err := decodeTimeout(w, r, tx); err != nil {
+		return nil, err
+	}
 	if err := decodeStep(r.Header, tx); err != nil {
 		return nil, err
 	}
@@ -109,7 +116,7 @@ func (h *sqlHandlers) redo(w *response, r *request) error {
 	if err := wire.Require("transaction", x.Transaction); err != nil {
 		return err
 	}
-	tx, err := h.transaction(r, x.transactionMember)
+	tx, err := h.transaction(w, r, x.transactionMember)
 	if err != nil {
 		return err
 	}
@@ -129,7 +136,7 @@ func (h *sqlHandlers) commit(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	tx, err := h.transaction(r, body)
+	tx, err := h.transaction(w, r, body)
 	if err != nil {
 		return err
 	}
@@ -154,6 +161,17 @@ func (h *sqlHandlers) rollback(w *response, r *request) error {
 		return err
 	}
 	return w.reply(offset, okResult{true})
+}
+
+// abort ends whatever holds the write lock.
+func (h *sqlHandlers) abort(w *response, r *request) error {
+	aborted, offset, err := h.db.Abort(r.deadline())
+	if err != nil {
+		return err
+	}
+	return w.replyChunked(offset, &struct {
+		Aborted bool `json:"aborted"`
+	}{aborted})
 }
 
 // readEnd reads the body of a commit or a rollback.

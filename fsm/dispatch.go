@@ -42,6 +42,7 @@ type staging struct {
 func (s *staging) request(r *record.Request) (res record.Result, err error) {
 	f, c := s.f, &s.f.change
 	c.BeginRecord(r.Format)
+	c.SQLLimits = r.SQLLimits
 	defer f.meters.measure(r.Body, c, &s.sql)()
 	f.format = max(f.format, r.Format)
 	if err := f.queries.Begin(c, r.Plan); err != nil {

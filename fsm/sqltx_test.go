@@ -21,6 +21,7 @@ type sqlLog struct {
 	f       *fsm.FSM
 	now     int64
 	format  uint64 // of the requests; 0 = the newest
+	limits  record.SQLLimits
 	waiters uint64
 	entries [][]byte
 	results [][][]byte
@@ -69,7 +70,7 @@ const (
 func (l *sqlLog) call(r record.Record, waitMS int64) *sqlCall {
 	l.waiters++
 	c := &sqlCall{Queued: record.Queued{
-		Waiter: l.waiters, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: cmp.Or(l.format, record.FormatVersioned), Record: record.Encode(r)}),
+		Waiter: l.waiters, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: cmp.Or(l.format, record.FormatVersioned), Record: record.Encode(r), SQLLimits: l.limits}),
 	}}
 	if step, ok := r.(*record.SQLStep); ok && step.Op == record.StepCommit {
 		c.Progress.Done = l.settled(step.Transaction, false)

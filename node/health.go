@@ -85,6 +85,7 @@ func (h *Health) LocalChecks() []Check {
 	if h.apiKey.missing.Load() {
 		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
 	}
+	checks = append(checks, h.checkSQL()...)
 	checks = append(checks, h.backups.Checks()...)
 	if h.extra != nil {
 		checks = append(checks, h.extra()...)

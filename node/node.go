@@ -39,6 +39,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
@@ -120,6 +121,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 			n.stamper.stamp(ctx, stampInterval)
 			n.Backups.Flush(ctx)
 		}
+		defer time.AfterFunc(longStatement, n.fsm.SQL().StopWaiting).Stop()
 		err = errors.Join(n.replica.Close(ctx), closeStore(n.fsm, n.dir))
 	})
 	return err

@@ -239,10 +239,11 @@ func (b *builder) admit(frees bool) error {
 // info returns this node's encoded info. Replication calls it whenever a member asks, and
 // when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
+	sql := b.store.SQLTransactions().Stats()
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
-		SQLBusy: b.store.SQLTransactions().Stats().Busy, Indexing: isIndexing(b.store),
+		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, Indexing: isIndexing(b.store),
 		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(),
 		MemoryLow: b.memory.Shortage(),
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -70,6 +72,9 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *Write) (res record.Result, err error) {
 	if h.Format >= record.FormatQueued && record.HasSQL(operation) {
 		h.Waiter, h.WaitMS = newWaiter(), lockWaitMS(ctx, w.LockWaitMS)
+		if timeout := h.SQLLimits.TimeoutMS; timeout > 0 {
+			h.WaitMS = min(h.WaitMS, timeout)
+		}
 	}
 	request := record.Wrap(h, operation)
 	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter)
@@ -79,6 +84,9 @@ func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *W
 		res, err = n.replicate(ctx, request.Encoded)
 	}
 	forget(err)
+	if sqltx.IsLockTimeout(&res) && h.WaitMS > 0 && h.WaitMS == h.SQLLimits.TimeoutMS {
+		return res, sqlite.ErrTimeout.At(res.Offset)
+	}
 	return res, err
 }
 

@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
@@ -77,7 +79,8 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})
 		}
 	}
-	return record.Result{}, fault.New(fault.Timeout, "the request ended before its outcome was known")
+	return record.Result{}, fault.New(fault.Timeout, "the request ended before its outcome was known. "+
+		"A long statement goes on, as kissvdb status shows; with Kiss-Statement-Timeout, a request waits for it")
 }
 
 func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
@@ -131,7 +134,9 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 	case a.Slow.Busy:
 		progressed = a.Slow.Changed
 	default:
-		awaitLanes(ctx, q.members, a.Slow.Took)
+		if refusal := awaitLanes(ctx, q.members, a.Slow.Took); refusal != nil {
+			proposal = sqltx.NewAbort(a.SlowEnd.Transaction, refusal)
+		}
 		a.Due = true
 		a.Advance.Ends = append(a.Advance.Ends, a.SlowEnd)
 	}
@@ -145,26 +150,49 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 }
 
 // awaitLanes waits until the members that answer have run the steps that took so long on this node.
-func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) {
-	awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy })
+// It returns a refusal if so many voters have no room for those steps that completing them would stop the cluster.
+func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
+	var full []string
+	voters, able := 0, 0
+	for _, m := range awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }) {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if cluster.DecodeInfo(m.Info).SQLNoRoom {
+			full = append(full, m.ID)
+		} else if m.Reachable {
+			able++
+		}
+	}
+	if len(full) == 0 || able > voters/2 {
+		return nil
+	}
+	return fault.New(fault.InsufficientStorage, "the statement does not fit on the disks of a majority of the voters: "+
+		"use a larger disk for %s", strings.Join(full, " and "))
 }
 
 // awaitMembers waits until no member that answers is busy with work that took so long on this node.
-// One that is much slower is not waited for.
-func awaitMembers(ctx context.Context, members *cluster.Members, took time.Duration, isBusy func(cluster.Info) bool) {
+// One that is much slower is not waited for. It returns the last answers, if it has asked.
+func awaitMembers(
+	ctx context.Context, members *cluster.Members, took time.Duration, isBusy func(cluster.Info) bool,
+) (last []replication.MemberStatus) {
 	if took < sqlite.LongStep {
-		return
+		return nil
 	}
-	pollTimeout := lanePollTimeout + members.RoundTrip() // a member beyond the majority must not delay every statement
+	// A distant or silent member must not delay short work much.
+	pollTimeout := lanePollTimeout + members.RoundTrip() + took/10
 	ctx, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
 	defer cancel()
 	busy := func() bool {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
-		return slices.ContainsFunc(members.Poll(ctx), func(m replication.MemberStatus) bool {
+		last = members.Poll(ctx)
+		return slices.ContainsFunc(last, func(m replication.MemberStatus) bool {
 			return m.Reachable && isBusy(cluster.DecodeInfo(m.Info))
 		})
 	}
 	for busy() && task.Sleep(ctx, max(lanePoll, took/100)) {
 	}
+	return last
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -67,9 +68,10 @@ type SQLTransaction struct {
 	// Drafts is how many of the last statements may be missing in the log; see Redo.
 	Drafts int
 
-	s     *SQL
-	id    uint64 // 0 = malformed
-	owner []byte
+	s      *SQL
+	id     uint64 // 0 = malformed
+	owner  []byte
+	limits record.SQLLimits // see Limit
 }
 
 // Transaction returns a handle for the ID of a transaction.
@@ -113,6 +115,7 @@ func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []b
 	if w == nil {
 		w = &Write{}
 	}
+	w.SQLLimits = cmp.Or(t.limits, w.SQLLimits)
 	w.progress.After, w.progress.Drafts = t.After, t.local().Drafts()
 	return t.propose(ctx, op, data, w)
 }
@@ -154,7 +157,9 @@ func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []
 	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(false) != nil {
 		return a, false
 	}
-	a, ok = t.local().Draft(ctx, t.After, op, data, n.fsm.Now())
+	local := t.local()
+	local.DraftLimits = t.limits
+	a, ok = local.Draft(ctx, t.After, op, data, n.fsm.Now())
 	a.Result.Offset = n.fsm.Offset()
 	return a, ok
 }
@@ -171,7 +176,7 @@ func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []by
 	if err != nil {
 		return sqltx.Answer{}, err
 	}
-	return t.local().Result(ctx, &step)
+	return t.result(ctx, &step)
 }
 
 // Redo adds a draft to the log, with the result that it has had. x is that of its Exec, and After the
@@ -219,7 +224,7 @@ func (t *SQLTransaction) Query(
 		return record.SQLResult{}, offset, err
 	}
 	defer endScan(t.Meter)
-	res, err := run(ctx, &sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()})
+	res, err := run(WithQueryLimits(ctx, t.limits), &sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()})
 	if err == nil {
 		return res, offset, nil
 	}
@@ -313,11 +318,10 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 		w = &Write{}
 	}
 	for {
-		t.settle(ctx)
-		if excess := t.local().Progress().Excess; excess != nil {
+		if refusal := t.settle(ctx); refusal != nil {
 			// If the rollback fails, an earlier attempt may have committed, which the step below finds out.
 			if offset, err := t.Rollback(ctx, nil); err == nil {
-				return offset, commitRefusal(excess).At(offset)
+				return offset, refusal.At(offset)
 			}
 		}
 		w.progress.Done = t.local().Done(!t.After.IsZero())
@@ -329,19 +333,31 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 }
 
 // settle lets the members finish the work of the transaction, so that they do not have to wait for
-// it when they apply the commit.
-func (t *SQLTransaction) settle(ctx context.Context) {
-	local := t.local()
-	before := local.Progress()
-	if !before.Busy && !before.Unchecked && before.Took < sqlite.LongStep {
-		return
+// it when they apply the commit. It returns a refusal if the transaction has exceeded a limit.
+func (t *SQLTransaction) settle(ctx context.Context) (refusal *fault.Error) {
+	if p := t.local().Progress(); p.Busy || p.Unchecked || p.Took >= sqlite.LongStep {
+		refusal = t.awaitWork(ctx)
 	}
+	if excess := t.local().Progress().Excess; excess != nil {
+		return commitRefusal(excess)
+	}
+	return refusal
+}
+
+func (t *SQLTransaction) awaitWork(ctx context.Context) *fault.Error {
 	defer t.keepAlive(ctx)()
+	running, cancel := t.timed(ctx)
+	defer cancel()
+	local := t.local()
 	// The check also ends the drafts, which apply would have to undo.
-	if p, ok := local.Wait(ctx); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
+	if p, ok := local.Wait(running); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
 		_, _ = t.step(ctx, record.StepCheck, nil, nil) // the commit has the same error
 	}
-	if p, ok := local.Wait(ctx); ok {
-		awaitLanes(ctx, t.s.n.Members, p.Took)
+	switch p, ok := local.Wait(running); {
+	case ok:
+		return awaitLanes(ctx, t.s.n.Members, p.Took)
+	case timedOut(running):
+		return sqlite.ErrTimeout
 	}
+	return nil
 }

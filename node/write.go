@@ -23,6 +23,8 @@ type Write struct {
 	Meter Meter
 	// LockWaitMS limits the wait for the SQL write lock.
 	LockWaitMS record.Optional
+	// SQLLimits applies once all members understand record.FormatSQLLimits.
+	SQLLimits record.SQLLimits
 
 	principal []byte
 	key       string // "" = none
@@ -63,7 +65,7 @@ func (w *Write) part(n int) *Write {
 
 // header returns the header of a request that is applied by the rules of a format.
 func (w *Write) header(format uint64, plan []byte) record.Header {
-	h := record.Header{Format: format, Plan: plan, Rules: w.rules}
+	h := record.Header{Format: format, Plan: plan, Rules: w.rules, SQLLimits: w.SQLLimits}
 	if w.Idempotent() {
 		h.Principal, h.Key = w.principal, []byte(w.key)
 	}

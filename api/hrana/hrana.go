@@ -35,6 +35,7 @@ type Client struct {
 	ReadOnly  error        // refuses its writes; nil = it may write
 	Log       *slog.Logger // for internal errors
 	Meter     node.Meter   // is told what its statements cost; nil = nobody
+	Trusted   bool         // see record.SQLLimits
 
 	// Executed is called with statements that write, their transaction, and how they have ended; nil = nothing is.
 	Executed func(tx string, statements []record.SQLStatement, err error)

@@ -17,6 +17,8 @@ type Change struct {
 	Guard  Guard  // of the current record; nil = it is not restricted
 	Events []Event
 
+	SQLLimits SQLLimits // the limits of the current request
+
 	Examined uint64 // how many items the records have compared with a filter
 
 	// Bytes that patches have written in the entry, and in its current record.

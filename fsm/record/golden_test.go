@@ -158,6 +158,7 @@ func goldenSamples() map[string][]sample {
 		"tx-result-v1.golden":     txResultSamples(),
 		"idempotent-v1.golden":    idempotentSamples(),
 		"versioned-v1.golden":     versionedSamples(),
+		"sqllimits-v1.golden":     limitsSamples(),
 		"sql-tx-v1.golden":        sqlTxSamples(),
 		"selection-v1.golden":     selectionSamples(),
 		"plan-v1.golden":          planSamples(),

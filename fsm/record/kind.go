@@ -70,7 +70,8 @@ const (
 //	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
 //	9: KindNoop, KindSQLAbort, Entry.Stamp, Entry.Schedule
 //	10: the rule of FormatGroups
-const Format = 10
+//	11: Versioned.SQLLimits
+const Format = 11
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3

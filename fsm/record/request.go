@@ -7,8 +7,9 @@ type Header struct {
 	WaitMS   int64
 	Progress SQLProgress
 
-	Format uint64 // see Versioned; 0 = the rules of the first release
-	Plan   []byte
+	Format    uint64 // see Versioned; 0 = the rules of the first release
+	Plan      []byte
+	SQLLimits SQLLimits
 
 	Principal []byte // see Idempotent
 	Key       []byte // nil = none
@@ -39,7 +40,7 @@ func Wrap(h Header, operation []byte) Request {
 	}
 	switch {
 	case h.Format >= firstVersioned:
-		rec = Encode(&Versioned{Format: h.Format, Record: rec, Plan: h.Plan})
+		rec = Encode(&Versioned{Format: h.Format, Record: rec, Plan: h.Plan, SQLLimits: h.SQLLimits})
 	case h.Format == FormatCaptureRowChanges:
 		rec = CaptureRowChanges(rec)
 	}
@@ -70,7 +71,7 @@ func Unwrap(rec []byte) (Request, error) {
 		if err != nil {
 			return Request{}, err
 		}
-		r.Format, r.Plan = v.Format, v.Plan
+		r.Format, r.Plan, r.SQLLimits = v.Format, v.Plan, v.SQLLimits
 		rec = v.Record
 	case KindCaptureRowChanges:
 		r.Format = FormatCaptureRowChanges

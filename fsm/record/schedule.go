@@ -44,8 +44,9 @@ func (r *Reader) schedule() (s Schedule) {
 	return s
 }
 
-// SQLAbort refuses a slow request that the leader could not finish, usually because it exceeded a limit there. It
-// is not a request of a client. Layout: kind, transaction, step, result as a byte string.
+// SQLAbort refuses a slow request that the leader could not finish, usually because it exceeded a limit there. From
+// FormatSQLLimits on, an operator can also end any holder of the lock with it.
+// Layout: kind, transaction, step, result as a byte string.
 type SQLAbort struct {
 	Transaction uint64
 	Step        uint64 // how many SQL records of the request precede the refused record

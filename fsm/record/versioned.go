@@ -25,7 +25,7 @@ const (
 const FormatQueued = 7
 
 // FormatVersioned is the newest format with a rule for the records of NeedsVersion.
-const FormatVersioned = 9
+const FormatVersioned = 11
 
 // firstVersioned is the format that introduced KindVersioned.
 const firstVersioned = 6
@@ -33,16 +33,22 @@ const firstVersioned = 6
 // Versioned applies a record by the rules of a format. This corrects the effect of a kind of
 // record, while entries that were written without it keep theirs. It wraps a whole request
 // with its idempotency key, so that the request is the same with and without it. Layout:
-// kind, format, record as a byte string, and from FormatPlans on a plan, if there is one.
+// kind, format, record as a byte string, from FormatSQLLimits on the limits, and from FormatPlans on a plan,
+// if there is one.
 type Versioned struct {
 	Format uint64
 	Record []byte
 	Plan   []byte // an encoded Plan; empty = none
+
+	SQLLimits SQLLimits
 }
 
 // Append appends the encoded record to dst.
 func (v *Versioned) Append(dst []byte) []byte {
 	dst = AppendBytes(AppendUint(append(dst, byte(KindVersioned)), v.Format), v.Record)
+	if v.Format >= FormatSQLLimits {
+		dst = v.SQLLimits.Append(dst)
+	}
 	return append(dst, v.Plan...)
 }
 
@@ -61,6 +67,9 @@ func DecodeVersioned(rec []byte) (Versioned, error) {
 		r.fail("record format")
 	case kind == 0 || kind == KindVersioned || kind == KindCaptureRowChanges || kind == KindQueued:
 		r.fail("kind of a versioned record")
+	}
+	if v.Format >= FormatSQLLimits {
+		v.SQLLimits = r.SQLLimits()
 	}
 	if v.Format >= FormatPlans && r.Len() > 0 && !r.Failed() {
 		v.Plan, r.b = r.b, nil

@@ -12,6 +12,12 @@ func versionedSamples() []sample {
 	}
 }
 
+func limitsSamples() []sample {
+	return []sample{
+		sampleOf("versioned with limits", record.Versioned{Format: 11, Record: record.Encode(&record.SQLBegin{}), SQLLimits: record.SQLLimits{Trusted: true, TimeoutMS: 300}}, record.DecodeVersioned),
+	}
+}
+
 func captureSamples() []sample {
 	exec := record.Encode(&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("DELETE FROM t")}}})
 	return []sample{{

@@ -58,7 +58,8 @@ func (s *Store) Decline(apply func(Runner)) (reached bool) {
 // that runs the same steps without limits. It waits for those steps.
 func (s *Store) rerunApproved() error {
 	exceeded := s.lane
-	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits")
+	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits",
+		"limit", exceeded.Progress().Excess.Result.Fault.Message)
 	if err := s.RollbackLane(); err != nil {
 		return err
 	}
@@ -66,8 +67,7 @@ func (s *Store) rerunApproved() error {
 	if err := s.StartLane(); err != nil {
 		return err
 	}
-	s.lane.finish()
-	return nil
+	return s.lane.finish(s.waiting)
 }
 
 // AbortLane rolls back the lane of a slow request without waiting for it. It returns a Runner that refuses the

@@ -14,6 +14,7 @@
 //	rollback.go                                  undoing records, and repeating the others
 //	rehearsal.go, quick.go, search.go            which requests are too slow for apply
 //	approval.go                                  running what another node has measured
+//	long.go, diskguard.go                        statements without limits; stopping them before the disk is full
 //	legacy.go                                    logs in which every node measured
 //	transaction.go, lane.go, session.go          transactions that span entries, beside apply
 //	pin.go                                       earlier versions, for transactions that only read

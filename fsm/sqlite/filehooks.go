@@ -48,9 +48,17 @@ func (h *host) hookFiles(vfs uint32) bool {
 	ok := wrap(h, vfs+vfsOpen, func(call openFunc) openFunc {
 		return func(vfs, name, file, flags, out int32) int32 { return h.saveError(call(vfs, name, file, flags, out)) }
 	}) && wrap(h, methods+methodRead, func(call transferFunc) transferFunc {
-		return func(file, data, n int32, offset int64) int32 { return h.saveError(call(file, data, n, offset)) }
+		return func(file, data, n int32, offset int64) int32 {
+			if h.mayAccess != nil && !h.mayAccess(int(n), false) {
+				return resultInterrupt
+			}
+			return h.saveError(call(file, data, n, offset))
+		}
 	}) && wrap(h, methods+methodWrite, func(call transferFunc) transferFunc {
 		return func(file, data, n int32, offset int64) int32 {
+			if h.mayAccess != nil && !h.mayAccess(int(n), true) {
+				return resultInterrupt
+			}
 			h.noteWrite(data, n)
 			return h.saveError(call(file, data, n, offset))
 		}

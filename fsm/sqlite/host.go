@@ -37,6 +37,8 @@ type host struct {
 	written func(page uint32)
 	// beforeWrite is called with the size of every write to a file.
 	beforeWrite func(bytes int)
+	// mayAccess is called before every read and write, and can interrupt the statement. It may be nil.
+	mayAccess func(bytes int, write bool) bool
 }
 
 // Offsets in the engine's memory. That in sqlite3_vfs is part of SQLite's interface; the others

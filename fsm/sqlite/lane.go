@@ -33,6 +33,8 @@ type Step struct {
 	Format uint64           // whose rules apply
 	Time   int64            // the store's time in Unix ms
 	Seed   uint64           // of its random numbers
+
+	Limits record.SQLLimits // they decide only whether there is an Excess
 }
 
 // Lane runs the steps of one transaction on the writing connection, on a goroutine beside apply.
@@ -249,10 +251,13 @@ func (l *Lane) run(n int) error {
 		return err
 	}
 	began := time.Now()
-	o, err := s.run(&step)
-	if err == nil && !o.Ended && time.Since(began) > LongStep {
-		err = s.w.spill()
-	}
+	o, err := s.guarded(&step, func() (Outcome, error) {
+		o, err := s.run(&step)
+		if err == nil && !o.Ended && time.Since(began) > LongStep {
+			err = s.w.spill()
+		}
+		return o, err
+	})
 	if err != nil {
 		l.fail(err)
 		l.fileFailed.Store(s.w.c.host.ioErr != nil)
@@ -278,10 +283,14 @@ func (l *Lane) keep(o Outcome) {
 
 // finish ends the queries of a started lane, and waits until nothing runs that close could
 // interrupt: neither a step, nor the repetition of the steps after a query has lost the connection.
-func (l *Lane) finish() {
+// It returns errStopped if ctx ends first.
+func (l *Lane) finish(ctx context.Context) error {
 	l.noMore()
-	_ = l.Wait(context.Background()) // see failure
+	if l.Wait(ctx) != nil && ctx.Err() != nil { // for other errors, see failure
+		return errStopped
+	}
 	l.session <- <-l.session
+	return nil
 }
 
 // close interrupts what is running, and returns the session; nil if the lane was not started.

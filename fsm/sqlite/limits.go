@@ -63,7 +63,9 @@ type budget struct {
 
 	// Only for queries, which can also time out.
 	deadline time.Time
-	timedOut bool // the query was canceled or its deadline has passed
+	end      time.Time // when the timeout of the request passes; zero = it has none
+	lifted   bool      // that timeout replaces the other limits
+	timedOut bool      // the query was canceled or its deadline has passed
 	slice    timeSlice
 }
 
@@ -80,6 +82,9 @@ func (w *writer) newBudget() *budget {
 	left.Context = w.ctx
 	if w.approved {
 		left.lift()
+	}
+	if w.trusted { // such work is bounded by the size of the tables
+		left.setSteps(endlessSteps)
 	}
 	return left
 }
@@ -177,6 +182,7 @@ var (
 	errSteps = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: more than %d million steps",
 		maxSteps/1_000_000)
 	errGrowth     = refuseAs(sqlite3.FULL, "the tables grow by more than 512 MiB at once, or one is out of row numbers")
+	errScratch    = refuseAs(sqlite3.FULL, "the statement sorts or sets aside more than %d MiB", maxScratch>>20)
 	errForeignKey = refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "FOREIGN KEY constraint failed")
 )
 

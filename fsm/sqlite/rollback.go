@@ -183,9 +183,15 @@ func (w *writer) detach(ctx context.Context) { w.ctx, w.detached, w.mark = ctx, 
 // attach takes the writer back from a lane, and rolls back its transaction unless keep is set.
 func (w *writer) attach(keep bool) error {
 	w.ctx, w.detached, w.aborted, w.large = context.Background(), false, false, keep
+	w.trusted = false
 	if keep {
 		return w.resetForeignKeys()
 	}
+	return w.discard()
+}
+
+// discard rolls back the transaction of a lane, and begins the next transaction.
+func (w *writer) discard() error {
 	w.done = nil
 	if w.temporary {
 		return w.dropTemporary()

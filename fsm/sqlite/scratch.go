@@ -88,7 +88,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
 	if s.used > maxScratch && !s.unlimited {
-		s.refused = refuseAs(sqlite3.FULL, "the statement sorts or sets aside more than %d MiB", maxScratch>>20)
+		s.refused = errScratch
 	} else if s.checkSpace != nil && s.used > s.checked {
 		if s.refused = s.checkSpace(spaceStep, false); s.refused == nil {
 			s.checked = s.used + spaceStep

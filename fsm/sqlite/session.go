@@ -11,7 +11,8 @@ import (
 // session is a transaction that spans entries, as the writing connection sees it. It is used by one
 // goroutine at a time.
 type session struct {
-	w *writer
+	w     *writer
+	guard diskGuard
 	// shared is the budget of all steps of a slow request, whose first refusal ends it. It is nil
 	// for the transaction of a client.
 	shared   *budget
@@ -35,6 +36,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	if s.approved && step.Op != record.StepExec { // the writer lifts the limits for a record
 		defer s.w.liftLimits()()
 	}
+	s.w.trusted = s.w.trusted || step.Limits.Trusted
 	res := record.Result{Kind: record.KindSQLExec}
 	switch {
 	case s.ended:
@@ -51,6 +53,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		if s.approved {
 			return o, errCannotFollow(res.Fault)
 		}
+		res.Fault = withAdvice(res.Fault)
 		s.excess = &Excess{Step: s.steps, Op: step.Op, Result: res}
 	}
 	s.steps++
@@ -87,7 +90,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	}
 	keys := s.w.keys
 	all, f, err := s.w.exec(operation{
-		x: &x, format: step.Format, now: step.Time, seed: step.Seed,
+		x: &x, format: step.Format, now: step.Time, seed: step.Seed, limits: step.Limits,
 		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
 	})
 	res := all.result(&x, f)

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -63,8 +64,10 @@ type Store struct {
 	saved       atomic.Uint64 // entry of the latest snapshot; the replay log needs no older ones
 	entry       entry         // the current one
 
-	lane     *Lane         // has the writer; nil = none
-	laneTime time.Duration // of the lane that was closed last
+	lane        *Lane           // has the writer; nil = none
+	laneTime    time.Duration   // of the lane that was closed last
+	waiting     context.Context // ends with StopWaiting
+	stopWaiting context.CancelFunc
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -86,6 +89,7 @@ func Open(cfg Config) (*Store, error) {
 		cfg.RehearsalTime = LongStep
 	}
 	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
+	s.waiting, s.stopWaiting = context.WithCancel(context.Background())
 	exists, err := s.location.prepare()
 	if err == nil {
 		s.copy, err = openChunkedCopy(s.location.path+copySuffix, s.location.checkSpace)

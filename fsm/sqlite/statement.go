@@ -25,6 +25,9 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	if err := left.quota.start(x); err != nil {
 		return record.SQLResult{}, err
 	}
+	if isExempt(op.limits, x.SQL) {
+		defer w.exempt(left)()
+	}
 	res := record.SQLResult{LastInsertID: w.c.db.LastInsertRowID()}
 	var err error
 	if x.Action == record.SQLRun {

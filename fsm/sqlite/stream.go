@@ -47,9 +47,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	default:
 		return r.collect(ctx, x, out)
 	}
-	left := newBudget()
-	left.Context = ctx
-	left.slice = timeSlice{cores: r.readers.cores, until: time.Now().Add(sliceTime)}
+	left := r.queryBudget(ctx)
 	defer left.slice.release()
 	err := r.run(left, x, func(s *statement) error { return r.stream(left, s, out) })
 	return r.explain(left, err)
@@ -59,7 +57,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 // out at once, and never waits for the client.
 func (r *Reader) collect(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	res, err := r.Query(ctx, &Query{SQLStatement: *x})
-	if f, ok := errors.AsType[*fault.Error](err); ok && ExceedsLimit(f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok && ExceedsLimit(f) && f != ErrTimeout {
 		return errStreams
 	} else if err != nil {
 		return err
@@ -81,7 +79,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	raw := make([]any, len(columns))
 	startPages := r.readers.walPages.Load()
 	for {
-		left.checks, left.deadline = maxSteps/progressSteps+1, time.Now().Add(queryTime)
+		left.renew(time.Now())
 		c.host.meter.start(left.steps)
 		if !s.Step() {
 			return s.Err()
@@ -137,6 +135,8 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	if err := s.bindAll(x.Params); err != nil {
 		return err
 	}
+	c.scratch.unlimited = left.lifted && c.scratch.path != ""
+	defer func() { c.scratch.unlimited = false }()
 	c.host.reseed(rand.Uint64())
 	// Table-valued pragma functions are compiled when they run.
 	c.authorizer.begin("")
@@ -150,14 +150,14 @@ func (r *Reader) explain(left *budget, err error) error {
 		return nil
 	}
 	if errors.Is(err, sqlite3.INTERRUPT) && left.timedOut {
-		return refuseAs(sqlite3.INTERRUPT, "the statement takes too long")
+		return left.errLate()
 	}
 	switch f, lost := r.c.classify(err); {
 	case lost != nil:
 		r.drop()
 		return errMemory()
 	case f != nil:
-		return f
+		return withAdvice(f)
 	}
 	full, err := r.c.explain(err)
 	if full {

@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // The methods in this file hand the writing connection to a Lane and take it back. They are called
@@ -46,6 +48,7 @@ func (s *Store) StartLane() error {
 		}
 	}
 	session := &session{w: s.w, approved: s.lane.approved}
+	session.guard = diskGuard{w: s.w, approved: s.lane.approved}
 	if s.lane.slowRequest {
 		session.shared = s.w.recordBudget(s.lane.steps[0].Format)
 	}
@@ -65,14 +68,28 @@ func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
 	return l, err
 }
 
+// longestRoomPause limits the pause between two attempts to run a completed statement on a disk without room.
+const longestRoomPause = 30 * time.Second
+
+var errStopped = errors.New("the node stops before it has finished a long SQL statement, which its next start repeats")
+
+// StopWaiting makes apply fail instead of waiting for a lane, so that the node can stop. It is safe for concurrent use.
+func (s *Store) StopWaiting() { s.stopWaiting() }
+
 // joinLane waits for all steps and closes the lane. The changes stay in the transaction of the
 // current entry. It returns nil during a replay.
 func (s *Store) joinLane() (*session, []Outcome, error) {
 	s.entry.steps = quickSteps + 1 // after an interrupt, a later record would repeat all steps
 	if s.lane.done != nil {
-		s.lane.finish()
+		if err := s.lane.finish(s.waiting); err != nil {
+			return nil, nil, err
+		}
 	}
-	if s.lane.Progress().Excess != nil {
+	// An approved lane has an Excess only while the disk has no room.
+	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
+		if pause > 0 && !task.Sleep(s.waiting, pause) {
+			return nil, nil, errStopped
+		}
 		if err := s.rerunApproved(); err != nil {
 			return nil, nil, err
 		}
@@ -119,7 +136,7 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 	res, err := s.stage(c, index, id, nil, func(uint64) (record.Result, *record.SQLChanges, error) {
 		check, err := record.DecodeResult(outcomes[len(outcomes)-1].Result)
 		res := record.Result{Kind: record.KindSQLScript, Fault: check.Fault, SQLTotal: session.effect.total}
-		return res, &session.effect.changes, errors.Join(err, s.w.attach(check.Fault == nil))
+		return res, &session.effect.changes, errors.Join(err, session.end(check.Fault == nil))
 	})
 	return res.Fault, err
 }
@@ -135,15 +152,24 @@ func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	if session == nil {
 		return nil
 	}
-	return s.fatal(s.w.attach(keep))
+	return s.fatal(session.end(keep))
+}
+
+// end returns the writer to apply, and rolls the transaction back unless keep is set.
+func (s *session) end(keep bool) error {
+	if err := s.w.attach(keep); err != nil || keep {
+		return err
+	}
+	return s.guard.shrinkWAL()
 }
 
 // RollbackLane closes the lane, if there is one, without waiting for its steps.
 func (s *Store) RollbackLane() error {
-	if session, err := s.closeLane(); session == nil {
+	session, err := s.closeLane()
+	if session == nil {
 		return err
 	}
-	return s.fatal(s.w.attach(false))
+	return s.fatal(session.end(false))
 }
 
 // DiscardLane is RollbackLane, but also succeeds if the lane has failed.

@@ -24,6 +24,8 @@ const (
 	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. It is more
 	// than the tables can grow between two checks.
 	fileSizeMargin = 4 << 30
+	// sqliteMaxPages is the most pages that SQLite supports.
+	sqliteMaxPages = 1<<32 - 2
 )
 
 // writer runs the SQL records of entries, each entry in one transaction. A transaction
@@ -58,6 +60,11 @@ type writer struct {
 	approved       bool           // see liftLimits
 	meterScale     func() float64 // see Config.MeterScale
 
+	trusted     bool       // the lane has a step with record.SQLLimits.Trusted
+	exempting   bool       // the current statement has no limit on its growth; see exempt
+	exemptPages int64      // the pages that such statements have added in this transaction
+	guard       *diskGuard // set while a lane runs a step
+
 	// While a Lane has the writer, ctx is that of the lane, and a transaction that SQLite rolls
 	// back is not repeated, but aborted.
 	ctx      context.Context
@@ -69,6 +76,7 @@ type writer struct {
 // operation is a record with everything that its result depends on.
 type operation struct {
 	x        *record.SQLExec
+	limits   record.SQLLimits
 	format   uint64   // whose rules apply
 	counters counters // before its first statement
 	now      int64    // the store's time in Unix ms
@@ -129,6 +137,7 @@ func (w *writer) tryConnect() error {
 	})
 	c.host.written = func(page uint32) { w.uncommitted.Add(page - 1) }
 	w.c, w.maxPages, w.log, w.keys = c, 0, &changeLog{c: c}, foreignKeys{}
+	c.host.mayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.updated = w.log.digestUpdate
 	return w.begin()
 }
@@ -139,21 +148,25 @@ func (w *writer) begin() error {
 		return err
 	}
 	err := w.c.exec(sqlBegin)
-	w.usedAtStart = w.c.host.usedPages()
+	w.usedAtStart, w.exemptPages = w.c.host.usedPages(), 0
 	return err
 }
 
 // checkGrowth returns an error if the tables have grown too much in this entry. Free
 // pages do not count: their number depends on the node.
 func (w *writer) checkGrowth() error {
-	if w.c.host.usedPages()-w.usedAtStart > maxGrowth/pageSize {
+	if !w.exempting && w.c.host.usedPages()-w.usedAtStart-w.exemptPages > maxGrowth/pageSize {
 		return errGrowth
 	}
 	return nil
 }
 
-// limitFileSize limits the size of the database file, in case the other limits fail.
+// limitFileSize limits the size of the database file, in case the other limits fail. From
+// record.FormatSQLLimits on, the diskGuard does that.
 func (w *writer) limitFileSize() error {
+	if w.format >= record.FormatSQLLimits {
+		return w.setMaxPages(sqliteMaxPages)
+	}
 	row, err := w.c.queryRow("PRAGMA page_count")
 	if err != nil {
 		return err
@@ -163,7 +176,11 @@ func (w *writer) limitFileSize() error {
 		return errDiverged
 	}
 	const step = (maxGrowth + fileSizeMargin) / pageSize
-	if limit := (pages/step + 2) * step; limit != w.maxPages {
+	return w.setMaxPages((pages/step + 2) * step)
+}
+
+func (w *writer) setMaxPages(limit int64) error {
+	if limit != w.maxPages {
 		w.maxPages = limit
 		return w.c.db.Exec(fmt.Sprintf("PRAGMA max_page_count=%d", limit))
 	}
@@ -261,6 +278,11 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c.setCounters(op.counters)
 	w.setFormat(op)
 	defer w.log.end()
+	if op.format >= record.FormatSQLLimits {
+		if err := w.limitFileSize(); err != nil {
+			return execResult{}, err
+		}
+	}
 	a := &c.authorizer
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary

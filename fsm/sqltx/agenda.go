@@ -15,6 +15,7 @@ type Stats struct {
 	Bytes   int  // of the waiting requests, and of the statements of the one that holds the lock
 	Drafts  int  // steps of the holder that only this node has
 	Busy    bool // the lane has steps to run
+	NoRoom  bool // the lane has stopped because the disk is full
 }
 
 // Stats returns the current state.
@@ -23,7 +24,8 @@ func (tb *Table) Stats() Stats {
 	defer tb.mu.Unlock()
 	stats := Stats{Open: len(tb.open), Waiting: tb.waiting, Bytes: tb.waitingBytes}
 	if t := tb.holder; t != nil {
-		stats.Busy = t.lane.Progress().Busy
+		p := t.lane.Progress()
+		stats.Busy, stats.NoRoom = p.Busy, p.Excess.LacksRoom()
 		stats.Bytes += t.tip().bytes
 		stats.Drafts = len(t.drafts.steps)
 	}
@@ -54,7 +56,7 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 		if t == tb.holder {
 			idle += t.draftWindowMS()
 		}
-		if end := min(idle, t.began+maxLifetimeMS); end > now {
+		if end := min(idle, t.began+t.lifetimeMS()); end > now {
 			a.Next = min(a.Next, end)
 		} else {
 			a.Due = true
@@ -68,6 +70,7 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 	if t := tb.holder; t != nil && t.request != nil {
 		a.Slow, a.SlowEnd = new(t.lane.Progress()), record.SQLEnd{Transaction: t.id}
 		a.Abort = t.abortFor(a.Slow)
+		t.watchTimeout(&a, now)
 	}
 	return a
 }
@@ -80,8 +83,7 @@ func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
 	case p.Excess != nil:
 		return &record.SQLAbort{Transaction: t.id, Step: p.Excess.Step, Refusal: p.Excess.Result.Append(nil)}
 	case t.format != 0 && !p.Busy && uint64(p.Done) < t.Step:
-		refusal := record.Result{Kind: record.KindSQLExec, Fault: errLaneFailed}
-		return &record.SQLAbort{Transaction: t.id, Refusal: refusal.Append(nil)}
+		return NewAbort(t.id, errLaneFailed)
 	}
 	return nil
 }

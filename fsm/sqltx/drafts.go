@@ -70,7 +70,9 @@ func (t *transaction) continuesAt(after record.SQLPosition, now int64) bool {
 }
 
 // draft adds a step to the lane only, unless it must go through the log. It is called with Table.mu held.
-func (t *transaction) draft(op record.SQLStepOp, data []byte, now int64) (_ record.SQLPosition, ok bool) {
+func (t *transaction) draft(
+	op record.SQLStepOp, data []byte, now int64, limits record.SQLLimits,
+) (_ record.SQLPosition, ok bool) {
 	d, tip, took := t.drafts, t.tip(), t.lane.Progress().Took
 	if len(d.steps) == 0 {
 		d.took = took
@@ -87,12 +89,13 @@ func (t *transaction) draft(op record.SQLStepOp, data []byte, now int64) (_ reco
 	}
 	d.steps = append(d.steps, record.SQLDraft{SQLPosition: next.head.SQLPosition, Op: op, Data: data})
 	d.head = next.head
+	next.step.Limits = t.stepLimits(limits)
 	t.lane.Add(next.step)
 	return next.head.SQLPosition, true
 }
 
 func (t *transaction) livesAt(time int64) bool {
-	return t.began <= time && time-t.began <= maxLifetimeMS
+	return t.began <= time && time-t.began <= t.lifetimeMS()
 }
 
 // add appends a step of the log to the holder of the lock. It is called with mu held.
@@ -140,6 +143,7 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 		if refused != nil || next.head.SQLPosition != d.SQLPosition {
 			return nil
 		}
+		next.step.Limits = t.stepLimits(r.SQLLimits)
 		if err := tb.add(t, next); err != nil {
 			return err
 		}
@@ -172,6 +176,7 @@ func (tb *Table) resume(
 		tb.mu.Lock()
 		defer tb.mu.Unlock()
 		t.touch(c.Time)
+		t.extend(c.Time, r.SQLLimits)
 		res.Count = after.Step + uint64(first) + 1
 		return res, true, nil
 	}

@@ -17,6 +17,9 @@ import (
 //	             number of savepoints, their names, format unless it is 0
 //	steps:       of each: op, depth, format, time, record
 //	request:     deadline, number of waiters, the waiters, record
+//
+// From record.FormatSQLLimits on, a transaction ends with its limits and its extended lifetime, and a step ends with
+// its limits.
 const (
 	blockTransaction = 64
 	blockSteps       = 65
@@ -88,12 +91,18 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 	if t.format != 0 {
 		b = record.AppendUint(b, t.format)
 	}
+	if t.format >= record.FormatSQLLimits {
+		b = record.AppendUint(t.limits.Append(b), uint64(t.extendedMS))
+	}
 	err := emit(b)
 	for steps := t.steps; len(steps) > 0 && err == nil; err = emit(b) {
 		for b = append(b[:0], blockSteps); len(steps) > 0 && len(b) < blockBytes; steps = steps[1:] {
 			s := &steps[0]
 			b = record.AppendUint(record.AppendUint(append(b, byte(s.Op)), s.Depth), s.Format)
 			b = record.AppendBytes(record.AppendUint(b, uint64(s.Time)), s.Exec)
+			if s.Format >= record.FormatSQLLimits {
+				b = s.Limits.Append(b)
+			}
 		}
 	}
 	if err != nil || t.request == nil {
@@ -164,6 +173,9 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 	if r.Len() > 0 {
 		t.format = r.Uint("format")
 	}
+	if t.format >= record.FormatSQLLimits {
+		t.limits, t.extendedMS = r.SQLLimits(), r.Time("lifetime")
+	}
 	if t.lockedAt != 0 {
 		if x.holder != nil {
 			return corrupt("two SQL transactions hold the lock")
@@ -176,13 +188,17 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 
 func (t *transaction) readSteps(r *record.Reader) error {
 	for r.Len() > 0 && !r.Failed() {
-		t.restoreStep(sqlite.Step{
+		step := sqlite.Step{
 			Op:     record.SQLStepOp(r.Byte("step")),
 			Depth:  r.Uint("depth"),
 			Format: r.Uint("format"),
 			Time:   r.Time("time"),
 			Exec:   r.Bytes("statements"),
-		})
+		}
+		if step.Format >= record.FormatSQLLimits {
+			step.Limits = r.SQLLimits()
+		}
+		t.restoreStep(step)
 	}
 	return r.Done("steps of an SQL transaction")
 }

@@ -13,7 +13,7 @@ import (
 
 var (
 	errBehind  = fault.New(fault.StaleRead, "this node has not applied the earlier statements of the transaction")
-	errNotRun  = fault.New(fault.Timeout, "this node has not run the statement in time")
+	errNotRun  = fault.New(fault.Timeout, "this node has not run the statement in time; see Kiss-Statement-Timeout")
 	errEvicted = fault.New(fault.IdempotencyExpired, "the statement was carried out, but its answer is no longer kept")
 )
 
@@ -22,10 +22,12 @@ type Handle struct {
 	s     *Scheduler
 	id    uint64
 	owner []byte
+
+	DraftLimits record.SQLLimits // the limits of the step that Draft runs
 }
 
 // Handle returns the view of a transaction for an owner. It is safe for concurrent use.
-func (s *Scheduler) Handle(id uint64, owner []byte) Handle { return Handle{s, id, owner} }
+func (s *Scheduler) Handle(id uint64, owner []byte) Handle { return Handle{s: s, id: id, owner: owner} }
 
 // access is how this node reads for a transaction.
 type access struct {
@@ -186,7 +188,7 @@ func (h Handle) Draft(
 	var at record.SQLPosition
 	var count int
 	lane := h.continueAt(after, now, func(t *transaction) {
-		at, ok = t.draft(op, data, now)
+		at, ok = t.draft(op, data, now, h.DraftLimits)
 		count = len(t.drafts.steps)
 	})
 	if !ok {

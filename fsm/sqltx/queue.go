@@ -58,6 +58,15 @@ func (r *request) clone() *request {
 	return c
 }
 
+// retries reports whether r, which has an idempotency key, is another attempt at a request. A client may give each
+// attempt another timeout.
+func (r *request) retries(first *request) bool {
+	if r.SQLLimits == first.SQLLimits {
+		return bytes.Equal(r.Body, first.Body)
+	}
+	return bytes.Equal(r.Key, first.Key) && bytes.Equal(r.Principal, first.Principal) && bytes.Equal(r.Keyed, first.Keyed)
+}
+
 // withFormat returns the request with at least the given format.
 func (r *request) withFormat(format uint64) *record.Request {
 	raised := r.Request

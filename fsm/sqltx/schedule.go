@@ -143,6 +143,12 @@ func (s *Scheduler) Abort(c *record.Change, index uint64, rec []byte) (record.Re
 	done := record.Result{Kind: record.KindSQLAbort, Offset: c.Offset}
 	a, err := record.DecodeSQLAbort(rec)
 	t := s.Table.slowRequest(a.Transaction)
+	if err == nil && t == nil && c.Format >= record.FormatSQLLimits {
+		if t = s.Table.open[a.Transaction]; t != nil {
+			return done, s.Table.rollback(t)
+		}
+		done.Fault = ErrEnded
+	}
 	if err != nil || t == nil {
 		return done, err
 	}

@@ -11,13 +11,13 @@
 //	history.go      the steps of one
 //	drafts.go       steps that a node runs before they are in the log
 //	handle.go       the results and queries of a transaction, for the node that was asked
+//	limits.go       the timeouts that requests name
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request
 //	frozen.go       snapshots
 package sqltx
 
 import (
-	"bytes"
 	"errors"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -42,6 +42,11 @@ var (
 // the limits. The transaction is still open.
 func IsUnsettled(res *record.Result) bool {
 	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errUnsettled.Message
+}
+
+// IsLockTimeout reports whether a request was refused because it had waited too long for the lock.
+func IsLockTimeout(res *record.Result) bool {
+	return res.Fault != nil && res.Fault.Message == errWaitTimeout.Message
 }
 
 // Machine is the state machine around a Scheduler.
@@ -144,10 +149,10 @@ func (s *Scheduler) original(r *request) *request {
 	if r.Key == nil {
 		return nil
 	}
-	if t := s.Table.holder; t != nil && t.request != nil && bytes.Equal(t.request.Body, r.Body) {
+	if t := s.Table.holder; t != nil && t.request != nil && r.retries(t.request) {
 		return t.request
 	}
-	return s.queue.find(func(other *request) bool { return bytes.Equal(other.Body, r.Body) })
+	return s.queue.find(r.retries)
 }
 
 // run stages a request. One that is too slow takes the lock instead, and runs in the background.

@@ -45,6 +45,9 @@ type transaction struct {
 	active    int64  // time of its last step
 	activity  uint64 // number of its steps, including queries
 
+	limits     record.SQLLimits // the limits of its begin
+	extendedMS int64            // the lifetime that the timeouts of its statements need
+
 	readAt   uint64 // it reads the database as it was after this entry; 0 = it has not read
 	outdated bool   // the database has changed since
 	lockedAt uint64 // the entry in which it took the lock; 0 = it has not
@@ -110,7 +113,7 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 	}
 	t := &transaction{
 		history: newHistory(tb.newID(c, index)), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
-		began: c.Time, active: c.Time, format: fixedFormat(c.Format),
+		began: c.Time, active: c.Time, format: fixedFormat(c.Format), limits: c.SQLLimits,
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -130,7 +133,7 @@ func (tb *Table) beginSlow(c *record.Change, index uint64, r *request, format ui
 	statements, err := r.statements()
 	t := &transaction{history: newHistory(tb.newID(c, index)), request: r, format: fixedFormat(format)}
 	for _, rec := range statements {
-		t.restoreStep(sqlite.Step{Exec: rec, Format: format, Time: c.Time})
+		t.restoreStep(sqlite.Step{Exec: rec, Format: format, Time: c.Time, Limits: r.SQLLimits})
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -181,7 +184,7 @@ func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Re
 	switch t := tb.find(step.Transaction, step.Owner); {
 	case t == nil:
 		res.Fault = ErrEnded
-	case c.Time-t.began > maxLifetimeMS:
+	case c.Time-t.began > t.lifetimeMS():
 		res.Fault, err = ErrEnded, tb.rollback(t)
 	case step.Op == record.StepCommit:
 		res.Fault, err = tb.commit(c, index, t)
@@ -206,6 +209,7 @@ func (tb *Table) proceed(
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	t.touch(c.Time)
+	t.extend(c.Time, c.SQLLimits)
 	switch step.Op {
 	case record.StepKeepAlive:
 		return 0, nil, nil
@@ -227,6 +231,7 @@ func (tb *Table) proceed(
 		t.keepSavepointsOnly(next.head.savepoints)
 		return 0, nil, nil
 	}
+	next.step.Limits = t.stepLimits(c.SQLLimits)
 	return next.head.Step, nil, tb.add(t, next)
 }
 

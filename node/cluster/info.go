@@ -27,9 +27,10 @@ type Info struct {
 	SQLBusy  bool   `json:"sql_busy,omitempty"` // it is running SQL in the background
 	Indexing bool   `json:"indexing,omitempty"` // it is building an index for updates
 
-	DiskFull  bool   `json:"disk_full,omitempty"`  // its disk has no space even for writes that free space
-	DiskFree  uint64 `json:"disk_free,omitempty"`  // bytes; 0 also if unknown
-	MemoryLow string `json:"memory_low,omitempty"` // describes the shortage, to follow the member's id
+	SQLNoRoom bool   `json:"sql_no_room,omitempty"` // its disk has no space for the SQL in the background
+	DiskFull  bool   `json:"disk_full,omitempty"`   // its disk has no space even for writes that free space
+	DiskFree  uint64 `json:"disk_free,omitempty"`   // bytes; 0 also if unknown
+	MemoryLow string `json:"memory_low,omitempty"`  // describes the shortage, to follow the member's id
 
 	Memory      uint64 `json:"memory,omitempty"`       // bytes in use
 	MemoryLimit uint64 `json:"memory_limit,omitempty"` // bytes; 0 = none is known

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
+)
+
+const (
+	queryForever  = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT i FROM n WHERE i < 3"
+	insertForever = "INSERT INTO t " + queryForever
+	timeoutPassed = "within its Kiss-Statement-Timeout"
+)
+
+func TestStatementTimeout(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	short := headers{timeoutHeader: "50"}
+	body := func(sql string) string { return fmt.Sprintf(`{"sql":%q}`, sql) }
+	f.do("POST", "/v1/sql/exec", body(insertForever), short).has(t, 400, timeoutPassed)
+	f.do("POST", "/v1/sql/query", body(queryForever), short).has(t, 400, timeoutPassed)
+	lines := headers{timeoutHeader: "50", "Accept": ndjsonType[0]}
+	f.do("POST", "/v1/sql/query", body(queryForever+" AND i < 0"), lines).has(t, 400, timeoutPassed)
+
+	tx := f.begin(`{"timeout_ms":60000}`)
+	tx.must("INSERT INTO t VALUES (7)")
+	f.do("POST", "/v1/sql/exec", body("INSERT INTO t VALUES (8)"), short).has(t, 400, timeoutPassed) // waits for the lock
+	f.do("POST", "/v1/sql/exec", tx.body(insertForever), short).has(t, 400, timeoutPassed)
+	tx.end("commit").has(t, 409, "transaction_ended")
+
+	var begun struct{ Transaction string }
+	if err := json.Unmarshal([]byte(f.do("POST", "/v1/sql/begin", `{}`, headers{timeoutHeader: "2000"}).body), &begun); err != nil {
+		t.Fatal(err)
+	}
+	sqlTx{f, begun.Transaction}.exec(insertForever).has(t, 400, timeoutPassed)
+	f.querySQL("SELECT count(*) n FROM t").has(t, 200, `"n":0`)
+
+	for _, bad := range []string{"0", "-1", "1s", "1.5", "604800001"} {
+		f.do("POST", "/v1/sql/exec", body("DELETE FROM t"), headers{timeoutHeader: bad}).has(t, 400, timeoutHeader+" is")
+	}
+}
+
+func TestAbort(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	f.post("/v1/sql/abort", "").has(t, 200, `"aborted":false`)
+
+	running := make(chan answer)
+	go func() {
+		running <- f.do("POST", "/v1/sql/exec", fmt.Sprintf(`{"sql":%q}`, insertForever), headers{timeoutHeader: "600000"})
+	}()
+	testenv.Eventually(t, "the status shows the statement", func() bool {
+		return strings.Contains(f.do("GET", "/v1/cluster", "", nil).body, "has been running for")
+	})
+	f.do("PUT", "/v1/state/k", `{"value":1}`, nil).has(t, 200, "")
+	f.post("/v1/sql/abort", "").has(t, 200, `"aborted":true`)
+	(<-running).has(t, 400, "SQLITE_INTERRUPT")
+
+	tx := f.begin(`{"timeout_ms":60000}`)
+	tx.must("INSERT INTO t VALUES (7)")
+	f.post("/v1/sql/abort", "").has(t, 200, `"aborted":true`)
+	tx.end("commit").has(t, 409, "transaction_ended")
+	f.querySQL("SELECT count(*) n FROM t").has(t, 200, `"n":0`)
+}

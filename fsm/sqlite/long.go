@@ -1,0 +1,117 @@
+package sqlite
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// This file applies record.SQLLimits. A lane does not watch the timeout of a write: the node that decides about the
+// request does, and ends it through the log. See docs/decisions/0047-schedules.md.
+
+// endlessSteps is a number of steps that no statement reaches.
+const endlessSteps = math.MaxInt / 2
+
+// ErrAborted refuses a statement that an operator has aborted.
+var ErrAborted = refuseAs(sqlite3.INTERRUPT, "an operator has aborted the statement")
+
+// ErrTimeout refuses a statement whose record.SQLLimits.TimeoutMS has passed.
+var ErrTimeout = refuseAs(sqlite3.INTERRUPT, "the statement has not finished within its Kiss-Statement-Timeout")
+
+// withAdvice adds to a refusal for too many steps, too much time or too much growth how to lift that limit.
+func withAdvice(f *fault.Error) *fault.Error {
+	if f.SQLiteCode != errSteps.SQLiteCode && !mentions(f, errGrowth) && !mentions(f, errScratch) {
+		return f
+	}
+	advised := *f
+	advised.Message = fmt.Sprintf("%s; unless the request has a token, the header Kiss-Statement-Timeout "+
+		"(statement_timeout in the drivers, kissvdb sql --timeout) replaces this limit", f.Message)
+	return &advised
+}
+
+// mentions reports whether f is cause, possibly with the position of its statement.
+func mentions(f, cause *fault.Error) bool { return strings.Contains(f.Message, cause.Message) }
+
+// isExempt reports whether a statement has no limits on its steps and its growth.
+func isExempt(limits record.SQLLimits, sql []byte) bool {
+	if !limits.Trusted || limits.Lifted() {
+		return limits.Trusted
+	}
+	// The work of these statements is bounded by the size of the tables. They run no triggers.
+	switch text := string(sql); syntax.FirstWord(text) {
+	case "REINDEX", "ANALYZE", "ALTER":
+		return true
+	default:
+		return syntax.CreatesIndex(text)
+	}
+}
+
+// exempt lifts the limits for one statement, until restore is called. The statement does not count against the
+// limits of later statements either. A database in memory keeps the limits on its size, because no diskGuard
+// protects it.
+func (w *writer) exempt(left *budget) (restore func()) {
+	c, steps := w.c, left.steps
+	left.setSteps(endlessSteps)
+	if w.location.path == "" {
+		return func() { left.setSteps(steps) }
+	}
+	pages, unlimited := c.host.usedPages(), c.scratch.unlimited
+	w.exempting, c.scratch.unlimited = true, true
+	return func() {
+		left.setSteps(steps)
+		w.exempting, c.scratch.unlimited = false, unlimited
+		w.exemptPages += max(c.host.usedPages()-pages, 0)
+	}
+}
+
+type queryLimitsKey struct{}
+
+// WithQueryLimits returns a context whose queries have other limits than the usual limits.
+func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Context {
+	if limits.TimeoutMS == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, queryLimitsKey{}, limits)
+}
+
+// queryBudget returns the budget of a query. The caller must release its time slice.
+func (r *Reader) queryBudget(ctx context.Context) *budget {
+	left, now := newBudget(), time.Now()
+	left.Context = ctx
+	left.slice = timeSlice{cores: r.readers.cores, until: now.Add(sliceTime)}
+	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
+		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
+	}
+	left.renew(now)
+	return left
+}
+
+// renew gives a query the steps and the time for its result, or for its next row.
+func (b *budget) renew(now time.Time) {
+	if b.lifted {
+		b.setSteps(endlessSteps)
+		b.deadline = b.end
+		return
+	}
+	b.setSteps(maxSteps)
+	b.deadline = now.Add(queryTime)
+	if !b.end.IsZero() && b.end.Before(b.deadline) {
+		b.deadline = b.end
+	}
+}
+
+// errLate returns the refusal of a query that has timed out.
+func (b *budget) errLate() *fault.Error {
+	if b.deadline.Equal(b.end) {
+		return ErrTimeout
+	}
+	return withAdvice(refuseAs(sqlite3.INTERRUPT, "the statement takes too long"))
+}

@@ -1,0 +1,105 @@
+package fsm_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+var (
+	trusted = record.SQLLimits{Trusted: true}
+	anHour  = record.SQLLimits{Trusted: true, TimeoutMS: 3600_000}
+)
+
+// limited runs a statement with some limits, and returns its refusal.
+func (l *sqlLog) limited(limits record.SQLLimits, sql string) *fault.Error {
+	l.limits = limits
+	c := l.do(sqlExec(sql))
+	for c.done() == nil {
+		l.apply(l.advance())
+	}
+	return c.done().Fault
+}
+
+func TestLimitsOfLongStatements(t *testing.T) {
+	t.Parallel()
+	l := newSQLLogOf(t, record.FormatVersioned, strictMeter())
+	const fill = "CREATE TABLE big AS SELECT value a, value b FROM generate_series(1, 60000)"
+	for _, c := range []struct {
+		limits record.SQLLimits
+		sql    string
+		ok     bool
+	}{
+		{trusted, fill, false},
+		{record.SQLLimits{TimeoutMS: 3600_000}, fill, false},
+		{anHour, fill, true},
+		{record.SQLLimits{}, "CREATE INDEX i ON big(a)", false},
+		{trusted, "/* a comment */ create unique index i on big(a)", true},
+		{trusted, "REINDEX", true},
+		{trusted, "ANALYZE", true},
+		{trusted, "ALTER TABLE big DROP COLUMN b", true},
+		{trusted, "DELETE FROM big WHERE a > 0", false},
+	} {
+		f := l.limited(c.limits, c.sql)
+		if (f == nil) != c.ok || f != nil && !strings.Contains(f.Message, "Kiss-Statement-Timeout") {
+			t.Fatalf("%s with %+v: %v", c.sql, c.limits, f)
+		}
+	}
+	l.limited(anHour, insertAfter(1, slowCount))
+	l.wantRows(opened(t, inMemory()), 0, "1")
+}
+
+func TestLongTransactionSurvivesASnapshot(t *testing.T) {
+	t.Parallel()
+	for _, onBegin := range []bool{true, false} {
+		l := newSQLLogOf(t, record.FormatVersioned, strictMeter())
+		begin, exec := trusted, anHour
+		if onBegin {
+			begin, exec = exec, begin
+		}
+		l.limits = begin
+		id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+		l.limits = exec
+		l.do(sqlStep(id, record.StepExec, insertAfter(1, slowCount)))
+		follower, at := opened(t, strictMeter()), len(l.entries)
+		restore(t, follower, snapshot(t, l.f))
+		l.now += anHour.TimeoutMS / 2
+		l.limits = trusted
+		l.do(sqlStep(id, record.StepCommit, ""))
+		l.wantRows(follower, at, "1")
+	}
+}
+
+func TestStatementWithoutRoom(t *testing.T) {
+	t.Parallel()
+	// fullDisk passes the first check, and refuses a number of checks after it.
+	fullDisk := func(refusals int64) fsm.Config {
+		var checks atomic.Int64
+		cfg := onDisk(t.TempDir())
+		cfg.SQL.CheckSpace = func(int64, bool) error {
+			if n := checks.Add(1); 1 < n && n <= 1+refusals {
+				return fault.New(fault.InsufficientStorage, "full")
+			}
+			return nil
+		}
+		return cfg
+	}
+	const fill = "CREATE TABLE big AS SELECT zeroblob(1000000) FROM generate_series(1, 30)"
+	l := newSQLLogOf(t, record.FormatVersioned, fullDisk(1))
+	if f := l.limited(trusted, fill); f == nil || f.Code != fault.InsufficientStorage {
+		t.Fatal(f)
+	}
+	if bytes := l.f.SQL().FileBytes(); bytes > 10<<20 {
+		t.Errorf("the refused statement has left %d bytes", bytes)
+	}
+	for _, sql := range []string{fill, "INSERT INTO t SELECT count(*) FROM big"} {
+		if f := l.limited(trusted, sql); f != nil {
+			t.Fatal(f)
+		}
+	}
+	l.wantRows(opened(t, fullDisk(2)), 0, "30")
+}
