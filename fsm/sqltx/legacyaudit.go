@@ -2,6 +2,7 @@ package sqltx
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -51,8 +52,9 @@ type Audit struct {
 	Requests   uint64 // how many requests the meter has decided
 	LastRandom uint64 // the last entry in which one of them drew random numbers
 	// LastRiskMS is the time of the last request that may have had an effect only in the cluster: a step of a
-	// transaction, or a request that the replay has refused or found slow.
+	// transaction, or a request that the replay has refused or found slow. It stays 0 until mayDiffer is set.
 	LastRiskMS int64
+	mayDiffer  bool // the replay has guessed, or a transaction may have had a stale temporary view
 
 	overrides map[uint64]sqlite.Override // by waiter
 	guesses   []Guess
@@ -94,6 +96,7 @@ func (a *Audit) noteReading(c *record.Change, index uint64, r *request, reading 
 	if !reading.Uncertain && !overridden {
 		return
 	}
+	a.mayDiffer = true
 	g := Guess{
 		Index: index, Offset: c.Offset - uint64(len(c.Events)), Waiter: r.waiters[0],
 		Slow: reading.Slow, statement: r.textHash(),
@@ -134,7 +137,7 @@ func (a *Audit) noteUnused(index, id uint64) {
 }
 
 func (a *Audit) noteRisk(c *record.Change) {
-	if a != nil {
+	if a != nil && a.mayDiffer {
 		a.LastRiskMS = c.Time
 	}
 }
@@ -147,12 +150,15 @@ func (a *Audit) unknownSince(id uint64) uint64 {
 	return max(a.unused[id], a.older[id])
 }
 
+var mentionsView = regexp.MustCompile(`(?i)\bVIEW\b`)
+
 // checkStep returns an *UnknownTransaction for a step of a transaction that only the leader has begun.
 func (a *Audit) checkStep(c *record.Change, r *request) error {
 	if index := a.unknownSince(r.step.Transaction); index != 0 {
 		return &UnknownTransaction{Index: index}
 	}
-	if r.step.Transaction != 0 && r.Format < record.FormatScheduled {
+	if a != nil && r.step.Transaction != 0 && r.Format < record.FormatScheduled {
+		a.mayDiffer = a.mayDiffer || mentionsView.Match(r.step.Data)
 		a.noteRisk(c)
 	}
 	return nil
