@@ -26,7 +26,7 @@ func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShar
 		PeerAddress:      string(c.ClusterAddr),
 		PeerBind:         string(c.ClusterBind),
 		NonVoter:         c.NonVoter,
-		Priority:         c.Priority,
+		Priority:         int(c.Priority),
 		RequestTimeout:   c.requestTimeout(),
 		SnapshotInterval: time.Duration(c.SnapshotIntervalSecs) * time.Second,
 		LogBytes:         uint64(c.RaftLogMaxBytes),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
@@ -119,6 +120,7 @@ func (d decoder[T]) IsBool() bool { return reflect.TypeFor[T]().Kind() == reflec
 // decoders returns the parsers for all types of values.
 func decoders() []kong.Option {
 	return []kong.Option{
+		decoder[Integer](parseInteger).option(),
 		decoder[int64](parseWhole).option(),
 		decoder[bool](parseSwitch).option(),
 		decoder[time.Duration](parseDuration).option(),
@@ -161,4 +163,15 @@ func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
 		}
 		return CollectorURL(u.String()), nil
 	}).Decode(ctx, target)
+}
+
+// Integer is a setting that may be negative.
+type Integer int
+
+func parseInteger(text string, _ *kong.Tag) (Integer, error) {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not an integer", text)
+	}
+	return Integer(n), nil
 }

@@ -36,7 +36,7 @@ type Settings struct {
 	Peers          Peers    `env:"CLUSTER_PEERS" placeholder:"ID=HOST:PORT,..." group:"Cluster:" help:"The nodes that form the cluster, including this one. Use the same list on each."`
 	Join           Members  `env:"CLUSTER_JOIN" placeholder:"HOST:PORT,..." group:"Cluster:" help:"Peer addresses of a running cluster that this node should join."`
 	NonVoter       bool     `env:"CLUSTER_NON_VOTER" group:"Cluster:" help:"Join as a read replica without a vote. The variable accepts 1, true or on."`
-	Priority       int      `env:"CLUSTER_PRIORITY" default:"0" group:"Cluster:" help:"The leadership moves to a healthy voter with a higher priority. Any integer."`
+	Priority       Integer  `env:"CLUSTER_PRIORITY" default:"0" group:"Cluster:" help:"The leadership moves to a healthy voter with a higher priority. Any integer."`
 	Elastic        bool     `env:"CLUSTER_ELASTIC" group:"Cluster:" help:"Nodes that CLUSTER_PEERS does not list are members while they run: they join when they start, and are removed when they stop. Use the same on each."`
 	ChecksumSecs   int64    `name:"checksum-interval-secs" env:"CHECKSUM_INTERVAL_SECS" default:"600" max:"31536000" group:"Cluster:" help:"How often the nodes compare their data and verify their files. A node with damaged data copies it from the others."`
 	InsecurePeers  bool     `env:"CLUSTER_INSECURE_PEERS" group:"Cluster:" help:"Allow nodes on other machines without certificates. Their traffic is neither encrypted nor authenticated: use this only in a trusted network."`

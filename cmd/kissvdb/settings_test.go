@@ -274,6 +274,15 @@ func TestValues(t *testing.T) {
 	}
 }
 
+func TestPrioritySetting(t *testing.T) {
+	if s := settingsOf(t, []string{"CLUSTER_PRIORITY=-010"}); s.Priority != -10 {
+		t.Errorf("the variable gives %d", s.Priority)
+	}
+	if s := settingsOf(t, nil, "--priority", "-3"); s.Priority != -3 {
+		t.Errorf("the flag gives %d", s.Priority)
+	}
+}
+
 // TestLegacyNames covers the data of an earlier release, which took every path literally.
 func TestLegacyNames(t *testing.T) {
 	t.Chdir(t.TempDir())
