@@ -238,6 +238,9 @@ func TestLongCopyIsReported(t *testing.T) {
 		if m := leader.Members.List(t.Context())[1]; m.Role != "non-voter" || string(m.DisplayInfo) != "n2" {
 			t.Errorf("the leader sees %+v", m)
 		}
+		if m, ok := joiner.Members.Copying(); !ok || m.ID != "n2" {
+			t.Errorf("the node itself sees %+v", m)
+		}
 		testenv.Eventually(t, "a vote", func() bool { return joiner.Status().Voter && joiner.Delay() == "" })
 	})
 }

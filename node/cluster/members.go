@@ -129,8 +129,12 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 	if status.Leader.ID != "" {
 		c.Leader = &status.Leader.ID
 	}
+	members := ms.Poll(ctx)
+	if self, ok := ms.replica.Members.Copying(); ok {
+		members = append(members, self)
+	}
 	var head uint64
-	for _, m := range ms.Poll(ctx) {
+	for _, m := range members {
 		if m.DisplayInfo != nil {
 			m.Reachable, m.Info = true, m.DisplayInfo
 		}

@@ -40,7 +40,7 @@ func (t *transfer) String() string {
 		float64(t.n.Load())/1e6, float64(t.size)/1e6, time.Since(t.began).Round(time.Second))
 }
 
-// pendingEntry is the entry for which Append waits.
+// pendingEntry is the entry for which a leader waits.
 type pendingEntry struct {
 	bytes int
 	since time.Time
@@ -56,7 +56,7 @@ func (r *Raft) Receiving() string {
 
 // Overdue describes an entry that this leader has not been able to commit for a while. It is empty if there is none.
 func (r *Raft) Overdue() string {
-	e := r.pending.Load()
+	e := r.core.pending.Load()
 	if e == nil || time.Since(e.since) < overdueAfter || r.CommitIndex() >= r.LastIndex() {
 		return ""
 	}

@@ -66,7 +66,6 @@ type Raft struct {
 	transport *transport
 	commits   *commits
 	started   atomic.Bool
-	pending   atomic.Pointer[pendingEntry]
 }
 
 // state is the part of raft that other packages read directly.
@@ -163,8 +162,6 @@ func (r *Raft) Shutdown() error {
 // Append appends an entry to the leader's log, and returns when it is applied here or has failed.
 func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err error) {
 	r.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforePropose})
-	r.pending.Store(&pendingEntry{len(entry), time.Now()})
-	defer r.pending.Store(nil)
 	return r.core.append(entry)
 }
 
@@ -189,6 +186,7 @@ type core struct {
 	id             string
 	enqueueTimeout time.Duration
 	stopped        chan struct{} // closed after the shutdown
+	pending        atomic.Pointer[pendingEntry]
 }
 
 // await waits for a future of raft, which has no deadline and may never return
@@ -207,6 +205,9 @@ func (c *core) await(ctx context.Context, future func() error) error {
 }
 
 func (c *core) append(entry []byte) (results [][]byte, at session.Position, err error) {
+	pending := &pendingEntry{len(entry), time.Now()}
+	c.pending.Store(pending)
+	defer c.pending.CompareAndSwap(pending, nil)
 	future := c.ApplyLog(raft.Log{Data: entry}, c.enqueueTimeout)
 	if err := c.await(context.Background(), future.Error); err != nil {
 		return nil, at, err

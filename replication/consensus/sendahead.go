@@ -72,14 +72,18 @@ func (f *followers) beginAhead(id raft.ServerID, args *raft.AppendEntriesRequest
 }
 
 // takeAhead returns what was sent ahead to a member, if args begins with the same entry. Only the
-// next message can have it: an older answer says too little about the member.
+// next message with entries can have it: an older answer says too little about the member.
 func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest) *sentAhead {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, args.Term)
 	ahead := m.ahead
+	matches := ahead != nil && !m.unreachable && args.PrevLogEntry == ahead.args.PrevLogEntry
+	if matches && len(args.Entries) == 0 {
+		return nil // raft repeats the commit index while the leader still writes the entry
+	}
 	m.ahead = nil
-	if ahead == nil || m.unreachable || len(args.Entries) == 0 || args.PrevLogEntry != ahead.args.PrevLogEntry {
+	if !matches {
 		return nil
 	}
 	return ahead

@@ -229,11 +229,14 @@ func TestAnswerAheadCountsForItsEntryOnly(t *testing.T) {
 		t.Errorf("the answer %+v counts for %d entries", resp, len(three.Entries))
 	}
 	for name, other := range map[string]*raft.AppendEntriesRequest{
-		"another term": message(term+1, has, 1), "earlier entries": message(term, has-1, 2), "no entries": message(term, has, 0),
+		"another term": message(term+1, has, 1), "earlier entries": message(term, has-1, 2),
 	} {
 		if f := sent(); f.takeAhead("n2", other) != nil || f.takeAhead("n2", message(term, has, 1)) != nil {
 			t.Errorf("the answer counts for a message with %s, or after it", name)
 		}
+	}
+	if f := sent(); f.takeAhead("n2", message(term, has, 0)) != nil || f.takeAhead("n2", message(term, has, 1)) == nil {
+		t.Error("a message without entries uses up the answer, so the entry is sent twice")
 	}
 	f := sent()
 	f.failed("n2", term, io.EOF)

@@ -73,6 +73,15 @@ func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 	return peer.CallJSON[info](ctx, a.cfg.Port, m, peer.MethodInfo, struct{}{})
 }
 
+// Copying returns the status of this node while it copies its first snapshot, and so is missing in List.
+func (a *Admin) Copying() (_ Status, ok bool) {
+	if a.cfg.Raft.Receiving() == "" || a.cfg.Roster.IsMember(a.cfg.ID) {
+		return Status{}, false
+	}
+	self := peer.Member{ID: a.cfg.ID, Address: a.cfg.Address}
+	return Status{Member: self, Role: "non-voter", DisplayInfo: a.cfg.Info()}, true
+}
+
 // askCopyInfo completes the status of a member that does not know this node yet.
 func (a *Admin) askCopyInfo(ctx context.Context, m *Status) {
 	in, err := peer.CallJSON[info](ctx, a.cfg.Port, m.Member, peer.MethodCopyInfo, struct{}{})
