@@ -2161,7 +2161,7 @@ paths:
 
   /v1/sql/abort:
     post:
-      tags: [sql]
+      tags: [cluster]
       operationId: sqlAbort
       summary: Abort the running statement
       description: |

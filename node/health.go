@@ -46,6 +46,9 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	}
 	ctx, cancel := h.replica.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+	if h.replica.Status().Leader.ID == "" { // there is no distance to allow for
+		defer time.AfterFunc(readyTimeout, cancel).Stop()
+	}
 	err := h.replica.ReadIndex(ctx)
 	if err == nil {
 		select {
