@@ -1,9 +1,11 @@
 // Command large measures a node whose vectors do not fit into its memory: how much
 // memory it uses while it loads them, builds the index, takes snapshots,
-// restarts and replaces a third of them, and the speed and recall of its searches.
+// restarts and replaces a third of them, and the speed and recall of its searches. With --sql, it
+// indexes, rebuilds, backs up and copies a large table instead, beside the program sqlite3.
 //
 //	docker build -t kissvdb .
 //	go run ./e2e/large --rows 1000000 --memory 3g
+//	go run ./e2e/large --sql --rows 50000000 --memory 1g
 //
 // The node runs in a container with that limit. Its data are deleted at the end. Further
 // arguments are options of docker run, such as --cpus 2.
@@ -37,17 +39,22 @@ func main() {
 	flag.StringVar(&p.image, "image", "kissvdb", "image of the node")
 	flag.StringVar(&p.memory, "memory", "3g", "its memory, as docker run takes it")
 	flag.IntVar(&p.port, "port", 9941, "its port on this machine")
-	flag.IntVar(&p.rows, "rows", 1_000_000, "number of vectors")
+	flag.IntVar(&p.rows, "rows", 1_000_000, "number of vectors, or of rows")
 	flag.IntVar(&p.dim, "dim", 1536, "their dimension")
 	flag.IntVar(&p.loaders, "loaders", 2, "connections that write them")
 	flag.IntVar(&p.queries, "queries", 100, "different searches, whose recall is measured")
 	flag.IntVar(&p.clients, "clients", 4, "connections that search")
 	flag.DurationVar(&p.duration, "duration", 20*time.Second, "how long to search")
+	sql := flag.Bool("sql", false, "measure a table instead of vectors")
 	flag.Parse()
 	p.options = flag.Args()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := p.run(ctx, os.Stdout); err != nil {
+	run := p.run
+	if *sql {
+		run = p.runSQL
+	}
+	if err := run(ctx, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
