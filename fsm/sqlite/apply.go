@@ -142,6 +142,9 @@ func (s *Store) Commit(index uint64) error {
 			if err := s.w.commit(); err != nil {
 				return s.fatal(err)
 			}
+			if s.w.schema {
+				s.readers.schemaChanges.Add(1)
+			}
 			s.committed = true
 			s.uncopied.Store(int64(len(s.w.chunks)))
 		}

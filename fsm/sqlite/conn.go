@@ -43,6 +43,8 @@ type conn struct {
 	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
 	suspect    bool                     // SQLite has logged a malformed page; see refusal
+
+	schemaChanges uint64 // is the value of readers.schemaChanges that the schema of a reader reflects
 }
 
 // statement is a compiled client statement.

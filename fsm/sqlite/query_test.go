@@ -61,6 +61,29 @@ func newReplicaWithTable(t testing.TB, dir string) *replica {
 	return r
 }
 
+// TestQueriesUseNewStatistics checks that a pooled connection plans by the statistics of the latest commit.
+func TestQueriesUseNewStatistics(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, t.TempDir())
+	r.must(sql("CREATE TABLE o(id INTEGER PRIMARY KEY, a, b, x)"))
+	r.must(sql("CREATE INDEX by_a ON o(a)"))
+	r.must(sql("CREATE INDEX by_b ON o(b)"))
+	r.must(sql("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200) INSERT INTO o SELECT i, i, 0, 0 FROM n"))
+	for _, step := range []struct{ change, index string }{
+		{"ANALYZE", "by_a"},
+		{"UPDATE o SET a = 0, b = id", "by_a"},
+		{"ANALYZE", "by_b"},
+		{"UPDATE sqlite_stat1 SET stat = iif(idx = 'by_a', '200 1', '200 200')", "by_a"},
+		{"ANALYZE o", "by_b"},
+	} {
+		r.must(sql(step.change))
+		plan, err := r.query(t.Context(), "EXPLAIN QUERY PLAN SELECT x FROM o WHERE a = (SELECT 7) AND b = (SELECT 7)")
+		if err != nil || !strings.Contains(plan, step.index) {
+			t.Errorf("after %s: %s, %v, want %s", step.change, plan, err, step.index)
+		}
+	}
+}
+
 // TestQueryIsolation checks that a query sees the tables as of its beginning, and does not
 // block commits.
 func TestQueryIsolation(t *testing.T) {

@@ -31,6 +31,8 @@ type readers struct {
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
 	pins     atomic.Int64  // number of open Pins
+	// schemaChanges counts the commits that have changed the schema or the statistics of the planner.
+	schemaChanges atomic.Uint64
 
 	mu         sync.Mutex // guards the fields below
 	idle       []*conn    // most recently used last
@@ -146,7 +148,10 @@ func (r *Reader) connect() (err error) {
 	}
 	q.mu.Unlock()
 	if r.c == nil {
-		r.c, err = openPooledReader(q.location)
+		changes := q.schemaChanges.Load() // A commit may happen while the connection opens.
+		if r.c, err = openPooledReader(q.location); err == nil {
+			r.c.schemaChanges = changes
+		}
 	}
 	return explainOpen(err)
 }
@@ -173,7 +178,23 @@ func (r *Reader) Begin(now int64) error {
 	return err
 }
 
+// refreshSchema makes the connection read the schema again if a commit has changed it. SQLite itself does not
+// notice when another connection changes only the statistics.
+func (r *Reader) refreshSchema() error {
+	changes := r.readers.schemaChanges.Load()
+	if r.c.schemaChanges == changes {
+		return nil
+	}
+	r.c.schemaChanges = changes
+	r.c.clearCache()
+	return r.c.db.Exec("PRAGMA writable_schema=RESET")
+}
+
 func (r *Reader) begin(now int64) error {
+	if err := r.refreshSchema(); err != nil {
+		r.drop()
+		return err
+	}
 	hold, err := r.c.bind(sqlPinSnapshot, nil)
 	if err != nil {
 		return err
