@@ -8,7 +8,9 @@ import (
 	"path"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -71,7 +73,7 @@ func machineMemory(root string) int64 {
 		}
 		// Above memory.high, the kernel throttles the process until it hardly runs.
 		tree, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
-		if string(part[1]) == "memory" {
+		if slices.Contains(strings.Split(string(part[1]), ","), "memory") { // Controllers can share a hierarchy.
 			tree, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		} else if len(part[1]) > 0 {
 			continue
@@ -85,12 +87,25 @@ func machineMemory(root string) int64 {
 					least = min(least, limit)
 				}
 			}
+			least = min(least, inheritedLimit(path.Join(root, tree, group)))
 			if group == "/" {
 				break
 			}
 		}
 	}
 	return least
+}
+
+// inheritedLimit returns the lowest limit of the control group in dir and of its parents, including those that
+// a container cannot see. Only cgroup v1 reports it. The result is math.MaxInt64 if it is unknown.
+func inheritedLimit(dir string) int64 {
+	text, _ := os.ReadFile(path.Join(dir, "memory.stat"))
+	_, rest, _ := strings.Cut(string(text), "hierarchical_memory_limit ")
+	number, _, _ := strings.Cut(rest, "\n")
+	if limit, err := strconv.ParseInt(number, 10, 64); err == nil && limit > 0 {
+		return limit
+	}
+	return math.MaxInt64
 }
 
 // outsideMemory returns approximately how much memory this process uses outside of the

@@ -33,6 +33,13 @@ func TestMachineMemory(t *testing.T) {
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":   "268435456\n",
 			"sys/fs/cgroup/cpu,cpuacct/memory.limit_bytes": "1\n",
 		}, 256 << 20},
+		"hidden parent, v1": {map[string]string{
+			"proc/self/cgroup": "4:memory:/task/a\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/memory.stat": "rss 5\nhierarchical_memory_limit 268435456\nhierarchical_memsw_limit 536870912\n",
+		}, 256 << 20},
+		"shared hierarchy, v1": {map[string]string{
+			"proc/self/cgroup": "4:cpu,memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "268435456\n",
+		}, 256 << 20},
 		"no limit, v1": {map[string]string{
 			"proc/meminfo": machine, "proc/self/cgroup": "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
 		}, 8 << 30},
