@@ -7,10 +7,8 @@ import (
 	"iter"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -151,15 +149,16 @@ func sortSchema(objects []schemaObject) []schemaObject {
 	return sorted
 }
 
-// dump returns the statements that recreate the database or only these tables.
-func (c cluster) dump(ctx context.Context, only ...string) iter.Seq2[dumpStatement, error] {
+// dump returns the statements that recreate the database or only these tables. It calls split if the rows
+// do not all come from one snapshot.
+func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Seq2[dumpStatement, error] {
 	objects, err := readSchema(ctx, c, only...)
 	if err != nil {
 		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
 	}
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {
-			for r, err := range c.rows(ctx, tables) {
+			for r, err := range c.rowsInParts(ctx, tables, split) {
 				other := err == nil && only != nil &&
 					r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
 				if !other && !yield(r, err) {
@@ -287,70 +286,4 @@ func quoteNames(names []string) []string {
 		quoted[i] = sqlite3.QuoteIdentifier(name)
 	}
 	return quoted
-}
-
-// A tableRow is a row and its table.
-type tableRow struct {
-	table  *schemaTable
-	values []jsontext.Value
-}
-
-// rows returns the rows of tables, table by table. A single query reads them all, so that
-// they come from one snapshot.
-func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
-	return func(yield func(tableRow, error) bool) {
-		if len(tables) == 0 {
-			return
-		}
-		for r, err := range c.query(ctx, selectAll(tables)) {
-			number := 0
-			if err == nil {
-				number, err = strconv.Atoi(string(r[0]))
-			}
-			if err != nil {
-				yield(tableRow{}, err)
-				return
-			}
-			t := tables[number]
-			values := r[2 : 2+len(t.columns)]
-			for i, tag := range unquote(r[1]) {
-				switch tag {
-				case 't':
-					values[i] = quoteText(unquoteBlob(values[i]))
-				case '+', '-':
-					values[i] = jsontext.Value(strings.TrimPrefix(string(tag), "+") + infinite)
-				}
-			}
-			if !yield(tableRow{t, values}, nil) {
-				return
-			}
-		}
-	}
-}
-
-// selectAll returns a query for the rows of all tables. Each row has the table's index, a
-// string with one tag per column, and the columns. A tag marks what the API cannot
-// represent: + and - are infinities, and t is text, which is sent as a blob because it
-// need not be UTF-8.
-func selectAll(tables []*schemaTable) string {
-	width := 0
-	for _, t := range tables {
-		width = max(width, len(t.columns))
-	}
-	parts := make([]string, len(tables))
-	for i, t := range tables {
-		columns := quoteNames(t.columns)
-		tags := make([]string, len(columns))
-		for j, c := range columns {
-			tags[j] = fmt.Sprintf("CASE typeof(%s) WHEN 'text' THEN 't'"+
-				" WHEN 'real' THEN iif(abs(%[1]s)=%[2]s,iif(%[1]s>0,'+','-'),'.') ELSE '.' END", c, infinite)
-			columns[j] = fmt.Sprintf("iif(typeof(%s)='text',CAST(%[1]s AS BLOB),%[1]s)", c)
-		}
-		for len(columns) < width {
-			columns = append(columns, "NULL")
-		}
-		parts[i] = fmt.Sprintf("SELECT %d,concat(%s),%s FROM %s",
-			i, strings.Join(tags, ","), strings.Join(columns, ","), sqlite3.QuoteIdentifier(t.name))
-	}
-	return strings.Join(parts, " UNION ALL ")
 }

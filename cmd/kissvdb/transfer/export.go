@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -46,7 +47,7 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	table := &tableWriter{delimiter: ",", plain: ex.Plain, hasID: model.ids() != nil}
 	table.sql, _ = model.(*sqlTable)
 	if format.isDump() {
-		err := ex.dump(ctx, format, table.sql, count)
+		err := ex.dump(ctx, format, table.sql, notes, count)
 		return written, err
 	}
 	data := func(yield func(row, error) bool) {
@@ -110,13 +111,17 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls
 // count for each row of the table, or for each statement of the database.
-func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, count func()) error {
+func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, notes io.Writer, count func()) error {
 	var only []string
 	if table != nil {
 		only = []string{table.name}
 	}
+	split := sync.OnceFunc(func() {
+		fmt.Fprintln(notes, "warning: the schema is too large for one query, so the tables are read at different "+
+			"moments: for a consistent copy, pause the writes or take a backup")
+	})
 	stmts := func(yield func(dumpStatement, error) bool) {
-		for c, err := range (cluster{ex.Client}).dump(ctx, only...) {
+		for c, err := range (cluster{ex.Client}).dump(ctx, split, only...) {
 			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sequenceTable)
 			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, intoSequence) {
 				count()

@@ -16,6 +16,7 @@
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
 //	sql.go, dump.go, sqlitefile.go     SQL values, schemas and dumps
+//	tablerows.go                       the query that reads the rows of all tables
 //	load.go, script.go, filedump.go    importing SQL scripts and SQLite files
 //	model.go, vectors.go, sqltable.go  what a row means for each kind of data
 //	write.go, checkpoint.go            batched writes, and resuming them
