@@ -79,6 +79,9 @@ func (m *weightsMember) UnmarshalJSON(v []byte) error {
 		if weight.Kind() != '0' {
 			return wire.MustBe(want, v)
 		}
+		if len(*m) == wire.MaxPaths {
+			return wire.ErrTooManyPaths
+		}
 		(*m)[string(path)], _ = strconv.ParseFloat(string(weight), 64) // out of range is infinite, and refused later
 	}
 	return nil

@@ -151,12 +151,20 @@ func decodeScript(text []byte, params jsontext.Value) (x record.SQLExec, err err
 	return x, err
 }
 
+// maxParams is SQLite's limit on the parameters of a statement.
+const maxParams = 32766
+
 func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
 	if array.Kind() != '[' {
 		return nil, wire.Unprocessable("params must be an array, or an object of names")
 	}
 	var params []record.SQLValue
 	for v := range wire.Elements(array) {
+		if len(params) == maxParams {
+			refused := fault.New(fault.SQLite, "a statement takes at most %d parameters", maxParams)
+			refused.SQLiteCode = "SQLITE_ERROR"
+			return nil, refused
+		}
 		p, err := decodeParam(v)
 		if err != nil {
 			return nil, err

@@ -18,6 +18,16 @@ import (
 // nearly always enough.
 const initialCollections = 32
 
+// indexRoom returns the memory for the index keys among so many keys: a third of what the data leaves, because
+// caches and other requests need the rest. A single key has no limit, since it is smaller than its documents.
+func (s *State) indexRoom(keys int) *doc.Room {
+	live, limit := s.memory.Usage()
+	if keys == 1 || limit == 0 {
+		return nil
+	}
+	return &doc.Room{Bytes: int64(max((limit-min(live, limit))/3, limit/16))}
+}
+
 // list returns the first items whose key starts with prefix and is greater than after,
 // including index keys. It searches only the spans in within.
 func (s *State) list(
@@ -62,7 +72,7 @@ func (s *State) list(
 		if keys == nil {
 			return items, offset, nil
 		}
-		derived, complete, err := keys.Within(scope).List(ctx, limit)
+		derived, complete, err := keys.Within(scope).List(ctx, limit, s.indexRoom(limit))
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}

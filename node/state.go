@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -9,13 +10,17 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // MaxListLimit is the maximum number of items of a list.
 const MaxListLimit = 1000
 
 // State is the key-value model.
-type State struct{ n *Node }
+type State struct {
+	n      *Node
+	memory *host.Memory
+}
 
 // Get returns the item of a key and the offset at which it was read. The item must not
 // be changed. If the key does not exist or has expired, the error is fault.NotFound.
@@ -38,7 +43,7 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 	}
 	var (
 		items   = make([]*state.Item, len(keys))
-		indexes = map[int]*doc.Reader{} // by position, for the keys of the index
+		indexes = map[string]*doc.Reader{} // by collection, for the keys of the index
 		offset  uint64
 	)
 	err := s.n.view(ctx, func(v *fsm.View) {
@@ -46,7 +51,7 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		for i, key := range keys {
 			if strings.HasPrefix(key, doc.KeyPrefix) {
 				collection, _, _ := strings.Cut(key[len(doc.KeyPrefix):], ":")
-				indexes[i] = v.Docs.Reader(collection, offset, v.Time)
+				indexes[collection] = v.Docs.Reader(collection, offset, v.Time)
 			} else {
 				items[i], _ = v.State.Get(key, v.Time)
 			}
@@ -56,12 +61,18 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		return nil, 0, err
 	}
 	for i, key := range keys {
-		if reader := indexes[i]; reader != nil {
-			if items[i], err = reader.Within(r.Scope).Key(ctx, key); err != nil {
-				return nil, offset, scanFault(err).At(offset)
-			}
-		} else if items[i] != nil && !r.Scope.HasKey(key, items[i].Value()) {
+		if items[i] != nil && !r.Scope.HasKey(key, items[i].Value()) {
 			items[i] = nil
+		}
+	}
+	room := s.indexRoom(len(keys))
+	for _, reader := range indexes {
+		found, err := reader.Within(r.Scope).Lookup(ctx, keys, room)
+		if err != nil {
+			return nil, offset, scanFault(err).At(offset)
+		}
+		for i, key := range keys {
+			items[i] = cmp.Or(items[i], found[key])
 		}
 	}
 	return items, offset, nil

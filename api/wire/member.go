@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // The types of the members of request bodies. Unlike Go's basic types, they distinguish a
@@ -31,8 +32,18 @@ func NameError[T string | []byte](err error, name T) error {
 	if e, ok := errors.AsType[*memberError](err); ok {
 		return Unprocessable("%s%s %s", e.before, string(name), e.after)
 	}
+	if errors.Is(err, ErrTooManyPaths) {
+		return fault.New(fault.InvalidArgument, "%s names too many fields: more than %d", string(name), MaxPaths)
+	}
 	return err
 }
+
+// MaxPaths is the number of field paths at which the decoding of a member stops. Each such member has a lower
+// limit of its own, which is checked afterwards.
+const MaxPaths = 4096
+
+// ErrTooManyPaths is the error of a member that exceeds MaxPaths. NameError adds its name.
+var ErrTooManyPaths = fault.New(fault.InvalidArgument, "too many fields are named: more than %d", MaxPaths)
 
 // ErrMissing returns the error for a required member.
 func ErrMissing(name string) error { return Unprocessable("%s is missing", name) }
@@ -170,7 +181,7 @@ func (s *Strings) UnmarshalJSON(v []byte) (err error) {
 	return err
 }
 
-// DecodeStrings decodes a string or an array of strings.
+// DecodeStrings decodes a string or an array of at most MaxPaths strings.
 func DecodeStrings(v jsontext.Value) ([]string, error) {
 	if v.Kind() == '"' {
 		return []string{string(Unquote(v))}, nil
@@ -182,6 +193,9 @@ func DecodeStrings(v jsontext.Value) ([]string, error) {
 	for element := range Elements(v) {
 		if element.Kind() != '"' {
 			return nil, &memberError{before: "each element of ", after: "must be a string, not " + Clip(element)}
+		}
+		if len(all) == MaxPaths {
+			return nil, ErrTooManyPaths
 		}
 		all = append(all, string(Unquote(element)))
 	}

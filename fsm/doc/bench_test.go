@@ -242,7 +242,7 @@ func BenchmarkRestore(b *testing.B) {
 func BenchmarkKey(b *testing.B) {
 	_, index, change := people(b, 100_000)
 	read := func() {
-		if item, err := index.Reader("people", change.Offset, change.Time).Key(context.Background(), "docidx:people:city:city77"); err != nil || item == nil {
+		if item, err := indexKey(context.Background(), index.Reader("people", change.Offset, change.Time), "docidx:people:city:city77"); err != nil || item == nil {
 			b.Fatal(item, err)
 		}
 	}

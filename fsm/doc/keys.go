@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (
@@ -80,8 +82,8 @@ func (k *Keys) Within(scope *filter.Scope) *Keys {
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
 // List returns the first keys in byte order. ok is false if there may be more in
-// further collections. The error is that of ctx.
-func (k *Keys) List(ctx context.Context, limit int) (items []*state.Item, ok bool, err error) {
+// further collections. The error is that of ctx or of room.
+func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.Item, ok bool, err error) {
 	for _, r := range k.readers {
 		base := KeyPrefix + r.name
 		after := ""
@@ -91,7 +93,7 @@ func (k *Keys) List(ctx context.Context, limit int) (items []*state.Item, ok boo
 		case k.after > base:
 			continue
 		}
-		found, err := r.terms(ctx, k.prefix[min(len(k.prefix), len(base)):], after, limit-len(items))
+		found, err := r.terms(ctx, k.prefix[min(len(k.prefix), len(base)):], after, limit-len(items), room)
 		if err != nil {
 			return nil, false, err
 		}
@@ -103,23 +105,84 @@ func (k *Keys) List(ctx context.Context, limit int) (items []*state.Item, ok boo
 	return items, !k.more, nil
 }
 
-// Key returns the item of an index key; nil = there is none. The error is that of ctx.
-func (r *Reader) Key(ctx context.Context, key string) (*state.Item, error) {
-	term, ok := strings.CutPrefix(key, KeyPrefix+r.name)
-	if !ok {
-		return nil, nil
+// Lookup returns the items of those index keys that exist in the collection, by key. The error is that of ctx
+// or of room.
+func (r *Reader) Lookup(ctx context.Context, keys []string, room *Room) (map[string]*state.Item, error) {
+	var terms []string
+	for _, key := range keys {
+		if term, ok := strings.CutPrefix(key, KeyPrefix+r.name); ok && len(key) <= maxKeyLen {
+			terms = append(terms, term)
+		}
 	}
-	found, err := r.terms(ctx, term, "", 1)
-	if err != nil || len(found) == 0 || found[0].Key() != key {
-		return nil, err
+	slices.Sort(terms)
+	terms = slices.Compact(terms)
+	ids, idStart := make([][]string, len(terms)), len(record.DocumentPrefix)+len(r.name)
+	for i, s := range r.segments {
+		rows, source := r.rows(i), r.source(i)
+		s.index.FindTerms(terms, uint32(len(rows)), source, func(term int, row uint32) bool {
+			if !rows[row].alive(r.offset, r.now) || !r.where.Match(source(row)) {
+				return ctx.Err() == nil
+			}
+			id := rows[row].item.Key()[idStart:]
+			ids[term] = append(ids[term], id)
+			return room.take(id)
+		})
+		if err := cmp.Or(ctx.Err(), room.err()); err != nil {
+			return nil, err
+		}
 	}
-	return found[0], nil
+	items := map[string]*state.Item{}
+	for i, term := range terms {
+		if key := KeyPrefix + r.name + term; ids[i] != nil {
+			items[key], ids[i] = state.Derived(key, idList(ids[i])), nil
+		}
+	}
+	return items, nil
+}
+
+// Room limits the memory that one request takes for the values of index keys. A nil Room has no limit.
+type Room struct {
+	Bytes    int64
+	used     int64
+	exceeded bool
+}
+
+// idOverhead is approximately what an id takes beside its text, while it is collected and in JSON.
+const idOverhead = 20
+
+// take counts an id, and reports whether all have fit so far.
+func (r *Room) take(id string) bool {
+	if r == nil {
+		return true
+	}
+	r.used += int64(len(id) + idOverhead)
+	r.exceeded = r.exceeded || r.used > r.Bytes
+	return !r.exceeded
+}
+
+// release undoes take for ids that are no longer needed.
+func (r *Room) release(ids []string) {
+	if r == nil {
+		return
+	}
+	for _, id := range ids {
+		r.used -= int64(len(id) + idOverhead)
+	}
+}
+
+// err returns the refusal of the request if an id did not fit.
+func (r *Room) err() error {
+	if r == nil || !r.exceeded {
+		return nil
+	}
+	return fault.New(fault.PayloadTooLarge, "the values of these %s keys need more than the %d MiB of memory "+
+		"that the node can spare: read fewer keys at a time, or use find", KeyPrefix, r.Bytes>>20)
 }
 
 // terms returns an item for each of the first terms that start with prefix, are greater
 // than after and occur in a document.
-func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]*state.Item, error) {
-	page := termPage{limit: limit}
+func (r *Reader) terms(ctx context.Context, prefix, after string, limit int, room *Room) ([]*state.Item, error) {
+	page := termPage{limit: limit, room: room}
 	longest, idStart := maxKeyLen-len(KeyPrefix)-len(r.name), len(record.DocumentPrefix)+len(r.name)
 	for i, s := range r.segments {
 		if err := ctx.Err(); err != nil {
@@ -135,6 +198,9 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]
 			}
 			return page.add(term, rows[row].item.Key()[idStart:])
 		})
+		if err := room.err(); err != nil {
+			return nil, err
+		}
 	}
 	var items []*state.Item
 	page.ids.Scan(func(term string, ids *[]string) bool {
@@ -147,15 +213,19 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]
 // termPage collects the lowest terms, with the ids of their documents.
 type termPage struct {
 	limit int
+	room  *Room
 	ids   btree.Map[string, *[]string]
 }
 
-// add adds a document with a term. It returns false if the term is too high for the page.
+// add adds a document with a term. It returns false if the term is too high for the page, or there is no room.
 func (p *termPage) add(term, id string) bool {
 	if p.ids.Len() >= p.limit {
 		if highest, _, _ := p.ids.Max(); term > highest {
 			return false
 		}
+	}
+	if !p.room.take(id) {
+		return false
 	}
 	if ids, ok := p.ids.Get(term); ok {
 		*ids = append(*ids, id)
@@ -163,7 +233,8 @@ func (p *termPage) add(term, id string) bool {
 	}
 	p.ids.Set(strings.Clone(term), &[]string{id})
 	if p.ids.Len() > p.limit {
-		p.ids.PopMax()
+		_, dropped, _ := p.ids.PopMax()
+		p.room.release(*dropped)
 	}
 	return true
 }
@@ -171,7 +242,11 @@ func (p *termPage) add(term, id string) bool {
 // idList returns {"ids":[...]} with sorted ids.
 func idList(ids []string) string {
 	slices.Sort(ids)
-	out := []byte(`{"ids":[`)
+	size := len(`{"ids":[]}`)
+	for _, id := range ids {
+		size += len(id) + len(`"",`)
+	}
+	out := append(make([]byte, 0, size), `{"ids":[`...)
 	for i, id := range slices.Compact(ids) {
 		if i > 0 {
 			out = append(out, ',')

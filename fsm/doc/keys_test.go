@@ -33,7 +33,7 @@ func FuzzKeys(f *testing.F) {
 		if span == nil {
 			return nil
 		}
-		items, whole, err := span.List(t.Context(), 100)
+		items, whole, err := span.List(t.Context(), 100, nil)
 		if err != nil || !whole {
 			t.Fatal(whole, err)
 		}

@@ -2,6 +2,7 @@ package doc_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -319,7 +320,7 @@ func (s *span) check(t *testing.T, whole bool) {
 		}
 		return
 	}
-	items, ok, err := s.keys.List(t.Context(), s.limit)
+	items, ok, err := s.keys.List(t.Context(), s.limit, nil)
 	if err != nil || whole && !ok {
 		t.Fatal(ok, err)
 	}
@@ -338,7 +339,7 @@ func (s *span) check(t *testing.T, whole bool) {
 
 func (w *world) checkKey(key string, ids []string) {
 	w.t.Helper()
-	item, err := w.index.Reader("a", w.offset, w.change.Time).Key(w.t.Context(), key)
+	item, err := indexKey(w.t.Context(), w.index.Reader("a", w.offset, w.change.Time), key)
 	if err != nil || (item != nil) != (len(ids) > 0) {
 		w.t.Fatalf("%s is %v, %v; its ids are %q", key, item, err, ids)
 	}
@@ -405,4 +406,10 @@ func TestModel(t *testing.T) {
 			}
 		})
 	}
+}
+
+// indexKey returns the item of one index key, or nil.
+func indexKey(ctx context.Context, r *doc.Reader, key string) (*state.Item, error) {
+	items, err := r.Lookup(ctx, []string{key}, nil)
+	return items[key], err
 }

@@ -89,8 +89,8 @@ func findVersion(t *testing.T, reader *doc.Reader, q *doc.Query, version string)
 		t.Errorf("version %s sorted by %q begins with %s", version, q.Sort, first)
 	}
 	key := "docidx:c:v:" + version[1:len(version)-1]
-	if item, err := reader.Key(t.Context(), key); err != nil || item == nil || len(item.Value()) != len(`{"ids":[]}`)+documents*len(`"0000",`)-1 {
-		t.Errorf("%s is %v, %v", key, item, err)
+	if items, err := reader.Lookup(t.Context(), []string{key}, nil); err != nil || items[key] == nil || len(items[key].Value()) != len(`{"ids":[]}`)+documents*len(`"0000",`)-1 {
+		t.Errorf("%s is %v, %v", key, items, err)
 	}
 }
 
@@ -108,10 +108,10 @@ func TestScanEndsWithItsContext(t *testing.T) {
 	if _, _, err := reader.Find(ctx, &doc.Query{Limit: 1}); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if _, err := reader.Key(ctx, "docidx:c:a:b"); !errors.Is(err, context.Canceled) {
+	if _, err := reader.Lookup(ctx, []string{"docidx:c:a:b"}, nil); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if _, _, err := index.Keys("", "", 1, 1, 1, state.AllKeys).List(ctx, 1); !errors.Is(err, context.Canceled) {
+	if _, _, err := index.Keys("", "", 1, 1, 1, state.AllKeys).List(ctx, 1, nil); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -53,15 +54,7 @@ const termsName = "$terms"
 // returns false if it needs neither this term nor any higher one.
 func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(term string, row uint32) bool) {
 	from = max(from, prefix)
-	termsOf := func(row uint32) iter.Seq[string] {
-		_, doc := source(row)
-		return terms(doc)
-	}
-	blocks := x.words.Blocks(x.Cache, termsName, n, func(b *text.Builder, row uint32) {
-		for term := range termsOf(row) {
-			b.AddTerm(term)
-		}
-	})
+	blocks := x.termBlocks(n, source)
 	for _, b := range blocks {
 	block:
 		for i := b.Search(from); i < b.Terms() && strings.HasPrefix(b.Term(i), prefix); i++ {
@@ -73,10 +66,49 @@ func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(t
 		}
 	}
 	for row := blocks.End(); row < n; row++ {
-		for term := range termsOf(row) {
+		_, doc := source(row)
+		for term := range terms(doc) {
 			if term >= from && strings.HasPrefix(term, prefix) {
 				visit(term, row)
 			}
 		}
 	}
+}
+
+// FindTerms calls visit for each of the first n rows that has one of the wanted terms, which must be sorted and
+// distinct. It passes the index of the term, and stops if visit returns false. A row without an index is read
+// once for all terms.
+func (x *Index) FindTerms(wanted []string, n uint32, source Source, visit func(term int, row uint32) bool) {
+	blocks := x.termBlocks(n, source)
+	for _, b := range blocks {
+		for i, term := range wanted {
+			at := b.Search(term)
+			if at == b.Terms() || b.Term(at) != term {
+				continue
+			}
+			for row := range b.Rows(at) {
+				if row < n && !visit(i, row) {
+					return
+				}
+			}
+		}
+	}
+	for row := blocks.End(); row < n; row++ {
+		_, doc := source(row)
+		for term := range terms(doc) {
+			if i, ok := slices.BinarySearch(wanted, term); ok && !visit(i, row) {
+				return
+			}
+		}
+	}
+}
+
+// termBlocks returns the index of the terms, for as many of the first n rows as the cache has room for.
+func (x *Index) termBlocks(n uint32, source Source) text.Blocks {
+	return x.words.Blocks(x.Cache, termsName, n, func(b *text.Builder, row uint32) {
+		_, doc := source(row)
+		for term := range terms(doc) {
+			b.AddTerm(term)
+		}
+	})
 }

@@ -13,10 +13,15 @@ type parser struct {
 	query       *Query
 	splitter    text.Splitter
 	index       map[pattern]int // in query.words
-	stopWords   []pattern
+	stopWords   []word          // each one once, with its count
+	stopIndex   map[pattern]int // in stopWords
 	phraseWords int
 	prefix      bool // Options.Prefix
+	limited     bool // The text is so long that maxWords applies.
 }
+
+// tooLong reports whether the text will be refused. The parser then collects no more words.
+func (p *parser) tooLong() bool { return p.limited && len(p.query.words)+p.phraseWords > maxWords }
 
 // quotes are the double quotes that keyboards produce.
 const quotes = `"“”„«»`
@@ -43,7 +48,7 @@ func (p *parser) parse(input string) (rest string) {
 			p.addWords(bare)
 		}
 		p.addPhrase(quoted, true, excluded)
-		if next, _ := utf8.DecodeRuneInString(rest); rest == "" || unicode.IsSpace(next) {
+		if next, _ := utf8.DecodeRuneInString(rest); rest == "" || unicode.IsSpace(next) || p.tooLong() {
 			return rest
 		}
 		excluded = false
@@ -70,61 +75,80 @@ func cutPart(input string) (bare, quoted, rest string) {
 	return input, "", ""
 }
 
-// patterns returns the patterns of those tokens of a text that keep selects.
-func (p *parser) patterns(input string, literal bool, keep func(*text.Token) bool) (all []pattern) {
+// patterns calls visit with the patterns of those tokens of a text that keep selects, until the text is too long.
+func (p *parser) patterns(input string, literal bool, keep func(*text.Token) bool, visit func(pattern)) {
 	for part := range strings.SplitAfterSeq(input, "*") {
-		before := len(all)
+		if part == "" || part == "*" || p.tooLong() {
+			continue
+		}
+		var held pattern // A pattern is held back until it is known whether the star follows it.
 		p.splitter.Split(part, func(t *text.Token) {
-			if keep(t) {
-				term := strings.Clone(t.Term)
-				all = append(all, pattern{term: term, folded: term[:len(t.Word)], literal: literal})
+			if !keep(t) || p.tooLong() {
+				return
 			}
+			if held.term != "" {
+				visit(held)
+			}
+			term := strings.Clone(t.Term)
+			held = pattern{term: term, folded: term[:len(t.Word)], literal: literal}
 		})
-		stem, starred := strings.CutSuffix(part, "*")
-		last, _ := utf8.DecodeLastRuneInString(stem)
-		if starred && len(all) > before && unicode.In(last, unicode.L, unicode.M, unicode.N) {
-			all[len(all)-1].prefix = true
+		if held.term != "" {
+			stem, starred := strings.CutSuffix(part, "*")
+			last, _ := utf8.DecodeLastRuneInString(stem)
+			held.prefix = starred && unicode.In(last, unicode.L, unicode.M, unicode.N)
+			visit(held)
 		}
 	}
-	return all
 }
 
 func (p *parser) addWords(input string) {
-	for _, w := range p.patterns(input, false, (*text.Token).InQuery) {
+	p.patterns(input, false, (*text.Token).InQuery, func(w pattern) {
 		p.addTyped(w)
 		if !w.prefix && p.query.language.isStopWord(w.term) {
-			p.stopWords = append(p.stopWords, w)
+			p.addStopWord(w)
 		} else {
-			p.addLoose(w)
+			p.addLoose(w, 1)
 		}
-	}
+	})
 }
 
-func (p *parser) addLoose(w pattern) {
-	i := p.add(w, 1)
+func (p *parser) addStopWord(w pattern) {
+	i, known := p.stopIndex[w]
+	if !known {
+		i, p.stopIndex[w], p.stopWords = len(p.stopWords), len(p.stopWords), append(p.stopWords, word{pattern: w})
+	}
+	p.stopWords[i].count++
+}
+
+func (p *parser) addLoose(w pattern, count int) {
+	i := p.add(w, count)
 	p.query.words[i].loose = true
 }
 
 // addPhrase adds words that must, or must not, occur in sequence. An exclusion without quotes is
 // literal only if it has several words, such as -e-mail.
 func (p *parser) addPhrase(input string, quoted, excluded bool) {
+	if input == "" {
+		return
+	}
 	ph := phrase{excluded: excluded}
-	ph.sequence = p.patterns(input, true, func(t *text.Token) bool {
-		return t.Kind == text.Whole || t.Kind == text.Cluster
+	inSequence := func(t *text.Token) bool { return t.Kind == text.Whole || t.Kind == text.Cluster }
+	p.patterns(input, true, inSequence, func(w pattern) {
+		ph.sequence = append(ph.sequence, w)
+		p.phraseWords++
 	})
 	count := 1
 	if excluded {
 		count = 0
 	}
-	for _, w := range p.patterns(input, quoted || len(ph.sequence) > 1, (*text.Token).InQuery) {
+	p.patterns(input, quoted || len(ph.sequence) > 1, (*text.Token).InQuery, func(w pattern) {
 		ph.words = append(ph.words, p.add(w, count))
 		if !excluded {
 			p.addTyped(w)
 		}
-	}
+	})
 	if len(ph.words) > 0 {
 		p.query.phrases = append(p.query.phrases, ph)
-		p.phraseWords += len(ph.sequence)
 	}
 }
 

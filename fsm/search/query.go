@@ -86,7 +86,10 @@ func (q *Query) Ranks() bool { return q.ranks }
 // also stands for the words that begin so. Everything else, such as a quote without its partner,
 // separates words.
 func Parse(input string, options Options) (*Query, error) {
-	p := parser{query: &Query{all: options.All, maxRead: maxRead}, index: map[pattern]int{}, prefix: options.Prefix}
+	p := parser{
+		query: &Query{all: options.All, maxRead: maxRead}, index: map[pattern]int{}, stopIndex: map[pattern]int{},
+		prefix: options.Prefix, limited: len(input) > maxTextBytes,
+	}
 	var err error
 	if p.query.language, err = languageNamed(options.Language); err != nil {
 		return nil, err
@@ -96,14 +99,14 @@ func Parse(input string, options Options) (*Query, error) {
 	}
 	for rest := input; rest != ""; {
 		rest = p.parse(rest)
-		if len(input) > maxTextBytes && len(p.query.words)+p.phraseWords > maxWords {
+		if p.tooLong() {
 			return nil, invalid("text is too long: beyond %d bytes it may have %d different words",
 				maxTextBytes, maxWords)
 		}
 	}
 	if !p.query.ranks { // "to be or not to be"
 		for _, stop := range p.stopWords {
-			p.addLoose(stop)
+			p.addLoose(stop.pattern, stop.count)
 		}
 	}
 	p.linkTyped()
