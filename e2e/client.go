@@ -264,7 +264,7 @@ func (c *Client) Cluster(ctx context.Context) (ClusterView, error) {
 
 // Ready reports whether /readyz responds with 200, and returns the body.
 func (c *Client) Ready(ctx context.Context) (bool, string) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"/readyz", nil)
 	if err != nil {

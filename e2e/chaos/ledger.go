@@ -65,6 +65,9 @@ func (w *worker) slowStatements() []object {
 		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
 		return []object{{"sql": sql, "params": []any{5_000 + w.random.IntN(55_000)}}}
 	}
+	if w.random.IntN(4) == 0 {
+		return []object{{"sql": "CREATE INDEX passing ON accounts (list)"}, {"sql": "DROP INDEX passing"}}
+	}
 	return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": "DROP TABLE scratch"}}
 }
 
@@ -133,6 +136,9 @@ func (w *worker) send(ctx context.Context, path string, body object, out any) (u
 // request sends a request to one node after the other, with the same idempotency key.
 func (w *worker) request(ctx context.Context, method, path string, body, out any) (uint64, check.Outcome, error) {
 	header := w.keyHeader(out)
+	if w.random.IntN(3) == 0 {
+		header.Set("Kiss-Statement-Timeout", "600000")
+	}
 	return retry(ctx, func(ctx context.Context) (uint64, error) {
 		c := w.nextNode()
 		c.Header = header
@@ -160,6 +166,8 @@ func retry(
 		switch {
 		case err == nil:
 			return offset, check.Done, nil
+		case wasAborted(err): // the idempotency key has stored that refusal
+			return 0, check.Never, err
 		case !transient(err):
 			return offset, check.Refused, err
 		case !errors.As(err, &failure) || failure.Status == http.StatusGatewayTimeout:
