@@ -18,6 +18,7 @@ func TestLongMembers(t *testing.T) {
 	for i := 0; different.Len() < size; i++ {
 		fmt.Fprintf(&different, "%x,", i)
 	}
+	object := `{"` + strings.ReplaceAll(different.String()[:size/2], ",", `":1,"`) + `z":1}`
 	paths := "[" + fill(`"",`) + `""]`
 	for name, c := range map[string]struct{ path, members, want string }{
 		"phrase":          {"doc/c/search", `"text":"«` + fill("a ") + `»"`, "text is too long"},
@@ -32,6 +33,7 @@ func TestLongMembers(t *testing.T) {
 		"sort":            {"doc/c/find", `"sort":` + paths, "sort names too many"},
 		"fields":          {"doc/c/find", `"fields":` + paths, "fields names too many"},
 		"unset":           {"doc/c/update", `"filter":{"a":1},"unset":` + paths, "unset names too many"},
+		"set":             {"doc/c/update", `"filter":{"a":1},"set":` + object, "at most 1024"},
 		"params":          {"sql/query", `"sql":"SELECT ?","params":[` + fill("0,") + "0]", "at most 32766 parameters"},
 	} {
 		var before, after runtime.MemStats

@@ -61,6 +61,9 @@ func ParseUpdate(r *record.DocUpdate, format uint64, now int64) (u *Update, err 
 			return nil, err
 		}
 	}
+	if n := countMembers(r.Set) + len(r.Unset) + countMembers(r.Add); n > maxEdits {
+		return nil, invalid("the update changes %d fields, at most %d are allowed", n, maxEdits)
+	}
 	times.literals = true
 	for s := (scanner{text: string(r.Set)}); s.next(); {
 		path, value := s.name(), s.value()
@@ -83,13 +86,19 @@ func ParseUpdate(r *record.DocUpdate, format uint64, now int64) (u *Update, err 
 	return u, cmp.Or(times.err, u.checkEdits())
 }
 
+// countMembers returns the number of members of a compact object, which may be nil.
+func countMembers(object []byte) (n int) {
+	for s := (scanner{text: string(object)}); s.next(); n++ {
+		s.name()
+		s.value()
+	}
+	return n
+}
+
 // checkEdits refuses invalid paths and those that overlap, and sets their rest.
 func (u *Update) checkEdits() error {
-	switch n := len(u.edits); {
-	case n == 0:
+	if len(u.edits) == 0 {
 		return invalid("the update changes nothing: it needs set, unset or add")
-	case n > maxEdits:
-		return invalid("the update changes %d fields, at most %d are allowed", n, maxEdits)
 	}
 	paths := make([]string, len(u.edits))
 	for i := range u.edits {
