@@ -127,9 +127,13 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 	for start := time.Now(); ; {
 		e, healthy := k.pick(k.destination())
 		k.attempts++
+		sent := time.Now()
 		err := attempt(e)
 		if err == nil {
 			return nil
+		}
+		if k.request.sql.wasRunning(k.attempts, sent, err) {
+			start = time.Now()
 		}
 		if err := k.request.sql.repair(ctx, err); err != nil {
 			return k.finalError(ctx, err)

@@ -122,13 +122,14 @@ type Client struct {
 	key     string    // idempotency key of writes; empty = generate one for each
 	tx      *SQLTx    // the transaction that SQL belongs to; nil = none
 
-	linearizable bool
-	local        bool
-	minOffset    uint64
-	arrays       bool           // SQL rows are arrays
-	busyTimeout  *time.Duration // nil = none
-	alone        bool           // calls share no requests
-	tentative    bool           // the caller has a fallback, so ErrOverloaded is final
+	linearizable     bool
+	local            bool
+	minOffset        uint64
+	arrays           bool           // SQL rows are arrays
+	busyTimeout      *time.Duration // nil = none
+	statementTimeout time.Duration  // 0 = none
+	alone            bool           // calls share no requests
+	tentative        bool           // the caller has a fallback, so ErrOverloaded is final
 }
 
 // core is the state shared by a client and those derived from it.

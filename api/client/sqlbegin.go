@@ -82,6 +82,9 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	}
 	var begun struct{ Transaction string }
 	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
+	if r.sql.timeout <= transactionLifetime {
+		r.sql.timeout = 0 // It would shorten the life of the transaction.
+	}
 	r.sql.announcesDrafts = !c.core.cfg.NoDrafts
 	if err := c.do(ctx, r, &begun); err != nil {
 		return nil, err

@@ -16,7 +16,8 @@ const sqliteBusy = "SQLITE_BUSY"
 const draftsMark = "0"
 
 // WithBusyTimeout returns a client whose SQL waits at most so long for the write lock. After that, the error
-// is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait in any case.
+// is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait too, unless
+// there is a statement timeout.
 func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 	s := *c
 	s.busyTimeout = new(max(timeout, 0))
@@ -26,6 +27,7 @@ func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 // An sqlCall is what the attempts of an SQL request differ in. A nil one has no effect.
 type sqlCall struct {
 	busyTimeout *time.Duration // nil = none
+	timeout     time.Duration  // of the statement; 0 = none
 	began       time.Time
 
 	announcesDrafts bool // is for a begin
@@ -37,7 +39,7 @@ type sqlCall struct {
 }
 
 func (c *Client) newSQLCall() *sqlCall {
-	return &sqlCall{busyTimeout: c.busyTimeout, began: time.Now()}
+	return &sqlCall{busyTimeout: c.busyTimeout, timeout: c.statementTimeout, began: time.Now()}
 }
 
 // addHeaders adds the headers of an attempt. Only the first may be a draft: the log must decide between
@@ -48,6 +50,9 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	}
 	if s.busyTimeout != nil {
 		header["Kiss-Busy-Timeout"] = []string{strconv.FormatInt(s.busyLeft().Milliseconds(), 10)}
+	}
+	if s.timeout > 0 {
+		header["Kiss-Statement-Timeout"] = []string{strconv.FormatInt(max(s.timeout.Milliseconds(), 1), 10)}
 	}
 	if s.after != "" {
 		header["Kiss-Step"] = []string{s.after}
@@ -112,7 +117,7 @@ func (j *journal) redo(ctx context.Context, c *Client) error {
 	for _, d := range j.drafts {
 		r := &request{
 			kind: write, method: http.MethodPost, path: "/v1/sql/redo", body: d.body,
-			sql: &sqlCall{after: d.position},
+			sql: &sqlCall{after: d.position, timeout: c.statementTimeout, began: time.Now()},
 		}
 		if err := c.do(ctx, r, nil); errors.Is(err, ErrTransactionEnded) {
 			return nil

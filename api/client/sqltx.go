@@ -42,7 +42,7 @@ type SQLTxOptions struct {
 
 	// KeepAlive sends statements in the background until Commit or Rollback, so that
 	// Timeout only ends the transaction of a program that has died or is cut off. No
-	// transaction lasts longer than five minutes.
+	// transaction lasts longer than five minutes, except with [Client.WithStatementTimeout].
 	KeepAlive bool
 }
 
@@ -111,6 +111,7 @@ func (tx *SQLTx) Ping(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.sql.timeout = 0 // A ping must neither time out behind a statement nor extend the lifetime.
 	if err := tx.c.do(ctx, r, nil); !errors.Is(err, ErrSQLite) {
 		return err
 	}
@@ -212,6 +213,7 @@ func (tx *SQLTx) Commit(ctx context.Context) error {
 		tx.commitKey = tx.c.core.newKey()
 	}
 	r := tx.end("/v1/sql/commit")
+	r.sql.timeout, r.sql.began = tx.c.statementTimeout, time.Now()
 	err := tx.inTurn(ctx, r, func() error { return tx.c.WithKey(tx.commitKey).do(ctx, r, nil) })
 	if err == nil {
 		tx.ended.Store(true)

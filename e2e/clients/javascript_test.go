@@ -30,6 +30,15 @@ func TestJavaScriptLatency(t *testing.T) {
 	}
 }
 
+// TestJavaScriptPatience checks the headers and the retries of long statements.
+func TestJavaScriptPatience(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/patience.test.js").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func needNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")

@@ -91,6 +91,18 @@ func TestAbandonedBegin(t *testing.T) {
 	}
 }
 
+func TestStatementTimeout(t *testing.T) {
+	db := openDB(t, serve(t)+"?statement_timeout=20")
+	const endless = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT max(i) FROM n"
+	_, errExec := db.ExecContext(t.Context(), "CREATE TABLE t AS "+endless)
+	for _, err := range []error{errExec, db.QueryRowContext(t.Context(), endless).Scan(new(int))} {
+		late, ok := errors.AsType[*sqldriver.Error](err)
+		if !ok || late.ExtendedCode != 9 || !strings.Contains(err.Error(), "not finished within") {
+			t.Errorf("got %v, want SQLITE_INTERRUPT", err)
+		}
+	}
+}
+
 func TestBusyTimeout(t *testing.T) {
 	url := serve(t)
 	holder, db := connect(t, openDB(t, url)), openDB(t, url+"?busy_timeout=20")

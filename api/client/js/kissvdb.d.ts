@@ -493,6 +493,10 @@ export class KissVDB {
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
+    /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
+     *  was one. It needs the API key. It is not repeated after a lost response, because it could end the next statement.
+     *  @returns {Promise<boolean>} */
+    abortSQL(): Promise<boolean>;
     /**
      * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
      * `work` throws:
@@ -779,6 +783,12 @@ export type Options = {
      */
     retry_ms?: number | undefined;
     /**
+     * how long each SQL request may run, in place of the nodes' limits on steps,
+     * growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
+     * is lost during the statement
+     */
+    statement_timeout_ms?: number | undefined;
+    /**
      * retry even before any node has been reached, for a cluster that is still
      * starting; by default, calls fail as soon as every endpoint has failed
      */
@@ -849,6 +859,10 @@ export type Call = {
      * the caller has a fallback, so `overloaded` is final
      */
     tentative?: boolean | undefined;
+    /**
+     * it is not repeated after an attempt that may have taken effect
+     */
+    once?: boolean | undefined;
     /**
      * numbers the requests of one write from 0, so that each has its own idempotency key
      */

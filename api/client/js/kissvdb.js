@@ -647,12 +647,53 @@ function refusalOfGroup(error) {
   return !error.retryable || error.code === 'insufficient_storage' ? error : undefined;
 }
 
+// How long a call is retried, and how long its SQL may run.
+
+/** The longest statement timeout that the nodes accept. All times are in ms. */
+const MAX_STATEMENT_TIMEOUT = 604_800_000;
+/** How long a transaction may last, unless its begin has a statement timeout. */
+const TRANSACTION_LIFETIME = 300_000;
+/** How many statement timeouts a node may need: one for the write lock, one to run, and two for slower members. */
+const TIMEOUTS_PER_CALL = 4;
+/** The duration after which an attempt is taken to have waited for its statement. */
+const LONG_ATTEMPT = 1_000;
+
+/** Throws unless the nodes accept a statement timeout. */
+function checkStatementTimeout(ms = 0) {
+  if (Number.isInteger(ms) && ms >= 0 && ms <= MAX_STATEMENT_TIMEOUT) return;
+  throw invalid(`statement_timeout_ms must be a whole number from 0 to ${MAX_STATEMENT_TIMEOUT}`);
+}
+
+/** Returns the statement timeout for a request, or 0. A begin gets none that would shorten its transaction.
+ *  @type {(path: string, ms?: number) => number} */
+function statementTimeout(path, ms = 0) {
+  if (path === '/v1/sql/begin') return ms > TRANSACTION_LIFETIME ? ms : 0;
+  return ms > 0 && /^\/v1\/sql\/(exec|query|commit|redo)$/.test(path) ? ms : 0;
+}
+
+/** Keeps the deadline for the retries of one call. */
+class Patience {
+  constructor(retry_ms = Infinity, statement_timeout_ms = 0) {
+    this.retry_ms = retry_ms;
+    /** When the last attempt was sent. */
+    this.sent = Date.now();
+    this.deadline = this.sent + retry_ms;
+    this.renewableUntil = this.sent + TIMEOUTS_PER_CALL * statement_timeout_ms;
+  }
+
+  /** Starts the time for retries again, if the attempt that has just failed may have waited for a long statement. */
+  renew() {
+    const now = Date.now();
+    if (now - this.sent >= LONG_ATTEMPT && now <= this.renewableUntil) this.deadline = now + this.retry_ms;
+  }
+}
+
 // Checks of arguments, before anything is sent.
 
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'combine', 'drafts', 'parse'],
+    'learn', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -898,6 +939,9 @@ const INCONCLUSIVE = [
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {number} [statement_timeout_ms] how long each SQL request may run, in place of the nodes' limits on steps,
+ *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
+ *   is lost during the statement
  * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
  *   starting; by default, calls fail as soon as every endpoint has failed
  * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
@@ -926,6 +970,7 @@ const INCONCLUSIVE = [
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  * @property {Step} [step] of a request in an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
@@ -1002,7 +1047,8 @@ class Caller {
    *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
   async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms);
+    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // the credential of the last attempt, once the write may have taken effect
@@ -1019,8 +1065,10 @@ class Caller {
       if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
       if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
+      if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
+      patience.sent = Date.now();
       const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal, node);
+      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
@@ -1102,10 +1150,10 @@ class Caller {
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * Its result tells whether a write may have taken effect.
    * @param {boolean} [writes]
-   * @param {number} [deadline]
+   * @param {Patience} [patience]
    * @param {Call} [call]
    */
-  retryPolicy(writes = false, deadline = Infinity, call = {}) {
+  retryPolicy(writes = false, patience = new Patience(), call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -1120,6 +1168,8 @@ class Caller {
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
+      const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
+      if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await this.nodes.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
@@ -1128,8 +1178,8 @@ class Caller {
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
-      const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) {
+      const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
         await sleep(backoff, signal);
         return unknown;
       }
@@ -3140,6 +3190,7 @@ export class KissVDB {
    */
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
+    checkStatementTimeout(options?.statement_timeout_ms);
     this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
   }
 
@@ -3296,6 +3347,11 @@ export class KissVDB {
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
 
+  /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
+   *  was one. It needs the API key. It is not repeated after a lost response, because it could end the next statement.
+   *  @returns {Promise<boolean>} */
+  async abortSQL() { return (await this.call('POST', '/v1/sql/abort', { once: true })).aborted; }
+
   /**
    * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
    * `work` throws:
@@ -3430,4 +3486,4 @@ export class KissVDB {
   }
 }
 
-refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1, abortSQL: 0 });

@@ -9,12 +9,13 @@
 //
 // The data source name is a list of URLs of nodes, followed by options:
 //
-//	api_key      the API key, or a token
-//	tls_ca       a PEM file with the authorities to trust for https
-//	consistency  linearizable (default), or local: a pool reads at least its own writes
-//	tx_mode      immediate (default) or deferred: when a sql.Tx takes the write lock
-//	busy_timeout how many milliseconds to wait for that lock; also a PRAGMA
-//	drafts       true (default), or false: each statement of a transaction goes through the log
+//	api_key            the API key, or a token
+//	tls_ca             a PEM file with the authorities to trust for https
+//	consistency        linearizable (default), or local: a pool reads at least its own writes
+//	tx_mode            immediate (default) or deferred: when a sql.Tx takes the write lock
+//	busy_timeout       how many milliseconds to wait for that lock; also a PRAGMA
+//	statement_timeout  how many milliseconds a statement may run, in place of the usual limits
+//	drafts             true (default), or false: each statement of a transaction goes through the log
 //
 // The options of mattn/go-sqlite3 and modernc.org/sqlite, such as _fk=1, are accepted unless
 // they ask for a behavior that KissVDB does not have. For other settings,
@@ -92,6 +93,7 @@ func openConnector(name string) (*connector, error) {
 	if err != nil {
 		return nil, err
 	}
+	c = c.WithStatementTimeout(source.statementTimeout)
 	if !source.local {
 		c = c.Linearizable()
 	}

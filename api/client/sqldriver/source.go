@@ -19,10 +19,11 @@ import (
 
 // source is a parsed data source name.
 type source struct {
-	config      client.Config
-	local       bool
-	busyTimeout *time.Duration // nil = none
-	txMode      client.SQLMode
+	config           client.Config
+	local            bool
+	busyTimeout      *time.Duration // nil = none
+	statementTimeout time.Duration  // 0 = none
+	txMode           client.SQLMode
 }
 
 // parseSource parses a data source name. Its errors do not show the API key.
@@ -73,6 +74,12 @@ func (s *source) set(key, value string) error {
 			return errors.New("it must be a number of milliseconds")
 		}
 		s.busyTimeout = new(time.Duration(ms) * time.Millisecond)
+	case "statement_timeout":
+		ms, err := strconv.ParseUint(value, 10, 31)
+		s.statementTimeout = time.Duration(ms) * time.Millisecond
+		if err != nil || s.statementTimeout > client.MaxStatementTimeout {
+			return errors.New("it must be a number of milliseconds, up to a week")
+		}
 	case "drafts":
 		drafts, err := strconv.ParseBool(value)
 		if err != nil {
@@ -129,7 +136,7 @@ func (s *source) setSQLiteOption(key, value string) error {
 	case strings.HasPrefix(key, "_"):
 		return s.setPragma(cmp.Or(pragmaAliases[key], key[1:]), value)
 	}
-	return errors.New("the options are api_key, tls_ca, consistency, tx_mode, busy_timeout and drafts")
+	return errors.New("the options are api_key, tls_ca, consistency, tx_mode, busy_timeout, statement_timeout and drafts")
 }
 
 // setPragma applies a pragma to all connections.

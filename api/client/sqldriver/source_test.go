@@ -32,7 +32,7 @@ func TestOptionsThatChangeResults(t *testing.T) {
 		"mode=ro", "mode=memory", "immutable=1", "vfs=memdb", "_fk=0", "_fk", "_defer_fk=1", "_query_only=1", "_cslike=1",
 		"_rt=1", "_secure_delete=FAST", "_loc=auto", "_time_integer_format=unix", "_txlock=read", "_timeout=5s", "_fkk=1",
 		"_auth_pass=SECRET", "_pragma=key('SECRET')", "_pragma=", "_pragma=foreign_keys(0)", "_pragma=user_version(3)",
-		"_pragma=synchronous(1);PRAGMA query_only(1)",
+		"_pragma=synchronous(1);PRAGMA query_only(1)", "statement_timeout=1h", "statement_timeout=604800001",
 	} {
 		name, _, _ := strings.Cut(option, "=")
 		_, err := parseSource("http://a?" + option)

@@ -5,6 +5,7 @@ import { Combiners, combine } from './combine.js';
 import { sameBearer } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
+import { Patience, statementTimeout } from './patience.js';
 import { Strays, targetsOf } from './strays.js';
 import { uuid } from './uuid.js';
 import { sleep } from './wait.js';
@@ -41,6 +42,9 @@ const INCONCLUSIVE = [
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {number} [statement_timeout_ms] how long each SQL request may run, in place of the nodes' limits on steps,
+ *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
+ *   is lost during the statement
  * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
  *   starting; by default, calls fail as soon as every endpoint has failed
  * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
@@ -69,6 +73,7 @@ const INCONCLUSIVE = [
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  * @property {Step} [step] of a request in an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
@@ -145,7 +150,8 @@ export class Caller {
    *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
   async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call);
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms);
+    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // the credential of the last attempt, once the write may have taken effect
@@ -162,8 +168,10 @@ export class Caller {
       if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be a draft: the log must decide between it and a later one.
       if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
+      if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
+      patience.sent = Date.now();
       const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal, node);
+      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
@@ -245,10 +253,10 @@ export class Caller {
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * Its result tells whether a write may have taken effect.
    * @param {boolean} [writes]
-   * @param {number} [deadline]
+   * @param {Patience} [patience]
    * @param {Call} [call]
    */
-  retryPolicy(writes = false, deadline = Infinity, call = {}) {
+  retryPolicy(writes = false, patience = new Patience(), call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -263,6 +271,8 @@ export class Caller {
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
+      const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
+      if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await this.nodes.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
@@ -271,8 +281,8 @@ export class Caller {
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
-      const final = full || neverReached || (call.tentative && !unknown && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) {
+      const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
         await sleep(backoff, signal);
         return unknown;
       }

@@ -10,6 +10,7 @@ import { CLAIMS } from './job.js';
 import { parseIntegers } from './json.js';
 import { Lock, MIN_LEASE } from './lock.js';
 import { Nodes } from './nodes.js';
+import { checkStatementTimeout } from './patience.js';
 import { Queue } from './queue.js';
 import { EXACT, SQL, Transaction, decodeRows, expectsRows } from './sql.js';
 import { MAX_PAGE, update } from './state.js';
@@ -52,6 +53,7 @@ export class KissVDB {
    */
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
+    checkStatementTimeout(options?.statement_timeout_ms);
     this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
   }
 
@@ -208,6 +210,11 @@ export class KissVDB {
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
 
+  /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
+   *  was one. It needs the API key. It is not repeated after a lost response, because it could end the next statement.
+   *  @returns {Promise<boolean>} */
+  async abortSQL() { return (await this.call('POST', '/v1/sql/abort', { once: true })).aborted; }
+
   /**
    * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
    * `work` throws:
@@ -342,4 +349,4 @@ export class KissVDB {
   }
 }
 
-refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1, abortSQL: 0 });

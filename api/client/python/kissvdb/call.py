@@ -50,6 +50,8 @@ MIN_BACKOFF, MAX_BACKOFF = 0.01, 1.0  # between attempts; doubled each time
 STALE_WAIT_MS = 1000  # how long a node may take to catch up before the read moves to another
 DISK_FULL_ATTEMPTS = 4  # on a full disk, since the leader may hand over to a node with space
 MIN_CONTACT_ATTEMPTS = 3  # if no node was ever reached, unless connecting times out
+TIMEOUTS_PER_CALL = 4  # statement timeouts: for the write lock, to run, and two for slower members
+LONG_ATTEMPT = 1.0  # after which an attempt is taken to have waited for its statement
 FOREVER = float("inf")
 
 NOT_A_NODE = "not_kissvdb"  # the code of a response that no node would send
@@ -123,6 +125,7 @@ class Options:
     combine: bool = True
     drafts: bool = True
     in_transaction: bool = False
+    statement_timeout: float = 0  #: in seconds; 0 = none
     # Only calls with the same options share requests: `replace` creates other combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
@@ -150,6 +153,9 @@ class Call:
         self.attempts = 0
         self.offset = 0  #: of the last response
         self.deadline = time.monotonic() + options.timeout
+        self._statement_timeout = request.statement_timeout(options.statement_timeout)
+        # The deadline limits the retries. A pending attempt may go on until this time.
+        self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
         self._key = options.key or new_key(core.skew)
         self._credential = ""  # of the last attempt
         self._rekeyed = False
@@ -180,17 +186,31 @@ class Call:
     def repetition(self, timeout: float) -> Call:
         """Return a call with the same idempotency key and credential, which any thread may run."""
         options = replace(self.options, timeout=timeout, key=self._key, api_key=self._credential)
-        return Call(self.core, options, self.request)
+        return Call(self.core, replace(options, statement_timeout=0), self.request)
 
     async def _retry(self, attempt: Callable[[Endpoint], Awaitable[T]]) -> T:
         while True:
             e, healthy = self.pick(self._destination())
+            sent = time.monotonic()
             try:
                 return await attempt(e)
             except (Error, OSError) as error:
+                self._renew_deadline(sent, error)
                 failure = await self._repair(error)
                 delay = self.retry_delay(e, healthy, failure) if failure else 0
             await self.core.net.sleep(delay)
+
+    def _renew_deadline(self, sent: float, error: Union[Error, OSError]) -> None:
+        """Start the time for retries again, if an attempt may have waited for a long statement.
+
+        Attempts that find the cluster unavailable do not count, so an outage ends the call.
+        """
+        now = time.monotonic()
+        if not self._statement_timeout or now - sent < LONG_ATTEMPT:
+            return
+        unready = isinstance(error, Error) and error.code in ("no_leader", "stale_read")
+        if self.attempts == 1 or not (unready or isinstance(error, NotConnected)):
+            self.deadline = min(now + self.options.timeout, self._last_deadline)
 
     async def _repair(self, error: Union[Error, OSError]) -> Union[Error, OSError, None]:
         """Send the drafts of a transaction if a node misses them. Return the error that remains."""
@@ -213,7 +233,8 @@ class Call:
     async def _open(self, e: Endpoint) -> Response:
         interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
         probed = None if self.options.only else e
-        self._watchdog = Watchdog(self.core, probed, self.deadline, interval)
+        deadline = self._last_deadline if self._statement_timeout else self.deadline
+        self._watchdog = Watchdog(self.core, probed, deadline, interval)
         request, headers = self._with_consistency(), self._attempt_headers()
         fresh = self.options.credential()
         if not self._unknown or bearer(fresh) == bearer(self._credential):
@@ -263,6 +284,8 @@ class Call:
 
     def _attempt_headers(self) -> Dict[str, str]:
         headers = self.request.sql.headers(self.attempts) if self.request.sql else {}
+        if self._statement_timeout:
+            headers["Kiss-Statement-Timeout"] = str(max(round(self._statement_timeout * 1000), 1))
         if self.request.kind is Kind.WRITE:
             headers["Idempotency-Key"] = self._key
         if self.request.kind is Kind.READ and self.options.required_offset():

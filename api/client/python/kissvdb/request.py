@@ -10,6 +10,10 @@ from urllib.parse import quote
 
 from .errors import Error, InvalidRequest
 
+MAX_STATEMENT_TIMEOUT = 7 * 24 * 3600.0
+TRANSACTION_LIFETIME = 300.0  # unless its begin has a statement timeout
+_RUNS_SQL = {"/v1/sql/exec", "/v1/sql/query", "/v1/sql/commit", "/v1/sql/redo"}
+
 
 class Kind(Enum):
     """How a request that got no response may be retried."""
@@ -66,6 +70,11 @@ class Request:
     sql: Optional[SQLCall] = None
     #: lets it share a request: the key that it reads, or its operation without the body
     shares: Union[str, Mapping[str, Any], None] = None
+
+    def statement_timeout(self, wanted: float) -> float:
+        """Return the timeout to send, or 0. A begin gets none that shortens its transaction."""
+        extends = self.path == "/v1/sql/begin" and wanted > TRANSACTION_LIFETIME
+        return wanted if extends or self.path in _RUNS_SQL else 0
 
 
 def read_request(at: str, body: Optional[bytes] = None, **query: Any) -> Request:

@@ -13,7 +13,7 @@ from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .journal import DRAFTS_MARK, Journal
 from .models import TTL, encode, milliseconds, omit_none
 from .process import CannotStart
-from .request import Request, SQLCall, read_request, write_request
+from .request import TRANSACTION_LIFETIME, Request, SQLCall, read_request, write_request
 
 ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
 MIN_ROLLBACK_TIMEOUT = 1.0  # however short that of the client is
@@ -103,8 +103,13 @@ class TransactionStatements(Statements):
         request = read_request("/v1/sql/query", encode(body))
         if self._mode == "deferred":  # a query would fix its snapshot; this is refused
             request = _write_request("exec", {**body, "sql": 'RELEASE "keep alive"'})
+        # A ping must neither time out behind a statement nor extend the lifetime.
         with suppress(Error):
-            await Call(self._core, self._options, request).read()
+            await Call(self._core, replace(self._options, statement_timeout=0), request).read()
+
+    def lifetime(self) -> float:
+        """Return for how many seconds after its begin the transaction is worth keeping alive."""
+        return TRANSACTION_LIFETIME + self._options.statement_timeout
 
     async def execute(self, body: Mapping[str, Any]) -> Any:
         self._unanswered += 1

@@ -27,6 +27,7 @@ _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
     "timeout": float,
     "transaction_timeout": float,
     "busy_timeout": int,
+    "statement_timeout": int,
     "consistency": str,
     "drafts": util.asbool,
     "check_same_thread": util.asbool,

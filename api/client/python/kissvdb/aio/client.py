@@ -51,10 +51,20 @@ from ..models import (
     read_result,
     read_row,
     read_rows,
+    seconds,
     statement,
 )
 from ..nodes import Endpoint
-from ..request import Kind, Request, get_request, item_request, path, read_request, write_request
+from ..request import (
+    MAX_STATEMENT_TIMEOUT,
+    Kind,
+    Request,
+    get_request,
+    item_request,
+    path,
+    read_request,
+    write_request,
+)
 from ..sql import Statements
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
@@ -138,6 +148,7 @@ class AsyncClient(AsyncCaller):
         key: Optional[str] = None,
         node: Optional[str] = None,
         api_key: Union[str, Callable[[], str]] = _SAME_KEY,
+        statement_timeout: Optional[TTL] = None,
     ) -> AsyncClient:
         """Return a client with different options that shares this one's connections.
 
@@ -154,6 +165,11 @@ class AsyncClient(AsyncCaller):
         `node` is the URL to which all requests are sent, without failover.
 
         `api_key` replaces the API key, token or token function. An empty string means none.
+
+        `statement_timeout` is how many seconds each SQL request may run, in place of the nodes'
+        limits on steps, growth and time; 0 restores those. Above five minutes, it is also the
+        lifetime of an SQL transaction. `timeout` then limits only the retries, and starts again
+        when a node is lost during the statement.
         """
         if consistency not in (None, "session", "linearizable", "local"):
             raise ValueError(f"consistency is session, linearizable or local, not {consistency!r}")
@@ -164,6 +180,10 @@ class AsyncClient(AsyncCaller):
         changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
+        if statement_timeout is not None:
+            changes["statement_timeout"] = seconds(statement_timeout)
+            if not 0 <= changes["statement_timeout"] <= MAX_STATEMENT_TIMEOUT:
+                raise ValueError("statement_timeout cannot be negative or longer than a week")
         if isinstance(api_key, str) or callable(api_key):
             changes["api_key"] = api_key
         elif api_key is not _SAME_KEY:
@@ -375,6 +395,15 @@ class AsyncClient(AsyncCaller):
         body = encode({**statement(text, params), "script": True})
         response = await self._do(write_request("POST", "/v1/sql/exec", body))
         return int(response["rows_affected"])
+
+    async def abort_sql(self) -> bool:
+        """End the statement or the transaction that holds the SQL write lock, without an effect.
+
+        Return whether there was one. It needs the API key. It is not repeated after a lost
+        response, because it could then end the next statement.
+        """
+        response = await self._do(Request("POST", "/v1/sql/abort", kind=Kind.MANAGE))
+        return bool(response["aborted"])
 
     # Transactions
 

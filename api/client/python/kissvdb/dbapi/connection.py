@@ -43,6 +43,7 @@ class Connection:
         timeout: Optional[float] = None,
         transaction_timeout: Optional[TTL] = None,
         busy_timeout: Optional[int] = None,
+        statement_timeout: Optional[int] = None,
         consistency: str = "linearizable",
         drafts: bool = True,
         detect_types: int = 0,
@@ -60,6 +61,8 @@ class Connection:
         milliseconds. `consistency` is that of `Client.using`; by default a query sees the commits
         of all connections. `drafts=False` is that of `Client`, for this connection. The rest are
         those of sqlite3; the last two have no effect.
+
+        `statement_timeout` is that of `Client.using`, but in milliseconds.
         """
         if not isinstance(api_key, str) and not callable(api_key):
             raise TypeError("the second argument is the API key; pass the others by name")
@@ -70,6 +73,8 @@ class Connection:
         shared = isinstance(endpoints, Client)
         client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
         client = client.using(timeout=timeout, consistency=consistency)
+        if statement_timeout is not None:
+            client = client.using(statement_timeout=statement_timeout / 1000)
         if api_key:
             client = client.using(api_key=api_key)
         self.row_factory: Optional[RowFactory] = None

@@ -13,7 +13,6 @@ from ..sql import TransactionStatements
 from ..transport import run
 
 DEFAULT_TIMEOUT = 5.0  # of a transaction, on the nodes
-MAX_LIFETIME = 300.0
 PINGS_PER_TIMEOUT = 8
 
 
@@ -21,7 +20,7 @@ def keep_alive(
     transaction: TransactionStatements, timeout: Optional[TTL], busy: Callable[[], bool]
 ) -> threading.Event:
     """Ping a transaction whenever `busy` returns true, until the returned event is set."""
-    ended, deadline = threading.Event(), time.monotonic() + MAX_LIFETIME
+    ended, deadline = threading.Event(), time.monotonic() + transaction.lifetime()
     interval = (DEFAULT_TIMEOUT if timeout is None else seconds(timeout)) / PINGS_PER_TIMEOUT
 
     def keep() -> None:
