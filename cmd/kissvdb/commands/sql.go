@@ -8,6 +8,7 @@ import (
 	"iter"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -15,8 +16,10 @@ import (
 
 // SQL runs SQL.
 type SQL struct {
-	Statement string `arg:"" optional:"" help:"What to run. Several statements are one transaction. Without it, the standard input is run; if that is a terminal, a shell begins."`
-	Params    string `placeholder:"JSON" help:"Values of the parameters: an array for ?, or an object for :name."`
+	Statement string         `arg:"" optional:"" help:"What to run. Several statements are one transaction. Without it, the standard input is run; if that is a terminal, a shell begins."`
+	Params    string         `placeholder:"JSON" help:"Values of the parameters: an array for ?, or an object for :name."`
+	Timeout   *time.Duration `placeholder:"DURATION" help:"Let each statement or script run this long, such as 90s or 2h, in place of the usual limits on steps, growth and time."`
+	Abort     bool           `help:"End the statement or the transaction that holds the write lock. It then has no effect."`
 	Reading
 }
 
@@ -25,11 +28,21 @@ func (*SQL) Help() string {
 	return "Examples:\n\n" +
 		"  kissvdb sql 'SELECT * FROM books WHERE author = ?' --params '[\"Borges\"]'\n" +
 		"  kissvdb sql < changes.sql\n" +
+		"  kissvdb sql --timeout 1h 'DELETE FROM visits WHERE year < 2020'\n" +
 		"  kissvdb sql"
 }
 
 // Run runs the statement, the standard input or the shell.
 func (c *SQL) Run(ctx context.Context, s *Session) error {
+	if c.Abort {
+		return c.abort(ctx, s)
+	}
+	if c.Timeout != nil {
+		if *c.Timeout < time.Millisecond || *c.Timeout > client.MaxStatementTimeout {
+			return &ArgumentError{"--timeout", "must be from 1ms to 7d"}
+		}
+		s.Client = s.WithStatementTimeout(*c.Timeout)
+	}
 	text := c.Statement
 	if text == "" {
 		if s.Prompt != nil {
@@ -49,6 +62,22 @@ func (c *SQL) Run(ctx context.Context, s *Session) error {
 		return s.runLines(ctx, string(script))
 	}
 	return s.runSQL(ctx, string(script), params)
+}
+
+// abort ends the holder of the write lock, and prints whether there was one.
+func (c *SQL) abort(ctx context.Context, s *Session) error {
+	if c.Statement != "" || c.Params != "" || c.Timeout != nil {
+		return &ArgumentError{"--abort", "takes no statement, --params or --timeout"}
+	}
+	aborted, err := s.AbortSQL(ctx)
+	if err != nil {
+		return err
+	}
+	note := "nothing holds the write lock"
+	if aborted {
+		note = "aborted"
+	}
+	return s.Out.Note(map[string]bool{"aborted": aborted}, "%s", note)
 }
 
 // params parses the value of --params.

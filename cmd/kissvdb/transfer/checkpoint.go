@@ -22,6 +22,8 @@ type checkpoint struct {
 	Rows     int    // rows done: written, rejected or expired
 	Key      string // prefix of the idempotency keys
 	Staged   bool   // the rows come from the staged database, not from the script
+	// Aborted has the idempotency keys of aborted requests, under which the cluster would repeat the refusal.
+	Aborted []string `json:",omitempty"`
 
 	resumed bool
 	path    string // "" = not stored

@@ -147,7 +147,7 @@ func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) (
 	}
 	query := fmt.Sprintf("SELECT r.column%d AS position, %s AS same FROM (VALUES %s) r CROSS JOIN %s t ON %s",
 		len(s.columns)+1, s.sameValues(), strings.Join(tuples, ","), sqlite3.QuoteIdentifier(s.name), s.sameKey())
-	result, err := c.Query(ctx, query, params...)
+	result, err := patient(c).Query(ctx, query, params...)
 	if err != nil {
 		return nil, err
 	}

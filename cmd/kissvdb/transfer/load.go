@@ -98,6 +98,8 @@ func (im *importer) loadScript(ctx context.Context) error {
 		case err == nil:
 			im.checkpoint.Written = s.statements
 			return nil
+		case wasAborted(err):
+			return err
 		case errors.Is(err, client.ErrSQLite): // the script may rely on the actions of foreign keys
 			if im.sendScript(ctx) == nil {
 				return nil
@@ -210,7 +212,7 @@ func (im *importer) sendScript(ctx context.Context) error {
 }
 
 func (im *importer) run(ctx context.Context, script string) error {
-	done, err := im.Client.Script(ctx, script, nil)
+	done, err := patient(im.Client).Script(ctx, script, nil)
 	if err == nil {
 		im.checkpoint.Written = done.Statements
 	}

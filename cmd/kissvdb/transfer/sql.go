@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // SQL values are held as JSON, as in the API: a real has a fraction or an exponent, and a
@@ -41,12 +43,23 @@ func queryTexts(ctx context.Context, db database, sql string) (values []string, 
 	return values, nil
 }
 
+// patient returns a client whose statements may take as long as their tables require.
+func patient(c *client.Client) *client.Client {
+	return c.WithStatementTimeout(client.MaxStatementTimeout)
+}
+
+// wasAborted reports whether an operator has ended a statement, which must then not be tried in another way. Only
+// the message distinguishes that from a limit that smaller requests would keep.
+func wasAborted(err error) bool {
+	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
+}
+
 // cluster is the database of a cluster.
 type cluster struct{ client *client.Client }
 
 func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
-		for r, err := range c.client.QueryRows(ctx, sql) {
+		for r, err := range patient(c.client).QueryRows(ctx, sql) {
 			values := make([]jsontext.Value, len(r.Values))
 			for i, value := range r.Values {
 				values[i] = jsontext.Value(value)

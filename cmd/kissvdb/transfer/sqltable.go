@@ -171,7 +171,7 @@ func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string)
 		sql = "CREATE TABLE " + table + " (" + column + ")"
 		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
 	}
-	_, err := c.Exec(ctx, sql)
+	_, err := patient(c).Exec(ctx, sql)
 	t.created = t.created || err == nil
 	t.columns[foldName(name)] = sqlColumn{}
 	return err

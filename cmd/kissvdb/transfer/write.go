@@ -63,7 +63,7 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 	// Rows may reference later rows of the batch.
 	before = slices.Insert(before, 0, client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"})
 	all := slices.Concat(before, b.statements, after)
-	done, err := c.ExecAll(ctx, all...)
+	done, err := patient(c).ExecAll(ctx, all...)
 	var refused *client.Error
 	switch {
 	case err == nil:
@@ -190,10 +190,9 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		}
 		// A resumed import repeats the interrupted transaction. The same idempotency key, or
 		// the same generated ids, make it take effect once.
-		c := w.Client
-		w.attempts++
+		c, key := w.Client, w.nextKey()
 		if b.statements != nil {
-			c = c.WithKey(fmt.Sprintf("%s-%d-%d", w.checkpoint.Key, w.checkpoint.Rows, w.attempts))
+			c = c.WithKey(key)
 		}
 		if w.checkpoint.Rows == 0 && w.attempts == 1 && (b.statements != nil || w.NewIDs) {
 			if err := w.checkpoint.save(); err != nil {
@@ -208,6 +207,9 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 				w.count(&rows[i], b.keep && b.results != nil && b.results[i].RowsAffected == 0)
 			}
 			return nil
+		case wasAborted(err):
+			w.checkpoint.Aborted = append(w.checkpoint.Aborted, key)
+			return errors.Join(fmt.Errorf("%s: %w", w.where(&rows[0]), err), w.checkpoint.save())
 		case b.keep && exists(err):
 			return w.writeEach(ctx, rows)
 		case !errors.As(err, &refused) || !isRowError(refused.Code):
@@ -226,6 +228,17 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 				return err
 			}
 			rows = rows[half:]
+		}
+	}
+}
+
+// nextKey counts an attempt, and returns its idempotency key.
+func (w *writer) nextKey() string {
+	for {
+		w.attempts++
+		key := fmt.Sprintf("%s-%d-%d", w.checkpoint.Key, w.checkpoint.Rows, w.attempts)
+		if !slices.Contains(w.checkpoint.Aborted, key) {
+			return key
 		}
 	}
 }
