@@ -39,14 +39,19 @@ func buildTree(t *testing.T, source string) tree {
 
 func (v tree) program() string { return filepath.Join(v.bin, "kissvdb") }
 
-// TestRelease: programs and clusters of the last release work with this version.
-func TestRelease(t *testing.T) {
+// buildRelease builds the last release, or skips the test.
+func buildRelease(t *testing.T) tree {
 	if *release == "" {
 		t.Skip("needs -release")
 	}
 	source := t.TempDir()
 	output(t, exec.Command("bash", "-o", "pipefail", "-c", `git -C .. archive "$0" | tar -x -C "$1"`, *release, source))
-	before, now := buildTree(t, source), buildTree(t, "..")
+	return buildTree(t, source)
+}
+
+// TestRelease: programs and clusters of the last release work with this version.
+func TestRelease(t *testing.T) {
+	before, now := buildRelease(t), buildTree(t, "..")
 
 	for name, list := range map[string]func(tree, *testing.T) []string{
 		"commands": tree.commands, "routes": tree.routes, "Python": tree.python, "JavaScript": tree.javaScript,

@@ -27,7 +27,7 @@ const smallDisk = "size=420m"
 // onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of
 // memory. Only this goroutine and the processes that it starts see the disks, which
 // disappear with them.
-func (c *Processes) onSmallMachines() {
+func (c *Processes) onSmallMachines(disk string) {
 	runtime.LockOSThread() // and never unlock: no other goroutine may get this thread
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		c.t.Skipf("needs the right to mount: %v", err)
@@ -39,7 +39,7 @@ func (c *Processes) onSmallMachines() {
 		if err := os.Mkdir(p.Dir, 0o700); err != nil {
 			c.t.Fatal(err)
 		}
-		if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, smallDisk); err != nil {
+		if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, disk); err != nil {
 			c.t.Skipf("needs the right to mount: %v", err)
 		}
 		c.t.Cleanup(func() {
@@ -119,7 +119,7 @@ func fillers() []filler {
 func TestSmallMachines(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 3, "--sqlite-enabled")
-	c.onSmallMachines()
+	c.onSmallMachines(smallDisk)
 	c.start()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

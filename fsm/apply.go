@@ -164,6 +164,9 @@ func (f *FSM) startStores() error {
 	if err := f.view.SQL.Start(); err != nil {
 		return err
 	}
+	if err := f.view.SQL.FollowFormat(f.format); err != nil {
+		return err
+	}
 	f.started = true
 	return nil
 }
@@ -172,7 +175,11 @@ func (f *FSM) startStores() error {
 // if the entry has done nothing but confirm the entries before it.
 func (f *FSM) publish(index uint64, closing bool) error {
 	f.mu.Lock()
-	if err := f.view.SQL.Commit(index); err != nil {
+	err := f.view.SQL.Commit(index)
+	if err == nil {
+		err = f.view.SQL.FollowFormat(f.format)
+	}
+	if err != nil {
 		f.mu.Unlock()
 		return err
 	}

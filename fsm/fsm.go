@@ -16,6 +16,7 @@
 //	meters.go                      the bytes that a record stores, for the node that proposed it
 //	bounds.go                      the bounds of the tables that are not data
 //	sql.go                         the connection to the scheduler of SQL writers
+//	space.go                       returning the free space of the SQL database
 //	plan.go                        the stores, for searches beside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	checksum.go                    hashes of all data, to compare nodes

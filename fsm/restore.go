@@ -170,6 +170,9 @@ func (f *FSM) swap(s *restored) error {
 	if err := s.sql.Commit(); err != nil {
 		return err
 	}
+	if err := f.view.SQL.FollowFormat(s.format); err != nil {
+		return err
+	}
 	if err := f.sql.Install(&s.sqlTx); err != nil {
 		return err
 	}

@@ -255,6 +255,7 @@ func (b *builder) info() []byte {
 	if n := b.node.Load(); n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
+		i.DiskUse = n.Reserves.DiskUse()
 	}
 	return i.Encode()
 }
@@ -332,6 +333,6 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	}
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
-	loops = append(loops, n.Reserves.Clean, n.Backups.Run, runClock, followPriorities)
+	loops = append(loops, n.Reserves.Clean, n.Reserves.ReclaimSQL, n.Backups.Run, runClock, followPriorities)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.replica.Snapshots))
 }

@@ -170,6 +170,9 @@ func (s *Store) Next() error {
 			return s.fatal(err)
 		}
 	}
+	if err := s.RunChore(); err != nil {
+		return err
+	}
 	return s.StartLane()
 }
 

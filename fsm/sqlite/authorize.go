@@ -22,6 +22,8 @@ const tempSchema = "temp"
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
 	writer      bool         // the connection may write
+	movesRoots  bool         // the database is a shrinking file; see hidesRootPage
+	setsRoot    bool         // the last action was an update of a root page
 	sql         string       // the text that is being compiled
 	client      bool         // the statement is a client's, not an internal one
 	inRecord    bool         // it is compiled while a record runs
@@ -124,8 +126,8 @@ func (a *authorizer) authorize(
 	if a.client && action == sqlite3.AUTH_READ && !slices.Contains(a.reads, name3rd) {
 		a.reads = append(a.reads, name3rd)
 	}
-	if a.writer && action == sqlite3.AUTH_READ && name4th == "rootpage" && strings.EqualFold(name3rd, "sqlite_master") {
-		return sqlite3.AUTH_IGNORE // rootpage depends on this node's file: statements that write see NULL
+	if a.hidesRootPage(action, name3rd, name4th) {
+		return sqlite3.AUTH_IGNORE
 	}
 	if !a.client {
 		if a.inRecord && readsMachine(action, name3rd) {
@@ -171,6 +173,16 @@ func (a *authorizer) authorize(
 		return a.deny(forbidden(action))
 	}
 	return sqlite3.AUTH_OK
+}
+
+// hidesRootPage reports whether an action reads a root page and must see NULL, because the number depends on this
+// node's file. In a shrinking file, DROP moves another root into the gap, and SQLite records that with UPDATE
+// sqlite_master SET rootpage=x WHERE rootpage=y. That read must succeed. No client can update this table.
+func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, column string) bool {
+	root := a.writer && column == "rootpage" && strings.EqualFold(table, "sqlite_master")
+	own := a.movesRoots && a.setsRoot
+	a.setsRoot = root && action == sqlite3.AUTH_UPDATE
+	return root && action == sqlite3.AUTH_READ && !own
 }
 
 // formatCheckedColumns is the format from which a record can add a column that existing rows may violate.

@@ -41,6 +41,9 @@ type checkpointer struct {
 	wake     chan struct{} // capacity 1
 	large    atomic.Int64  // number of large commits that no checkpoint has covered
 
+	requests  chan func()
+	exclusive atomic.Bool // the writer must run no checkpoint
+
 	// Sizes of the WAL in pages, used by the writer.
 	pages    int // after the last commit
 	lastWake int
@@ -53,6 +56,7 @@ type checkpointer struct {
 func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
 	ctx, cancel := context.WithCancel(context.Background())
 	k := &checkpointer{location: loc, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k.requests = make(chan func())
 	k.wg.Go(func() { k.run(ctx) })
 	return k
 }
@@ -72,7 +76,7 @@ func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 	if large {
 		k.large.Add(1)
 	}
-	checkpoint = overdue || k.due != 0 && k.large.Load() == 0
+	checkpoint = (overdue || k.due != 0 && k.large.Load() == 0) && !k.exclusive.Load()
 	// Each checkpoint needs two fsyncs, which delay the Raft log.
 	if !checkpoint && (large || pages-k.lastWake >= checkpointPages) {
 		k.lastWake = pages
@@ -89,15 +93,31 @@ func (k *checkpointer) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case requested := <-k.requests:
+			requested()
+			continue
 		case <-k.wake:
 		}
-		if err := k.checkpoint(); err != nil && !errors.Is(err, sqlite3.BUSY) {
+		if err := k.checkpoint(nil); err != nil && !errors.Is(err, sqlite3.BUSY) {
 			k.log.Warn("cannot make a checkpoint of the SQL database", "error", err)
 		}
 	}
 }
 
-func (k *checkpointer) checkpoint() error {
+// request waits for a paced checkpoint. If that has copied the whole WAL, complete is called with its number of
+// pages, before the checkpointer does anything else.
+func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
+	done := make(chan error, 1)
+	select {
+	case k.requests <- func() { done <- k.checkpoint(complete) }:
+		return <-done
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// checkpoint runs one checkpoint. complete is that of request, or nil.
+func (k *checkpointer) checkpoint(complete func(pages int) error) error {
 	k.location.replacing.RLock()
 	defer k.location.replacing.RUnlock()
 	k.mu.Lock()
@@ -118,11 +138,14 @@ func (k *checkpointer) checkpoint() error {
 			return err
 		}
 	}
-	if large > 0 && k.location.path != "" {
+	if (large > 0 || complete != nil) && k.location.path != "" {
 		defer k.pace()()
 	}
-	_, _, err := k.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
-	return err
+	pages, copied, err := k.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
+	if err != nil || complete == nil || pages < 0 || copied != pages {
+		return err
+	}
+	return complete(pages)
 }
 
 // pace makes the next checkpoint leave little to its fsyncs, which would block those of the Raft

@@ -23,6 +23,9 @@ const (
 	// chunkPages their number of pages.
 	chunkBytes = 8 << 20
 	chunkPages = chunkBytes / pageSize
+	// deleteRoom is the space that a growing copy leaves in addition to the reserve for snapshots, so that the node
+	// still accepts deletes afterwards.
+	deleteRoom = 80 << 20
 )
 
 // chunkedCopy is the latest copy of the database, with one file per chunk. The files are only
@@ -32,6 +35,7 @@ type chunkedCopy struct {
 	dir        string
 	checkSpace func(bytes int64, frees bool) error // nil = no check
 	size       atomic.Int64                        // approximate size of the database
+	largest    atomic.Int64                        // the largest size that a snapshot may still hold
 
 	mu         sync.Mutex     // guards the fields below
 	files      []string       // names in dir, by chunk; "" = missing
@@ -39,6 +43,7 @@ type chunkedCopy struct {
 	dirty      roaring.Bitmap // zero-based indexes of the pages written since they were copied
 	generation int            // incremented when the database is replaced
 	serial     int
+	used       int64 // approximate bytes of the copied pages that are not free
 }
 
 // openChunkedCopy opens the copy of an earlier run. update compares all of its files.
@@ -60,8 +65,13 @@ func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error)
 		c.files = append(c.files, make([]string, max(0, chunk+1-len(c.files)))...)
 		c.files[chunk] = e.Name()
 		c.serial = max(c.serial, serial)
+		if info, err := e.Info(); err == nil {
+			allocated, _ := durable.Allocated(info)
+			c.used += min(allocated, chunkBytes)
+		}
 	}
 	c.size.Store(int64(len(c.files)) * chunkBytes)
+	c.largest.Store(c.size.Load())
 	return c, nil
 }
 
@@ -80,7 +90,7 @@ type chunkFile struct {
 }
 
 // update copies an image of the database and returns the files in order. They exist until the
-// next update. They contain patches only if patch is set.
+// next update. They contain patches only if patch is set. An update that fails removes its new files.
 func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +101,13 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		return nil, err
 	}
 	size := int64(i.pages) * pageSize
-	c.size.Store(size)
+	used := size - int64(i.free.GetCardinality())*pageSize
+	if growth := used - c.used; growth > chunkBytes && c.checkSpace != nil {
+		if err := c.checkSpace(growth+deleteRoom, true); err != nil {
+			return nil, err
+		}
+	}
+	before := slices.Clone(c.files)
 	// There must be space for the patches, and for rewriting all files without them.
 	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
 	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
@@ -101,11 +117,15 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		bytes, err := c.updateChunk(i, chunk, buf[:min(chunkBytes, size-int64(chunk)*chunkBytes)], patch)
 		if err != nil {
 			clear(c.sizes) // a patch may be incomplete
-			return nil, err
+			c.files = before
+			return nil, errors.Join(err, c.removeStale())
 		}
 		files[chunk], c.sizes[chunk] = chunkFile{filepath.Join(c.dir, c.files[chunk]), bytes}, bytes
 	}
 	c.dirty.Clear()
+	c.used = used
+	c.size.Store(size)
+	c.largest.Store(max(c.largest.Load(), size))
 	if i.generation != c.generation {
 		clear(c.sizes) // the database was replaced meanwhile
 	}
@@ -137,6 +157,9 @@ func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (
 		return 0, err
 	}
 	c.files[chunk], err = c.write(chunk, old, buf)
+	if err == nil && i.free.IntersectsWithInterval(uint64(first)+1, uint64(first)+1+chunkPages) {
+		punchZeroPages(filepath.Join(c.dir, c.files[chunk]), buf)
+	}
 	return int64(len(buf)), err
 }
 

@@ -34,6 +34,7 @@
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
+//	filekind.go, reclaim.go, freelist.go         returning free space to the file system
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions.
 //
@@ -66,13 +67,15 @@
 //     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,
 //     TestMirror, TestStampExposesAnotherValue).
 //  10. The authorizer sees every table that a statement may write, and every read of a root page (authorize.go;
-//     TestChangesOfCachedStatements, TestRootPageIsHidden).
+//     TestChangesOfCachedStatements, TestRootPageIsHidden). It sees the column that an UPDATE sets just before
+//     the columns of its condition (TestDropMovesRootPages).
 //  11. The schema's list of tables, its flags, and the masks by which a statement is compiled again are at fixed
 //     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
 //     (filehooks.go; TestFileHooks).
 //  13. The WAL, its index and the page checksums have their documented layouts (image.go; TestSnapshotDuringWrites,
-//     TestIncrementalCopy).
+//     TestIncrementalCopy). So has the free list, and the content of its leaves is never used (freelist.go;
+//     TestPlainFileGetsHoles).
 //  14. Damaged pages are reported with other codes and texts than malformed virtual tables (failure.go;
 //     TestFlippedBit, TestHarmfulSQLIsAResult).
 //  15. Temporary files are opened through the VFS without a name (scratch.go; TestWithoutTempDir).

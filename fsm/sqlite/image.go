@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
@@ -23,6 +24,7 @@ type image struct {
 	frames     uint32           // valid frames in the WAL; 0 = all are checkpointed
 	salt       [8]byte          // of these frames
 	latest     map[uint32]int64 // page number -> offset of its latest version in the WAL
+	free       roaring.Bitmap   // the numbers of the free pages that read as zeros; see readFreeList
 	generation int              // of the database
 }
 
@@ -107,7 +109,7 @@ func (i *image) close() error {
 	return err
 }
 
-// index finds the latest version of each page in the WAL.
+// index finds the latest version of each page in the WAL, and the free pages.
 func (i *image) index() error {
 	i.latest = make(map[uint32]int64)
 	var head [frameHeader]byte
@@ -121,7 +123,7 @@ func (i *image) index() error {
 		}
 		i.latest[binary.BigEndian.Uint32(head[:])] = at + frameHeader
 	}
-	return nil
+	return i.readFreeList()
 }
 
 // read fills b with whole pages, starting at the zero-based index first, and returns the
@@ -145,6 +147,10 @@ func (i *image) read(b []byte, first uint32) (int, error) {
 func (i *image) readPage(page []byte, number uint32, whole bool) error {
 	if number == lockPage {
 		return nil // SQLite does not use this page
+	}
+	if i.free.Contains(number) {
+		clear(page)
+		return nil
 	}
 	in, inWAL := i.latest[number]
 	if inWAL {

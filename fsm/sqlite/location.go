@@ -20,6 +20,7 @@ type location struct {
 	path       string                              // empty = in memory
 	memory     string                              // name of the in-memory database
 	checkSpace func(bytes int64, frees bool) error // for queries and copies
+	shrinking  bool                                // the kind of a new file; see FollowFormat
 
 	// replacing is write-locked while the database is replaced. A connection opened meanwhile
 	// could get the old database, none, or the old one with the WAL of the new one. It is
@@ -106,6 +107,9 @@ func Quarantine(path string) error {
 	loc := location{path: path}
 	return errors.Join(durable.RemoveAll(path+copySuffix), loc.quarantine())
 }
+
+// Path returns the file of the database, or "" for an in-memory database.
+func (s *Store) Path() string { return s.location.path }
 
 // FileBytes returns the size of the database and its WAL, or 0 for an in-memory database.
 func (s *Store) FileBytes() (bytes int64) {

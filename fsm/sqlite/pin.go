@@ -11,6 +11,9 @@ import (
 // connection.
 const maxPins = 256
 
+// pinMargin is how close the WAL may bring the disk to its reserve for the sake of pins.
+const pinMargin = 32 << 20
+
 // Pin keeps a version of the database readable after later commits. It is safe for concurrent use.
 type Pin struct {
 	readers *readers
@@ -42,8 +45,12 @@ func (s *Store) Pin() *Pin {
 	return p
 }
 
-// PinsFillDisk reports whether the WAL, which cannot restart while there are pins, is too long.
-func (s *Store) PinsFillDisk() bool { return s.readers.walPages.Load() > maxPinnedPages }
+// PinsFillDisk reports whether the WAL, which cannot restart while there are pins, is too long, or is about
+// to make the node refuse all writes.
+func (s *Store) PinsFillDisk() bool {
+	pages, check := s.readers.walPages.Load(), s.location.checkSpace
+	return pages > maxPinnedPages || pages > restartPages && check != nil && check(pinMargin, false) != nil
+}
 
 // Retain adds a reference, and returns p. p may be nil.
 func (p *Pin) Retain() *Pin {

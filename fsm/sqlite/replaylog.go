@@ -33,7 +33,7 @@ const sqlPageSize = "PRAGMA page_size=4096"
 
 // prepareDatabase sets up an empty database for the store. It refuses one that has
 // tables but no replay log, because it belongs to another program.
-func prepareDatabase(c *conn) error {
+func prepareDatabase(c *conn, shrinking bool) error {
 	tables, err := c.queryRow("SELECT count(*), coalesce(sum(name = '" + replayTable + "'), 0) FROM sqlite_schema")
 	if err != nil {
 		return err
@@ -54,7 +54,17 @@ func prepareDatabase(c *conn) error {
 		if _, err := c.db.FileControl("main", sqlite3.FCNTL_RESERVE_BYTES, 8); err != nil {
 			return err
 		}
+		if shrinking {
+			if err := c.db.Exec(sqlShrinking); err != nil {
+				return err
+			}
+		}
 	}
+	mode, err := c.pragmaNumber("auto_vacuum")
+	if err != nil {
+		return err
+	}
+	c.authorizer.movesRoots = mode != 0
 	// Commits need no fsync, because the Raft log is durable. After a power failure the file
 	// is intact, but may lack the latest entries.
 	for _, sql := range []string{

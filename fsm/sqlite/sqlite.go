@@ -71,6 +71,8 @@ type Store struct {
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
+	chore atomic.Pointer[chore] // waits for the writer; see RunChore
+
 	// replaying is set while the database contains entries of an earlier run, up to
 	// replayUntil, that this run has not applied yet.
 	replaying atomic.Bool

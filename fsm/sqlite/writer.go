@@ -128,7 +128,7 @@ func (w *writer) tryConnect() error {
 	}
 	c.host.env.Xsqlite3_hard_heap_limit64(writerMemory)
 	c.authorizer.writer = true
-	if err := prepareDatabase(c); err != nil {
+	if err := prepareDatabase(c, w.location.shrinking); err != nil {
 		return errors.Join(err, c.close())
 	}
 	c.db.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {

@@ -31,6 +31,7 @@ type Info struct {
 	DiskFull  bool   `json:"disk_full,omitempty"`   // its disk has no space even for writes that free space
 	DiskFree  uint64 `json:"disk_free,omitempty"`   // bytes; 0 also if unknown
 	MemoryLow string `json:"memory_low,omitempty"`  // describes the shortage, to follow the member's id
+	DiskUse   string `json:"disk_use,omitempty"`    // says what fills a disk that is nearly full, and what helps
 
 	Memory      uint64 `json:"memory,omitempty"`       // bytes in use
 	MemoryLimit uint64 `json:"memory_limit,omitempty"` // bytes; 0 = none is known

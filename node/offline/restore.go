@@ -238,6 +238,9 @@ func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 	if err := r.StartEpoch(restored.Next); err != nil {
 		return nil, err
 	}
+	if err := r.ConvertSQL(r.ctx); err != nil {
+		return nil, err
+	}
 	return restored, replay.Found(filepath.Join(r.cfg.Dir, "raft"), restored.Cluster, r.FSM, index, r.cfg.Logger)
 }
 

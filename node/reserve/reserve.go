@@ -10,6 +10,7 @@
 //	memoryparts.go   what takes the memory, by name
 //	caches.go        the limits of the caches
 //	cleanup.go       freeing disk space
+//	reclaim.go       returning the space of deleted SQL rows
 package reserve
 
 import (
@@ -55,7 +56,7 @@ func (r *refusals) admit(frees bool) error {
 // restart: no write is confirmed then, and members that did not answer may have space.
 func (r *refusals) update(members []replication.MemberStatus, self string) {
 	voters, reachable, withSpace, writable := 0, 0, 0, 0
-	var diskShort, memoryShort string
+	var diskShort, diskUse, memoryShort string
 	for _, m := range members {
 		i := cluster.DecodeInfo(m.Info)
 		if i.MemoryLow != "" {
@@ -68,6 +69,10 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 		if i.DiskLow && (diskShort == "" || m.ID == self) {
 			diskShort = fmt.Sprintf("%s has %d MiB free on its disk and keeps %d MiB in reserve",
 				m.ID, i.DiskFree>>20, host.DiskReserve>>20)
+			diskUse = ": delete data"
+			if i.DiskUse != "" {
+				diskUse = "; " + i.DiskUse
+			}
 		}
 		if !m.Reachable {
 			continue
@@ -85,7 +90,7 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 		growing = fault.New(fault.InsufficientStorage, "%s", memoryShort)
 	}
 	if diskShort != "" && reachable > voters/2 && withSpace <= voters/2 {
-		growing = fault.New(fault.InsufficientStorage, "%s: delete data, or give it a larger disk", diskShort)
+		growing = fault.New(fault.InsufficientStorage, "%s%s, or give it a larger disk", diskShort, diskUse)
 		if writable <= voters/2 {
 			freeing = fault.New(fault.InsufficientStorage,
 				"%s, and is too full even for deletes: give it a larger disk", diskShort)
@@ -117,6 +122,7 @@ type Reserves struct {
 	refusals refusals
 	sources  memorySources
 	parts    atomic.Pointer[MemoryParts] // nil = not measured yet
+	diskUse  atomic.Value                // holds the string that DiskUse returns
 }
 
 // New returns Reserves that refuse nothing until Run is called.
@@ -142,6 +148,7 @@ func (r *Reserves) Run(ctx context.Context) {
 		if err := r.cfg.Disk.CreateSpare(); err != nil {
 			r.cfg.Logger.Warn("cannot create the spare file", "error", err)
 		}
+		r.measureDiskUse()
 		r.cfg.Memory.SetStored(r.sources.stored())
 		r.caches.balance()
 		parts := r.sources.measure(r.cfg.Memory.Total())
@@ -157,6 +164,20 @@ func (r *Reserves) Run(ctx context.Context) {
 		r.refusals.update(members, r.cfg.Members.Self())
 		r.cfg.OnMeasured(members)
 	}
+}
+
+func (r *Reserves) measureDiskUse() {
+	var use string
+	if r.cfg.Disk.NeedsCleanup() {
+		use = r.cfg.Disk.Explain(r.cfg.Store.SQL().Path())
+	}
+	r.diskUse.Store(use)
+}
+
+// DiskUse returns host.Disk.Explain as of the last measurement, or "" if the disk has room.
+func (r *Reserves) DiskUse() string {
+	use, _ := r.diskUse.Load().(string)
+	return use
 }
 
 // stored measures the parts that outlast the running requests, without the cached indexes.

@@ -1,0 +1,170 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+)
+
+const (
+	sqlDisk     = "size=600m"
+	createBulk  = "CREATE TABLE IF NOT EXISTS bulk(b)"
+	growBulk    = "INSERT INTO bulk SELECT randomblob(100000) FROM generate_series(1, 40)"
+	plainFile   = "0" // These are values of PRAGMA auto_vacuum.
+	shrinksFile = "2"
+)
+
+func (c *Processes) mustExec(statements ...string) (offset uint64) {
+	c.t.Helper()
+	for _, sql := range statements {
+		var err error
+		if offset, err = c.nodes[0].exec(c.t, sql); err != nil {
+			c.t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	return offset
+}
+
+// checkSQLFiles checks that every node has an intact database of a kind.
+func (c *Processes) checkSQLFiles(kind string) {
+	c.t.Helper()
+	offset := c.mustExec("DROP TABLE IF EXISTS missing")
+	for _, p := range c.nodes {
+		got := p.query(c.t, "SELECT * FROM pragma_auto_vacuum, pragma_integrity_check", offset)
+		if want := p.query(c.t, "SELECT "+kind+" auto_vacuum, 'ok' integrity_check", offset); got != want {
+			c.t.Errorf("%s has %s, want %s", p.ID, got, want)
+		}
+	}
+}
+
+// awaitUsed waits until no node uses more than this many MiB of its own file system.
+func (c *Processes) awaitUsed(most uint64) {
+	c.t.Helper()
+	for _, p := range c.nodes {
+		clienttest.WaitFor(c.t, "the space of "+p.ID, func() error {
+			var s unix.Statfs_t
+			err := unix.Statfs(p.Dir, &s)
+			if used := (s.Blocks - s.Bfree) * uint64(s.Bsize) >> 20; used > most {
+				return fmt.Errorf("%d MiB are used", used)
+			}
+			return err
+		})
+	}
+}
+
+// fillAndFree fills the disks with a table, removes its rows with a statement, and waits until writes resume.
+func (c *Processes) fillAndFree(statement string) {
+	c.t.Helper()
+	p := c.nodes[0]
+	c.mustExec(createBulk, "CREATE TABLE IF NOT EXISTS later AS SELECT 1 a")
+	clienttest.WaitFor(c.t, "a refusal that names the table's file", func() (err error) {
+		for err == nil {
+			_, err = p.exec(c.t, growBulk)
+		}
+		return checkInsufficientStorage(err, "drop or empty SQL tables")
+	})
+	c.mustExec(statement)
+	c.awaitUsed(220)
+	clienttest.WaitFor(c.t, "writes to resume", func() error {
+		_, _, err := p.Set(requestContext(c.t), "k", "v")
+		return err
+	})
+}
+
+// TestSQLSpaceReturns checks that the space of tables and of the WAL returns to small file systems.
+func TestSQLSpaceReturns(t *testing.T) {
+	t.Parallel()
+	c := newProcesses(t, 3, "--sqlite-enabled")
+	c.onSmallMachines(sqlDisk)
+	c.start()
+	c.fillAndFree("DROP TABLE bulk")
+	c.awaitUsed(60)
+
+	// Some reader always holds the WAL, while more is written than the disks have room for.
+	c.mustExec(createBulk, growBulk)
+	post := func(route string, body, out any) {
+		if _, err := c.nodes[0].Do(requestContext(t), http.MethodPost, "/v1/sql/"+route, body, out); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var reader map[string]any
+	begin := func() { post("begin", map[string]any{"mode": "read", "timeout_ms": 60_000}, &reader) }
+	begin()
+	for range 110 {
+		previous := reader["transaction"]
+		begin()
+		c.mustExec("UPDATE bulk SET b = randomblob(100000)")
+		post("rollback", map[string]any{"transaction": previous}, nil)
+	}
+	post("rollback", map[string]any{"transaction": reader["transaction"]}, nil)
+	c.awaitUsed(80)
+	c.checkSQLFiles(shrinksFile)
+	c.checkNeverRebuilt(t)
+}
+
+// TestReleaseSQLSpace follows a database of the last release through an upgrade, a rollback, full disks and its
+// conversion.
+func TestReleaseSQLSpace(t *testing.T) {
+	before, now := buildRelease(t), tree{bin: buildDir()}
+	c := newProcesses(t, 3, "--sqlite-enabled")
+	c.onSmallMachines(sqlDisk)
+	for _, p := range c.nodes {
+		p.args = p.args[4:] // The program runs without the shell that sets its limits.
+		p.args[0] = before.program()
+	}
+	wipe := func(p *Process) {
+		p.stop()
+		files, _ := filepath.Glob(filepath.Join(p.Dir, "*"))
+		for _, file := range files {
+			if err := os.RemoveAll(file); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	c.start()
+	c.mustExec(createBulk, "CREATE TABLE kept AS SELECT 1 a", "DROP TABLE bulk")
+
+	// An empty node of this version replays the DROP TABLE.
+	wipe(c.nodes[0])
+	c.nodes[0].args[0] = now.program()
+	c.nodes[0].Start()
+	c.WaitReady()
+	c.checkSQLFiles(plainFile)
+
+	// Both versions can use a file with holes. The third node is stopped, because it could not free its disk.
+	c.replace(c.nodes[1], now)
+	c.nodes[2].stop()
+	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
+	upgraded.fillAndFree("DELETE FROM bulk")
+	c.replace(c.nodes[1], before)
+	upgraded.mustExec(growBulk, "DROP TABLE bulk")
+	upgraded.checkSQLFiles(plainFile)
+
+	c.replace(c.nodes[1], now)
+	c.nodes[2].args[0] = now.program()
+	c.nodes[2].Start()
+	c.WaitReady()
+	c.fillAndFree("DROP TABLE bulk")
+	c.checkSQLFiles(plainFile)
+	c.checkNeverRebuilt(t)
+
+	file := filepath.Join(t.TempDir(), "backup")
+	output(t, exec.Command(now.program(), "backup", file, "--endpoints", c.nodes[0].URL))
+	for _, p := range c.nodes {
+		wipe(p)
+	}
+	output(t, exec.Command(now.program(), "restore", file, "--data-dir", c.nodes[0].Dir))
+	for _, p := range c.nodes {
+		p.Start()
+	}
+	c.WaitReady()
+	c.mustExec("DROP TABLE kept")
+	c.checkSQLFiles(shrinksFile)
+}

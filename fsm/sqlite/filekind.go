@@ -1,0 +1,199 @@
+package sqlite
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// There are two kinds of database files. A shrinking file has auto_vacuum=INCREMENTAL, and a plain file does not.
+// See docs/decisions/0049-disk-space.md.
+
+// FormatShrinkingFile is the format that the log must have reached before the database may be a shrinking file.
+// Programs that do not understand this format damage such a file when they drop a table.
+const FormatShrinkingFile = record.FormatScheduled
+
+const sqlShrinking = "PRAGMA auto_vacuum=INCREMENTAL"
+
+// FollowFormat gives a database to which no SQL has been applied the kind of file that the format of the log calls
+// for. It must be called before the first entry, after Commit and after a restore, with readers excluded.
+func (s *Store) FollowFormat(format uint64) error {
+	if s.at.entry != 0 || !s.writerIsFree() {
+		return nil
+	}
+	s.location.shrinking = format >= FormatShrinkingFile
+	if s.w == nil || s.w.shrinks() == s.location.shrinking {
+		return nil
+	}
+	return s.fatal(s.replaceDatabase(s.location.remove))
+}
+
+// writerIsFree reports whether neither a lane nor a replay has the writer. It is called between entries.
+func (s *Store) writerIsFree() bool {
+	return s.replayUntil == 0 && (s.lane == nil || s.lane.done == nil)
+}
+
+// shrinks reports whether the database is a shrinking file.
+func (w *writer) shrinks() bool { return w.c.authorizer.movesRoots }
+
+// Convert turns a plain file into a shrinking file with the same digest, and reports whether it has done so. If the
+// copy fails, it logs the reason and keeps the plain file. It is not atomic, and must be called only at the end of the
+// restore that founds a cluster.
+func (s *Store) Convert(ctx context.Context) (converted bool, err error) {
+	if s.at.entry == 0 || s.location.path == "" || s.w.shrinks() {
+		return false, nil
+	}
+	target := location{path: s.location.path + restoreSuffix}
+	err = s.replaceDatabase(func() error {
+		if err := copyAsShrinking(ctx, s.location, target); err != nil {
+			s.log.Warn("the SQL database is restored, but cannot be converted to a file that shrinks", "error", err)
+			return cmp.Or(ctx.Err(), target.remove())
+		}
+		if err := s.location.remove(); err != nil {
+			return err
+		}
+		converted = true
+		return os.Rename(target.path, s.location.path)
+	})
+	s.replayUntil = 0
+	s.replaying.Store(false)
+	return converted, s.fatal(err)
+}
+
+// copyAsShrinking copies a database to a shrinking file, and verifies the copy.
+func copyAsShrinking(ctx context.Context, from, to location) error {
+	var schema []schemaRow
+	err := unrestricted(ctx, from, func(c *conn) (err error) {
+		if schema, err = c.schemaRows(); err != nil {
+			return err
+		}
+		// Unlike VACUUM, VACUUM INTO preserves all row ids.
+		return c.db.Exec(sqlShrinking + "; VACUUM INTO " + sqlite3.Quote(fileURI(to.path, nil)))
+	})
+	if err != nil {
+		return err
+	}
+	if err := writeChecksums(to.path); err != nil {
+		return err
+	}
+	if err := unrestricted(ctx, to, func(c *conn) error { return c.restoreSchemaRows(schema) }); err != nil {
+		return err
+	}
+	want, err := digestOfFile(ctx, from)
+	if err != nil {
+		return err
+	}
+	if got, err := digestOfFile(ctx, to); err != nil || got != want {
+		return cmp.Or(err, errors.New("the copy differs from the database"))
+	}
+	return nil
+}
+
+// unrestricted calls fn with a connection that lacks the restrictions for the statements of clients.
+func unrestricted(ctx context.Context, loc location, fn func(*conn) error) error {
+	space, err := writerSpaceWithin(addressLimit())
+	if err != nil {
+		return err
+	}
+	c, err := open(loc, space)
+	if err != nil {
+		return err
+	}
+	err = recovering(func() error {
+		c.db.SetInterrupt(ctx)
+		c.db.Limit(sqlite3.LIMIT_ATTACHED, 1)
+		c.db.Limit(sqlite3.LIMIT_LENGTH, math.MaxInt32)
+		c.db.Limit(sqlite3.LIMIT_SQL_LENGTH, math.MaxInt32)
+		c.host.suspend(flagDefensive)
+		if err := c.db.SetAuthorizer(nil); err != nil {
+			return err
+		}
+		return fn(c)
+	})
+	return errors.Join(err, c.abandon())
+}
+
+func digestOfFile(ctx context.Context, loc location) (uint64, error) {
+	d := xxhash.New()
+	err := unrestricted(ctx, loc, func(c *conn) error {
+		z := &Frozen{view: &Reader{c: c}}
+		return z.digest(z.storedColumns, func(b []byte) error {
+			_, err := d.Write(b)
+			return err
+		})
+	})
+	return d.Sum64(), err
+}
+
+// writeChecksums gives every page of a file its checksum. The engine omits the checksums of the pages that it writes
+// to a new file before the first page.
+func writeChecksums(path string) error {
+	f, err := durable.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	buf := make([]byte, blockBytes)
+	for at := int64(0); ; at += blockBytes {
+		n, err := f.ReadAt(buf, at)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if n == 0 {
+			return f.Sync()
+		}
+		for page := range slices.Chunk(buf[:n], pageSize) {
+			binary.LittleEndian.PutUint64(page[pageSize-8:], checksum(page))
+		}
+		if _, err := f.WriteAt(buf[:n], at); err != nil {
+			return err
+		}
+	}
+}
+
+// schemaRow is a row of the schema table.
+type schemaRow struct {
+	id              uint64
+	kind, name, sql string
+}
+
+func (c *conn) schemaRows() (rows []schemaRow, err error) {
+	err = c.queryEach("SELECT rowid, type, name, sql FROM sqlite_schema", func(s *sqlite3.Stmt) error {
+		rows = append(rows, schemaRow{uint64(s.ColumnInt64(0)), s.ColumnText(1), s.ColumnText(2), s.ColumnText(3)})
+		return nil
+	})
+	return rows, err
+}
+
+// restoreSchemaRows undoes what a vacuum does to the schema table: it sorts the rows by their type, and omits
+// sqlite_sequence if no table uses it.
+func (c *conn) restoreSchemaRows(rows []schemaRow) error {
+	script := "BEGIN;"
+	if slices.ContainsFunc(rows, func(r schemaRow) bool { return r.name == "sqlite_sequence" }) {
+		name := sqlite3.QuoteIdentifier(c.scratch.name) // this name is random, so no table has it
+		script += fmt.Sprintf("CREATE TABLE %s(id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE %[1]s;", name)
+	}
+	if err := c.db.Exec(script + "PRAGMA writable_schema=ON; UPDATE sqlite_master SET rowid = -rowid"); err != nil {
+		return err
+	}
+	const update = "UPDATE sqlite_master SET rowid = ?, sql = nullif(CAST(? AS TEXT), '') " +
+		"WHERE type = CAST(? AS TEXT) AND name = CAST(? AS TEXT)"
+	for _, r := range rows {
+		if err := c.exec(update, r.id, []byte(r.sql), []byte(r.kind), []byte(r.name)); err != nil {
+			return err
+		}
+	}
+	return c.db.Exec(sqlCommit)
+}

@@ -1,0 +1,113 @@
+package sqlite
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// SQLite lists its free pages in a chain of trunk pages. It never uses the content of the listed pages, which it
+// calls leaves, and a page of zeros has a valid checksum. The leaves can therefore be holes in a file, and every
+// release can use such a file.
+
+// The offsets of the free list in SQLite's file format.
+const (
+	firstTrunk  = 32 // in the first page
+	trunkCount  = 4  // in a trunk, after the number of the next trunk
+	trunkLeaves = 8
+)
+
+var errFreeList = fmt.Errorf("the list of free pages: %w", sqlite3.CORRUPT)
+
+// readFreeList sets i.free.
+func (i *image) readFreeList() error {
+	page := make([]byte, pageSize)
+	if _, err := i.read(page, 0); err != nil {
+		return err
+	}
+	number := func(at uint32) uint32 { return binary.BigEndian.Uint32(page[at:]) }
+	var leaves, trunks roaring.Bitmap
+	total := number(freeCount)
+	for trunk := number(firstTrunk); trunk != 0; trunk = number(0) {
+		if trunk > i.pages || !trunks.CheckedAdd(trunk) {
+			return errFreeList
+		}
+		if _, err := i.read(page, trunk-1); err != nil {
+			return err
+		}
+		if number(trunkCount) > (pageSize-trunkLeaves)/4 {
+			return errFreeList
+		}
+		for n := range number(trunkCount) {
+			leaves.Add(number(trunkLeaves + 4*n))
+		}
+	}
+	if leaves.OrCardinality(&trunks) != uint64(total) {
+		return errFreeList
+	}
+	i.free = leaves
+	return nil
+}
+
+// punchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have been
+// complete, so that no reader and no recovery needs an earlier version, and no checkpoint may run meanwhile.
+func punchFreePages(path string) error {
+	f, err := durable.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	i := &image{db: f, pages: uint32(info.Size() / pageSize)}
+	if err := i.readFreeList(); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	for pages := i.free.Iterator(); pages.HasNext(); {
+		first, n := pages.Next(), uint32(1)
+		for ; pages.HasNext() && pages.PeekNext() == first+n; n++ {
+			pages.Next()
+		}
+		if err := durable.PunchHole(f, int64(first-1)*pageSize, int64(n)*pageSize); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// punchZeroPages turns the pages of zeros in the file at path, whose content is b, into holes. It ignores errors,
+// because the content stays the same.
+func punchZeroPages(path string, b []byte) {
+	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	var zeros [pageSize]byte
+	var start, end int64
+	punch := func() {
+		if end > start {
+			_ = durable.PunchHole(f, start, end-start)
+		}
+	}
+	for page := range slices.Chunk(b, pageSize) {
+		if !bytes.Equal(page, zeros[:]) {
+			punch()
+			start = end + pageSize
+		}
+		end += pageSize
+	}
+	punch()
+}

@@ -1,0 +1,288 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/task"
+)
+
+const (
+	// minFreePages is the number of free pages from which they are worth returning.
+	minFreePages = 256
+	// vacuumPatience is how many calls of Reclaim leave free pages for new rows, unless the disk is short.
+	vacuumPatience = 5
+
+	// A step holds the writer for about stepTime, and then leaves it to apply for as long. It removes at most
+	// stepPages from the database, in batches of batchPages, and at most stepWALBytes from the WAL.
+	stepTime     = 5 * time.Millisecond
+	stepPages    = 2048
+	batchPages   = 16
+	stepWALBytes = 16 << 20
+	// roundSteps is the maximum number of steps between two checkpoints.
+	roundSteps = 16
+
+	// The file of the WAL is cut to busyWALBytes while there are writes and the disk has room, and otherwise to
+	// idleWALBytes.
+	busyWALBytes = 2 * restartPages * pageSize
+	idleWALBytes = 1 << 20
+)
+
+// A chore is local work that needs the writer between two entries. It changes no data.
+type chore struct {
+	run  func(*writer) error
+	done chan error // has a capacity of 1
+}
+
+// RunChore runs the step that a Reclaimer waits for, if the writer is free. It must be called between entries. An
+// error is fatal.
+func (s *Store) RunChore() error {
+	if s.chore.Load() == nil || !s.writerIsFree() {
+		return nil
+	}
+	c := s.chore.Swap(nil)
+	var err error
+	if s.w != nil {
+		err = recovering(func() error { return c.run(s.w) })
+	}
+	c.done <- err
+	if err == nil {
+		return nil
+	}
+	if full, _ := s.w.c.explain(err); full || isEnginePanic(err) {
+		err = s.w.reconnect()
+	}
+	return s.fatal(err)
+}
+
+// Reclaimer returns the space that the database and its WAL do not need to the file system. Each node does so on its
+// own, because no result depends on where the pages are. A Reclaimer is used by one goroutine, and a store has at
+// most one.
+type Reclaimer struct {
+	s     *Store
+	offer func()
+
+	entry   uint64 // the latest entry with SQL at the last survey
+	waited  int    // the number of consecutive surveys that have found free pages
+	punched int64  // the number of free pages that are probably holes
+	size    int64  // the size of a shrinking file without its free pages, or 0 for a plain file
+}
+
+// NewReclaimer returns the Reclaimer of a store that is not in memory. offer must call RunChore between two entries.
+func (s *Store) NewReclaimer(offer func()) *Reclaimer { return &Reclaimer{s: s, offer: offer} }
+
+// withWriter waits until the writer has called fn, which it omits if there is no database.
+func (r *Reclaimer) withWriter(ctx context.Context, fn func(*writer) error) error {
+	c := &chore{run: fn, done: make(chan error, 1)}
+	r.s.chore.Store(c)
+	r.offer()
+	select {
+	case err := <-c.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// reclaimPlan is the work that a survey has found.
+type reclaimPlan struct {
+	due      bool  // a file is longer than it should be
+	vacuum   bool  // the free pages are to be removed from a shrinking file
+	punch    int64 // the number of free pages of a plain file that are to be holes
+	walBytes int64 // the size to which the WAL is cut
+	walPages int   // the length of the WAL at which a vacuum waits for it to restart
+}
+
+// Reclaim returns the space that no reader holds. It should be called about once a second, with short set if the disk
+// is nearly full. It waits while a lane has the writer. The Reclaimer must not be used after ctx has ended.
+func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
+	var p reclaimPlan
+	err := r.withWriter(ctx, func(w *writer) (err error) {
+		p, err = r.survey(w, short)
+		return err
+	})
+	if err == nil && p.punch > 0 {
+		err = r.punch(ctx, p.punch)
+	}
+	for more := err == nil && p.due; more && err == nil; {
+		more, err = r.round(ctx, &p)
+	}
+	if errors.Is(err, sqlite3.BUSY) { // the writer is running a checkpoint
+		return nil
+	}
+	return err
+}
+
+func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
+	p := reclaimPlan{walBytes: busyWALBytes, walPages: restartPages}
+	if short || r.entry == r.s.at.entry {
+		p.walBytes = idleWALBytes
+	}
+	if short {
+		p.walPages = checkpointPages
+	}
+	free, err := w.c.pragmaNumber("freelist_count")
+	if r.waited++; free < minFreePages {
+		r.waited = 0
+	}
+	used := w.c.host.usedPages()
+	r.entry, r.punched, r.size = r.s.at.entry, min(r.punched, free), 0
+	if w.shrinks() {
+		r.size = used * pageSize
+		p.vacuum = r.waited > vacuumPatience || short && r.waited > 0
+	} else if short && free-r.punched >= minFreePages {
+		p.punch = free
+	}
+	p.due = p.vacuum || sizeOfFile(w.location.path+"-wal") > p.walBytes ||
+		sizeOfFile(w.location.path) >= (used+free+minFreePages)*pageSize
+	return p, err
+}
+
+// punch turns the free pages into holes, unless a reader may still need their content.
+func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
+	k := r.s.checkpointer
+	k.exclusive.Store(true)
+	defer k.exclusive.Store(false)
+	// The writer may have begun a checkpoint before.
+	if err := r.withWriter(ctx, func(*writer) error { return nil }); err != nil {
+		return err
+	}
+	return k.request(ctx, func(int) error {
+		r.punched = pages
+		return punchFreePages(k.location.path)
+	})
+}
+
+// round runs a checkpoint, which also cuts the database file, and then some steps. It reports whether those have
+// achieved anything.
+func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, err error) {
+	copied := -1
+	err = r.s.checkpointer.request(ctx, func(pages int) error {
+		copied = pages
+		return nil
+	})
+	for n := 0; n < roundSteps && err == nil; n++ {
+		var worked bool
+		err = r.withWriter(ctx, func(w *writer) (err error) {
+			worked, err = w.reclaim(p, n == 0 && copied >= 0 && (w.pages == copied || w.pages == 0))
+			r.s.uncopied.Store(int64(len(w.chunks)))
+			return err
+		})
+		if err != nil || !worked {
+			break
+		}
+		progress = true
+		task.Sleep(ctx, stepTime)
+	}
+	return progress, err
+}
+
+// SnapshotsAreOversized reports whether the file has shrunk so much that the snapshots should be replaced.
+func (r *Reclaimer) SnapshotsAreOversized() bool {
+	largest := r.s.copy.largest.Load()
+	return r.size > 0 && r.waited == 0 && largest-r.size >= max(chunkBytes, largest/16)
+}
+
+// SnapshotsTrimmed records that only the latest snapshot is left.
+func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.largest.Store(r.s.copy.size.Load()) }
+
+// reclaim runs one step, and reports whether it has made a file smaller. copied is set if a checkpoint has copied the
+// whole WAL.
+func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error) {
+	var restarts bool
+	if copied {
+		if restarts, err = w.prepareRestart(); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case p.vacuum && w.shrinks() && (restarts || w.pages < p.walPages):
+		p.vacuum, err = w.vacuum()
+		progress = true
+	case restarts && (w.pages == 0 || w.walBytes() > p.walBytes):
+		err = w.rewriteHeader()
+	}
+	if err != nil || w.pages == 0 { // the length of the WAL is unknown until the first commit
+		return progress, err
+	}
+	// PRAGMA journal_size_limit would cut gigabytes at once, within the commit of an entry.
+	wal := w.location.path + "-wal"
+	if size, keep := sizeOfFile(wal), max(w.walBytes(), p.walBytes); size > keep {
+		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
+	}
+	return progress, nil
+}
+
+// walBytes returns the length of the committed part of the WAL.
+func (w *writer) walBytes() int64 { return walHeader + int64(w.pages)*(frameHeader+pageSize) }
+
+// prepareRestart reports whether the next commit restarts the WAL, which a checkpoint has copied. It does not wait
+// for readers.
+func (w *writer) prepareRestart() (bool, error) {
+	if err := errors.Join(w.c.exec("ROLLBACK"), w.c.db.BusyTimeout(0)); err != nil {
+		return false, err
+	}
+	w.forgetOperations()
+	_, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_RESTART)
+	if err != nil && !errors.Is(err, sqlite3.BUSY) {
+		return false, err
+	}
+	return err == nil, errors.Join(w.c.db.BusyTimeout(busyTimeout), w.begin())
+}
+
+// vacuum removes free pages for about stepTime, and reports whether any are left.
+func (w *writer) vacuum() (more bool, err error) {
+	free, err := w.c.pragmaNumber("freelist_count")
+	if err != nil {
+		return false, err
+	}
+	var removed int64
+	for began := time.Now(); removed < min(free, stepPages) && time.Since(began) < stepTime; removed += batchPages {
+		if err := w.c.db.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", batchPages)); err != nil {
+			return false, err
+		}
+	}
+	return removed < free, w.commitChore()
+}
+
+// rewriteHeader commits a transaction that writes one page and changes nothing.
+func (w *writer) rewriteHeader() error {
+	version, err := w.c.pragmaNumber("user_version")
+	if err != nil {
+		return err
+	}
+	if err := w.c.db.Exec(fmt.Sprintf("PRAGMA user_version=%d", version)); err != nil {
+		return err
+	}
+	return w.commitChore()
+}
+
+// commitChore commits without excluding the readers, which see the same data before and after.
+func (w *writer) commitChore() error {
+	if err := w.commit(); err != nil {
+		return err
+	}
+	return w.next()
+}
+
+// pragmaNumber returns the value of a pragma that is a number.
+func (c *conn) pragmaNumber(name string) (n int64, err error) {
+	err = c.queryEach("PRAGMA main."+name, func(row *sqlite3.Stmt) error {
+		n = row.ColumnInt64(0)
+		return nil
+	})
+	return n, err
+}
+
+// sizeOfFile returns the size of a file, or 0 if it is unknown.
+func sizeOfFile(path string) int64 {
+	if info, err := os.Stat(path); err == nil {
+		return info.Size()
+	}
+	return 0
+}

@@ -1,0 +1,196 @@
+package sqlite_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+func newShrinkingReplica(t *testing.T) *replica {
+	r := newReplica(t, t.TempDir())
+	if err := r.FollowFormat(sqlite.FormatShrinkingFile); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// createBulk creates a table with about this many megabytes.
+func (r *replica) createBulk(name string, megabytes int) {
+	r.t.Helper()
+	r.must(sql(fmt.Sprintf("CREATE TABLE %s AS SELECT randomblob(100000) b FROM generate_series(1, %d)", name, 10*megabytes)))
+}
+
+// reclaim returns space as on a disk that is nearly full.
+func (r *replica) reclaim() {
+	r.t.Helper()
+	var fatal error
+	err := r.NewReclaimer(func() { fatal = errors.Join(fatal, r.RunChore()) }).Reclaim(r.t.Context(), true)
+	if err != nil || fatal != nil {
+		r.t.Fatal(err, fatal)
+	}
+}
+
+func (r *replica) expectQuery(text, want string) {
+	r.t.Helper()
+	if got, err := r.query(r.t.Context(), text); got != want || err != nil {
+		r.t.Fatalf("%s returns %q, %v; want %q", text, got, err, want)
+	}
+}
+
+// expectAllocated checks the space that the files with a suffix of the database's path take.
+func (r *replica) expectAllocated(suffix string, most int64) {
+	r.t.Helper()
+	var total int64
+	err := filepath.Walk(r.path+suffix, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			bytes, _ := durable.Allocated(info)
+			total += bytes
+		}
+		return err
+	})
+	if err != nil || total > most {
+		r.t.Errorf("test.db%s takes %d bytes, want at most %d; %v", suffix, total, most, err)
+	}
+}
+
+// expectIntactCopy checks the database, and a replica that is restored from its snapshot.
+func (r *replica) expectIntactCopy() {
+	r.t.Helper()
+	other := newReplica(r.t, r.t.TempDir())
+	other.restore(r.snapshot())
+	r.expectQuery("PRAGMA integrity_check", "ok")
+	other.expectQuery("PRAGMA integrity_check", "ok")
+	if other.digest() != r.digest() {
+		r.t.Error("the snapshot differs from the database")
+	}
+}
+
+func TestDropMovesRootPages(t *testing.T) {
+	t.Parallel()
+	r := newShrinkingReplica(t)
+	r.must(sql("CREATE TABLE a(x UNIQUE)"), sql("CREATE VIRTUAL TABLE f USING fts5(x)"),
+		sql("CREATE VIRTUAL TABLE r USING rtree(id, x, y)"), sql("CREATE INDEX i ON a(x)"))
+	for n, drop := range []string{"DROP INDEX i", "DROP TABLE f", "DROP TABLE r", "DROP TABLE a"} {
+		last := fmt.Sprint("last", n)
+		r.must(sql("CREATE TABLE " + last + " AS SELECT 1 x"))
+		r.apply(rec(stmt(drop), stmt("DROP TABLE missing")), sql("INSERT INTO "+last+" VALUES(2)"))
+		r.must(sql(drop), sql("INSERT INTO "+last+" SELECT rootpage FROM sqlite_master"))
+		r.expectQuery("SELECT sum(x) FROM "+last, "3")
+		r.expectQuery("PRAGMA integrity_check", "ok")
+	}
+	r.expectQuery("PRAGMA auto_vacuum", "2")
+}
+
+// testSpaceReturns drops a table that a reader and a snapshot still use, and then fills the free pages again.
+func testSpaceReturns(t *testing.T, r *replica) {
+	r.createBulk("dropped", 18)
+	r.createBulk("kept", 1)
+	r.reclaim()
+	r.expectAllocated("-wal", 2<<20)
+	pin, digest := r.Pin(), r.digest()
+	frozen, err := r.Freeze(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.must(sql("DROP TABLE dropped"))
+	r.reclaim()
+	res, err := pin.Query(t.Context(), &sqlite.Query{SQLStatement: stmt("PRAGMA integrity_check")})
+	if err != nil || format(res.Rows[0][0]) != "ok" {
+		t.Errorf("the pinned version: %v, %v", res.Rows, err)
+	}
+	pin.Release()
+	earlier := newReplica(t, t.TempDir())
+	if earlier.restore(r.persist(frozen)); earlier.digest() != digest {
+		t.Error("the snapshot from before the drop has changed")
+	}
+	r.reclaim()
+	r.expectIntactCopy()
+	for _, suffix := range []string{"", "-wal", ".snapshot"} {
+		r.expectAllocated(suffix, 3<<20)
+	}
+	r.createBulk("again", 10)
+	r.reclaim()
+	r.expectIntactCopy()
+}
+
+func TestFileShrinks(t *testing.T) {
+	t.Parallel()
+	testSpaceReturns(t, newShrinkingReplica(t))
+}
+
+func TestPlainFileGetsHoles(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs holes in files")
+	}
+	r := newReplica(t, t.TempDir())
+	testSpaceReturns(t, r)
+	if err := r.FollowFormat(sqlite.FormatShrinkingFile); err != nil {
+		t.Fatal(err)
+	}
+	r.expectQuery("PRAGMA auto_vacuum", "0")
+}
+
+func TestConvert(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, filepath.Join(t.TempDir(), "it's 100%?"))
+	for _, text := range []string{
+		"CREATE TABLE gone(id INTEGER PRIMARY KEY AUTOINCREMENT)", "CREATE VIEW v AS SELECT 1",
+		"CREATE TABLE t(a UNIQUE, b AS (a+1) STORED)", "INSERT INTO t(rowid, a) VALUES(7, 1), (90, 2)",
+		"CREATE INDEX i ON t(b) /* comment */", "CREATE TRIGGER t AFTER DELETE ON t BEGIN SELECT 1; END",
+		"CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES('word')", "ANALYZE",
+		"CREATE VIRTUAL TABLE r USING rtree(id, x, y)", "CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID",
+		"INSERT INTO w VALUES(1)", "ALTER TABLE w ADD b DEFAULT 5", "DROP TABLE gone",
+	} {
+		r.must(sql(text))
+	}
+	r.createBulk("bulk", 5) // This is more than the cache of the copy holds.
+	r.must(sql("DELETE FROM bulk WHERE rowid < 5"))
+	want := r.digest()
+	if converted, err := r.Convert(t.Context()); !converted || err != nil {
+		t.Fatal(converted, err)
+	}
+	if r.digest() != want {
+		t.Error("the conversion has changed the digest")
+	}
+	r.expectQuery("PRAGMA auto_vacuum", "2")
+	r.expectIntactCopy()
+	r.must(sql("DROP TABLE t"), sql("DELETE FROM bulk"))
+	r.reclaim()
+	r.expectAllocated("", 1<<20)
+	r.expectIntactCopy()
+}
+
+func TestFailedCopyLeavesNoChunks(t *testing.T) {
+	t.Parallel()
+	errFull := errors.New("the disk is full")
+	r := newReplica(t, t.TempDir())
+	r.close()
+	s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(int64, bool) error {
+		if chunks, _ := filepath.Glob(r.path + ".snapshot/*"); len(chunks) > 0 {
+			return errFull
+		}
+		return nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Store, r.Runner = s, s.Runner()
+	r.createBulk("bulk", 10)
+	z, err := r.Freeze(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(z.Encode(func([]byte) error { return nil }), z.Release()); !errors.Is(err, errFull) {
+		t.Fatal(err)
+	}
+	r.expectAllocated(".snapshot", 0)
+	errFull = nil
+	r.expectIntactCopy()
+}

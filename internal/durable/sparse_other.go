@@ -1,0 +1,15 @@
+//go:build !linux
+
+package durable
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// PunchHole is supported only on Linux.
+func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
+
+// Allocated returns the size of a file, and 0 for its unknown inode.
+func Allocated(info fs.FileInfo) (bytes int64, inode uint64) { return info.Size(), 0 }

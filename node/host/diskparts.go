@@ -1,0 +1,77 @@
+package host
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// diskPart is a group of files, with what an operator can do about their size.
+type diskPart struct {
+	name, advice string
+	paths        []string
+	bytes        int64
+}
+
+// namedParts is how many parts Explain lists.
+const namedParts = 4
+
+// Explain names what takes the most space on the disk, and says how to free it. sqlPath is the file of the SQL
+// database. Explain reads all directories of the node.
+func (d *Disk) Explain(sqlPath string) string {
+	in := func(name string) string { return filepath.Join(d.dir, name) }
+	// A file with several links counts for the first part that has it.
+	parts := []diskPart{
+		{
+			name: "the SQL database and its copy", paths: []string{sqlPath, sqlPath + ".snapshot"},
+			advice: "drop or empty SQL tables",
+		},
+		{name: "the WAL of SQL", paths: []string{sqlPath + "-wal"}, advice: "end long SQL transactions and queries"},
+		{name: "vectors", paths: []string{in("vectors")}, advice: "delete vectors or drop their collections"},
+		{name: "the stream history", paths: []string{in("events")}, advice: "lower or unset WAL_RETENTION_SEGMENTS"},
+		{
+			name: "snapshots", paths: []string{in("state"), in("raft/snapshots")},
+			advice: "delete data such as keys and documents",
+		},
+		{name: "the Raft log", paths: []string{in("raft")}, advice: "delete data or lower RAFT_LOG_MAX_BYTES"},
+	}
+	other := diskPart{name: "other files", advice: "remove other files", bytes: int64(d.Total()) - int64(d.Free())}
+	seen := map[uint64]bool{}
+	for i := range parts {
+		for _, path := range parts[i].paths {
+			parts[i].bytes += allocatedUnder(path, seen)
+		}
+		other.bytes -= parts[i].bytes
+	}
+	parts = append(parts, other)
+	slices.SortStableFunc(parts, func(a, b diskPart) int { return cmp.Compare(b.bytes, a.bytes) })
+	var sizes, advice []string
+	for i, p := range parts[:namedParts] {
+		if i == 0 || p.bytes >= 1<<20 {
+			sizes = append(sizes, fmt.Sprintf("%d MiB for %s", p.bytes>>20, p.name))
+			advice = append(advice, p.advice)
+		}
+	}
+	return fmt.Sprintf("it uses %s: %s", strings.Join(sizes, ", "), strings.Join(advice[:min(2, len(advice))], ", "))
+}
+
+// allocatedUnder returns the space of the files under path that are not in seen, and adds them to it. It skips what
+// it cannot read.
+func allocatedUnder(path string, seen map[uint64]bool) (total int64) {
+	_ = filepath.Walk(path, func(_ string, info fs.FileInfo, _ error) error {
+		if info == nil {
+			return nil
+		}
+		if bytes, inode := durable.Allocated(info); inode == 0 || !seen[inode] {
+			seen[inode] = true
+			total += bytes
+		}
+		return nil
+	})
+	return total
+}

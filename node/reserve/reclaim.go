@@ -1,0 +1,44 @@
+package reserve
+
+import (
+	"context"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/task"
+)
+
+// replacePause is the minimum time between two snapshots that are taken because the SQL database has shrunk.
+const replacePause = 30 * time.Second
+
+// ReclaimSQL returns the space of deleted rows to the file system until ctx ends. That includes their copies in
+// snapshots.
+func (r *Reserves) ReclaimSQL(ctx context.Context) {
+	reclaimer := r.cfg.Store.NewSQLReclaimer()
+	var replaced time.Time
+	for task.Sleep(ctx, Interval) {
+		err := reclaimer.Reclaim(ctx, r.cfg.Disk.NeedsCleanup())
+		if err == nil && reclaimer.SnapshotsAreOversized() && time.Since(replaced) > replacePause {
+			if err = r.replaceSnapshots(ctx); err == nil {
+				reclaimer.SnapshotsTrimmed()
+			}
+			replaced = time.Now()
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			r.cfg.Logger.Warn("cannot return the free space of the SQL database yet", "error", err)
+			task.Sleep(ctx, cleanupRetry)
+		}
+	}
+}
+
+// replaceSnapshots takes a snapshot, which needs a new entry, and removes the others. All members of a cluster whose
+// database shrinks understand that entry.
+func (r *Reserves) replaceSnapshots(ctx context.Context) error {
+	proposing, cancel := context.WithTimeout(ctx, Interval)
+	defer cancel()
+	_, _ = r.cfg.Replica.Propose(proposing, record.Noop{}.Append(nil)) // any other entry serves as well
+	return r.cfg.Replica.Snapshots.Trim(ctx)
+}
