@@ -151,6 +151,8 @@ func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
 		id := r.nextID()
 		working.Go(func() { r.fail(r.coordinate(ctx, id, role)) })
 	}
+	churner := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
+	working.Go(func() { r.fail(churner.churnTables(ctx)) })
 	return nil
 }
 

@@ -127,6 +127,8 @@ func (r *runner) command(command string) error {
 		return r.twin.restart()
 	case "twin restore":
 		return r.twin.restore()
+	case "twin reclaim":
+		return r.twin.reclaim(r.ctx)
 	case "twin clear":
 		r.twin.store.Cache().Clear()
 		return nil

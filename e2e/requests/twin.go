@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
@@ -134,6 +135,17 @@ func (t *twin) takeSnapshot(whole bool) error {
 		return failWith("the twin cannot write a snapshot", err)
 	}
 	t.snapshot, t.log = snapshot.Bytes(), nil
+	return nil
+}
+
+// reclaim makes the twin return its free pages, so that its file has another layout than the primary's. It gives up
+// if a transaction keeps the writer.
+func (t *twin) reclaim(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	defer cancel()
+	if err := t.store.NewSQLReclaimer().Reclaim(ctx, true); err != nil && ctx.Err() == nil {
+		return failWith("the twin cannot return its free pages", err)
+	}
 	return nil
 }
 
