@@ -52,7 +52,7 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	if g.walBytes == 0 {
 		g.walBytes = sizeOnDisk(w.location.path + "-wal")
 	}
-	needed := checkedBytes + max(w.c.host.usedPages()*pageSize-sizeOnDisk(w.location.path), 0)
+	needed := checkedBytes + max(w.c.host.usedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
 	usesReserve := g.approved || record.FreesSpace(g.step.Exec)
 	if usesReserve {
 		needed += logRoom

@@ -87,6 +87,18 @@ func punchFreePages(path string) error {
 	return nil
 }
 
+// filledHoles estimates how many bytes of the current transaction have no space in the database file yet. The growth
+// of the transaction bounds the estimate, because a file system may also compress the file.
+func (w *writer) filledHoles() int64 {
+	info, err := os.Stat(w.location.path)
+	if err != nil {
+		return 0
+	}
+	allocated, _ := durable.Allocated(info)
+	used := w.c.host.usedPages()
+	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
+}
+
 // punchZeroPages turns the pages of zeros in the file at path, whose content is b, into holes. It ignores errors,
 // because the content stays the same.
 func punchZeroPages(path string, b []byte) {

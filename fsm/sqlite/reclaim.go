@@ -138,8 +138,8 @@ func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
 	} else if short && free-r.punched >= minFreePages {
 		p.punch = free
 	}
-	p.due = p.vacuum || sizeOfFile(w.location.path+"-wal") > p.walBytes ||
-		sizeOfFile(w.location.path) >= (used+free+minFreePages)*pageSize
+	p.due = p.vacuum || sizeOnDisk(w.location.path+"-wal") > p.walBytes ||
+		sizeOnDisk(w.location.path) >= (used+free+minFreePages)*pageSize
 	return p, err
 }
 
@@ -212,7 +212,7 @@ func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error)
 	}
 	// PRAGMA journal_size_limit would cut gigabytes at once, within the commit of an entry.
 	wal := w.location.path + "-wal"
-	if size, keep := sizeOfFile(wal), max(w.walBytes(), p.walBytes); size > keep {
+	if size, keep := sizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
 		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
 	}
 	return progress, nil
@@ -277,12 +277,4 @@ func (c *conn) pragmaNumber(name string) (n int64, err error) {
 		return nil
 	})
 	return n, err
-}
-
-// sizeOfFile returns the size of a file, or 0 if it is unknown.
-func sizeOfFile(path string) int64 {
-	if info, err := os.Stat(path); err == nil {
-		return info.Size()
-	}
-	return 0
 }
