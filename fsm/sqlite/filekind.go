@@ -48,6 +48,13 @@ func (s *Store) writerIsFree() bool {
 // shrinks reports whether the database is a shrinking file.
 func (w *writer) shrinks() bool { return w.c.authorizer.movesRoots }
 
+// isPointerMap reports whether a page lists the parents of the pages after it. In a shrinking file, SQLite skips over
+// a long value by reading these maps instead of the value's pages.
+func (h *host) isPointerMap(page uint32) bool {
+	const first, distance = 2, (pageSize-8)/5 + 1
+	return h.pointerMaps && page%distance == first
+}
+
 // Convert turns a plain file into a shrinking file with the same digest, and reports whether it has done so. If the
 // copy fails, it logs the reason and keeps the plain file. It is not atomic, and must be called only at the end of the
 // restore that founds a cluster.

@@ -96,7 +96,8 @@ func (h *host) searching(name string, entry any) any {
 		switch name {
 		case "_getPageNormal":
 			return func(pager, number, out, flags int32) int32 {
-				if h.meter.counts.pages && flags&getReadOnly != 0 { // not the free pages, which differ
+				// Free pages do not count, because they differ between nodes.
+				if h.meter.counts.pages && (flags&getReadOnly != 0 || h.isPointerMap(uint32(number))) {
 					h.spendPage(uint32(pager))
 				}
 				return call(pager, number, out, flags)
