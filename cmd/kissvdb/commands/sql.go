@@ -70,6 +70,9 @@ func (c *SQL) abort(ctx context.Context, s *Session) error {
 		return &ArgumentError{"--abort", "takes no statement, --params or --timeout"}
 	}
 	aborted, err := s.AbortSQL(ctx)
+	if errors.Is(err, client.ErrNotFound) {
+		return errors.New("the node is too old to abort a statement: upgrade the cluster")
+	}
 	if err != nil {
 		return err
 	}
