@@ -109,6 +109,15 @@ func TestSQLSpaceReturns(t *testing.T) {
 	c.checkNeverRebuilt(t)
 }
 
+// TestFastSQLLeavesRoomForDeletes fills the disk of a single node, which takes only a few measurements of the disk.
+func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
+	t.Parallel()
+	c := newProcesses(t, 1, "--sqlite-enabled")
+	c.onSmallMachines(smallDisk)
+	c.start()
+	c.fillAndFree("DELETE FROM bulk")
+}
+
 // TestReleaseSQLSpace follows a database of the last release through an upgrade, a rollback, full disks and its
 // conversion.
 func TestReleaseSQLSpace(t *testing.T) {

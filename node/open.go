@@ -240,6 +240,7 @@ func (b *builder) admit(frees bool) error {
 // when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
 	sql := b.store.SQLTransactions().Stats()
+	b.disk.Refresh()
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
@@ -333,6 +334,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	}
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
-	loops = append(loops, n.Reserves.Clean, n.Reserves.ReclaimSQL, n.Backups.Run, runClock, followPriorities)
+	loops = append(loops, n.Reserves.Clean, n.Reserves.React, n.Reserves.ReclaimSQL)
+	loops = append(loops, n.Backups.Run, runClock, followPriorities)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.replica.Snapshots))
 }

@@ -77,6 +77,13 @@ func (d *Disk) Measure() {
 	}
 }
 
+// Refresh is Measure for frequent callers. It does nothing while the disk is far from its reserve.
+func (d *Disk) Refresh() {
+	if d.Below(2 * DiskWarning) {
+		d.Measure()
+	}
+}
+
 // FreeSpace probes the free space for a subdirectory of the data directory.
 func (d *Disk) FreeSpace(dir string) (uint64, error) {
 	free, _, err := d.probe(dir)

@@ -23,6 +23,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/node/integrity"
@@ -32,6 +33,9 @@ import (
 // Interval is how often disk and memory are measured. A node cannot write 256
 // MiB to its log in this time, even if it takes a moment to find a new leader.
 const Interval = time.Second
+
+// reactionPause is the minimum time between two updates by React.
+const reactionPause = 25 * time.Millisecond
 
 // refusals holds the errors that the leader returns for writes; nil = they are
 // accepted.
@@ -123,6 +127,8 @@ type Reserves struct {
 	sources  memorySources
 	parts    atomic.Pointer[MemoryParts] // nil = not measured yet
 	diskUse  atomic.Value                // holds the string that DiskUse returns
+
+	overdrawn task.Signal // wakes React
 }
 
 // New returns Reserves that refuse nothing until Run is called.
@@ -131,11 +137,31 @@ func New(cfg Config) *Reserves {
 		cfg:     cfg,
 		caches:  caches{memory: cfg.Memory, store: cfg.Store, log: cfg.Logger},
 		sources: memorySources{store: cfg.Store, replica: cfg.Replica},
+
+		overdrawn: task.NewSignal(),
 	}
 }
 
 // Admit is called on the leader before each entry. If it returns an error, nothing is written.
-func (r *Reserves) Admit(frees bool) error { return r.refusals.admit(frees) }
+func (r *Reserves) Admit(frees bool) error {
+	err := r.refusals.admit(frees)
+	if err == nil && !frees {
+		r.cfg.Disk.Refresh()
+		if r.cfg.Disk.Low() {
+			r.overdrawn.Notify()
+		}
+	}
+	return err
+}
+
+// React updates the refusals as soon as this node admits a write although its disk is low, until ctx ends. Short SQL
+// statements can write enough within one Interval to use up the room for deletes.
+func (r *Reserves) React(ctx context.Context) {
+	r.overdrawn.Serve(ctx, reactionPause, func(ctx context.Context) {
+		r.measureDiskUse()
+		r.refusals.update(r.cfg.Members.Poll(ctx), r.cfg.Members.Self())
+	})
+}
 
 // Clean frees disk space whenever it runs short, until ctx ends.
 func (r *Reserves) Clean(ctx context.Context) { (&cleaner{Config: &r.cfg}).run(ctx) }
@@ -168,7 +194,7 @@ func (r *Reserves) Run(ctx context.Context) {
 
 func (r *Reserves) measureDiskUse() {
 	var use string
-	if r.cfg.Disk.NeedsCleanup() {
+	if r.cfg.Disk.Below(host.DiskWarning) {
 		use = r.cfg.Disk.Explain(r.cfg.Store.SQL().Path())
 	}
 	r.diskUse.Store(use)
