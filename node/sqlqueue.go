@@ -150,7 +150,7 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 }
 
 // awaitLanes waits until the members that answer have run the steps that took so long on this node.
-// It returns a refusal if so many voters have no room for those steps that completing them would stop the cluster.
+// It returns a refusal if the leader or too many voters have no room, so that completing them would stop the cluster.
 func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
 	var full []string
 	voters, able := 0, 0
@@ -160,6 +160,10 @@ func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duratio
 		}
 		voters++
 		if cluster.DecodeInfo(m.Info).SQLNoRoom {
+			if m.Role == "leader" {
+				return fault.New(fault.InsufficientStorage,
+					"the statement does not fit on the disk of the leader: use a larger disk for %s", m.ID)
+			}
 			full = append(full, m.ID)
 		} else if m.Reachable {
 			able++

@@ -80,7 +80,9 @@ func (t *transaction) draft(
 	full := len(d.steps) == maxDrafts || tip.bytes-t.bytes+len(data) > maxDraftBytes || took-d.took > maxDraftWork
 	// Once the commit is announced, apply must not have to undo a draft.
 	committing := len(t.steps) > 0 && t.steps[len(t.steps)-1].Op == record.StepCheck
-	if full || committing || !tip.hasRoom(data) {
+	// A draft gets the limits of the request that takes it to the log, so only the begin can lift them.
+	ownLimits := limits.Lifted() && !t.limits.Lifted()
+	if full || committing || ownLimits || !tip.hasRoom(data) {
 		return record.SQLPosition{}, false
 	}
 	next, refused := tip.next(op, data, t.stepFormat(record.FormatDrafts), max(now, t.active, tip.Time))
