@@ -47,7 +47,7 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/otlp":      {},
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/systemd":   {"node"},
-	"cmd/kissvdb/transfer":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite/syntax", "node/offline"},
+	"cmd/kissvdb/transfer":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite", "fsm/sqlite/syntax", "node/offline"},
 	"cmd/kissvdb/tuning":    {"fsm/vector/memory", "node/host"},
 
 	"docs/examples/counter": {"api/client"},
@@ -56,7 +56,7 @@ var floorPlan = map[string][]string{
 	"e2e/benchmarks": {},
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",
-		"fsm", "fsm/event", "internal/ports", "internal/testenv", "node", "node/archive", "node/integrity",
+		"fsm", "fsm/event", "internal/ports", "internal/task", "internal/testenv", "node", "node/archive", "node/integrity",
 		"node/offline", "replication/failpoint", "replication/identity", "replication/peer", "replication/replay",
 	},
 	"e2e/check":    {},
@@ -94,7 +94,7 @@ var floorPlan = map[string][]string{
 	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
 	"fsm/spill":  {},
 	"fsm/sqlite": {
-		"fsm/record", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax", "internal/durable", "internal/fault",
+		"fsm/record", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax", "internal/durable", "internal/fault", "internal/task",
 	},
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
@@ -130,7 +130,7 @@ var floorPlan = map[string][]string{
 	"node/backup": {
 		"fsm", "internal/fault", "internal/task", "node/archive", "node/host", "replication", "replication/logpart",
 	},
-	"node/cluster": {"fsm", "internal/fault", "node/backup", "replication"},
+	"node/cluster": {"fsm", "internal/fault", "internal/task", "node/backup", "replication"},
 	"node/host":    {"internal/durable", "internal/fault"},
 	"node/integrity": {
 		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
@@ -145,7 +145,7 @@ var floorPlan = map[string][]string{
 		"node/integrity", "replication", "replication/logpart", "replication/replay",
 	},
 	"node/reserve": {
-		"fsm", "fsm/cache", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",
+		"fsm", "fsm/cache", "fsm/record", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",
 		"node/integrity", "replication",
 	},
 

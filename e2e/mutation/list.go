@@ -499,8 +499,8 @@ var mutations = []mutation{
 		name:   "own-limit",
 		breaks: "a node completes a statement that exceeds a limit only by its own meter",
 		file:   "fsm/sqlite/transaction.go",
-		old:    "	if s.lane.Progress().Excess != nil {\n",
-		new:    "	if s == nil {\n",
+		old:    "; s.lane.Progress().Excess != nil;",
+		new:    "; s == nil;",
 		by:     generator, says: "the results differ|the events differ",
 	},
 	{
