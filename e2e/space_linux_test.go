@@ -153,7 +153,12 @@ func TestReleaseSQLSpace(t *testing.T) {
 	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
 	upgraded.fillAndFree("DELETE FROM bulk")
 	c.replace(c.nodes[1], before)
-	upgraded.mustExec(growBulk, "DROP TABLE bulk")
+	// The next leader refuses writes until its own next measurement of the disks.
+	clienttest.WaitFor(t, "writes under the next leader", func() error {
+		_, err := c.nodes[0].exec(t, growBulk)
+		return err
+	})
+	upgraded.mustExec("DROP TABLE bulk")
 	upgraded.checkSQLFiles(plainFile)
 
 	c.replace(c.nodes[1], now)
