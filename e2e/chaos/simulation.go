@@ -92,8 +92,11 @@ func (s *simulator) spread(p *plan, r *rand.Rand) {
 	p.Progress += s.geography.needs(0, 30)
 	p.Tuning.Heartbeat = 2 * time.Second // as in the product
 	p.Tuning.TLS = r.IntN(3) == 0
+	// With this hook, raft drops the entries that the product keeps for a member while it copies a snapshot. A copy
+	// that takes longer than the interval of the snapshots would then repeat for ever.
+	p.Tuning.TrailingLogs = 0
 	if r.IntN(2) == 0 { // a follower catches up from the log
-		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 32<<20
+		p.Tuning.LogBytes = 32 << 20
 	}
 }
 
