@@ -23,5 +23,5 @@ func abortStatements(_ *cluster, p *member, r *rand.Rand) error {
 
 // wasAborted reports whether an operator has ended a request.
 func wasAborted(err error) bool {
-	return refusedAs(err, "SQLITE_INTERRUPT") && strings.Contains(err.Error(), "an operator")
+	return err != nil && strings.Contains(err.Error(), "an operator has aborted the statement")
 }

@@ -67,6 +67,9 @@ type clientAPI interface {
 
 // outcomeOf returns the outcome that a response means.
 func outcomeOf(status int, err error) (check.Outcome, error) {
+	if wasAborted(err) {
+		return check.Never, nil
+	}
 	switch status {
 	case http.StatusConflict, http.StatusNotFound:
 		return check.Refused, nil
