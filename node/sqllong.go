@@ -81,7 +81,7 @@ func (t *SQLTransaction) result(ctx context.Context, step *record.Result) (sqltx
 func (h *Health) checkSQL() []Check {
 	switch holder := h.store.SQLTransactions().Holder(h.store.Now()); {
 	case holder.NoRoom != nil:
-		return []Check{{Name: "sql", Err: fmt.Errorf("%s; this node retries unless the statement is aborted",
+		return []Check{{Name: "sql", Err: fmt.Errorf("%s; if the cluster completes the statement, this node waits for room",
 			holder.NoRoom.Message)}}
 	case holder.Running >= longStatement:
 		return []Check{{Name: "sql", Warning: fmt.Sprintf("an SQL statement has been running for %v, and other SQL "+

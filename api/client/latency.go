@@ -28,7 +28,7 @@ const (
 type distance struct {
 	pings     []time.Duration // oldest first
 	latency   time.Duration   // 0 = none of the pings was answered
-	median    time.Duration   // of the answered pings
+	median    time.Duration   // the median of the answered pings
 	pingAt    time.Time       // when the next round is due
 	probeTook time.Duration   // duration of the last successful probe
 }

@@ -27,7 +27,7 @@ func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 // An sqlCall is what the attempts of an SQL request differ in. A nil one has no effect.
 type sqlCall struct {
 	busyTimeout *time.Duration // nil = none
-	timeout     time.Duration  // of the statement; 0 = none
+	timeout     time.Duration  // how long the statement may run; 0 = none
 	began       time.Time
 
 	announcesDrafts bool // is for a begin

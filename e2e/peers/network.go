@@ -117,7 +117,7 @@ func measurePuts(ctx context.Context, c *distantCluster) (string, error) {
 
 // mixedLoad sends small puts to the leader at a fixed rate, and large ones as fast as it answers.
 type mixedLoad struct {
-	rate             int // of the small puts; that many clients send one a second each
+	rate             int // small puts per second, each from a different client
 	large            int // clients with large puts
 	warmUp, duration time.Duration
 }

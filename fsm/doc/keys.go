@@ -82,7 +82,7 @@ func (k *Keys) Within(scope *filter.Scope) *Keys {
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
 // List returns the first keys in byte order. ok is false if there may be more in
-// further collections. The error is that of ctx or of room.
+// further collections. It fails if ctx ends or the values exceed room.
 func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.Item, ok bool, err error) {
 	for _, r := range k.readers {
 		base := KeyPrefix + r.name
@@ -105,8 +105,8 @@ func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.
 	return items, !k.more, nil
 }
 
-// Lookup returns the items of those index keys that exist in the collection, by key. The error is that of ctx
-// or of room.
+// Lookup returns the items of those index keys that exist in the collection, by key. It fails if ctx ends
+// or the values exceed room.
 func (r *Reader) Lookup(ctx context.Context, keys []string, room *Room) (map[string]*state.Item, error) {
 	var terms []string
 	for _, key := range keys {

@@ -116,7 +116,7 @@ func (k *checkpointer) request(ctx context.Context, complete func(pages int) err
 	}
 }
 
-// checkpoint runs one checkpoint. complete is that of request, or nil.
+// checkpoint runs one checkpoint. If it copies the whole WAL, it calls complete, which may be nil.
 func (k *checkpointer) checkpoint(complete func(pages int) error) error {
 	k.location.replacing.RLock()
 	defer k.location.replacing.RUnlock()

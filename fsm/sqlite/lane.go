@@ -34,7 +34,7 @@ type Step struct {
 	Time   int64            // the store's time in Unix ms
 	Seed   uint64           // of its random numbers
 
-	Limits record.SQLLimits // they decide only whether there is an Excess
+	Limits record.SQLLimits // the limits decide only whether there is an Excess
 }
 
 // Lane runs the steps of one transaction on the writing connection, on a goroutine beside apply.

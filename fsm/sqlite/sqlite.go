@@ -65,7 +65,7 @@ type Store struct {
 	entry       entry         // the current one
 
 	lane        *Lane           // has the writer; nil = none
-	laneTime    time.Duration   // of the lane that was closed last
+	laneTime    time.Duration   // how long the last closed lane has run
 	waiting     context.Context // ends with StopWaiting
 	stopWaiting context.CancelFunc
 	// committed is true from Commit to Next, while the writer has no transaction.

@@ -21,7 +21,7 @@ class Distance:
 
     def __init__(self) -> None:
         self.latency = UNANSWERED
-        self.median = UNANSWERED  #: of the answered pings
+        self.median = UNANSWERED  #: the median of the answered pings
         self.ping_at = 0.0  #: when the next round is due
         self.probe_took = 0.0  #: duration of the last successful probe
         self._pings: List[float] = []

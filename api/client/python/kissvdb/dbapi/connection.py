@@ -62,7 +62,7 @@ class Connection:
         of all connections. `drafts=False` is that of `Client`, for this connection. The rest are
         those of sqlite3; the last two have no effect.
 
-        `statement_timeout` is that of `Client.using`, but in milliseconds.
+        `statement_timeout` works as in `Client.using`, but is in milliseconds.
         """
         if not isinstance(api_key, str) and not callable(api_key):
             raise TypeError("the second argument is the API key; pass the others by name")
