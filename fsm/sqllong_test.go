@@ -103,3 +103,16 @@ func TestStatementWithoutRoom(t *testing.T) {
 	}
 	l.wantRows(opened(t, fullDisk(2)), 0, "30")
 }
+
+// TestStatementThatLiftsLimitsIsNoDraft guards against another request taking the statement to the log with the usual
+// limits, within which no follower could run it.
+func TestStatementThatLiftsLimitsIsNoDraft(t *testing.T) {
+	d := newDrafting(t)
+	h := d.handle()
+	h.DraftLimits = anHour
+	h.Draft(t.Context(), d.after, record.StepExec, record.Encode(sqlExec(insertAfter(1, 1))), d.now)
+	if len(h.Drafts()) != 0 {
+		t.Fatal("the statement is a draft")
+	}
+	d.draft(record.StepExec, insertAfter(1, 1))
+}

@@ -152,9 +152,14 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 // awaitLanes waits until the members that answer have run the steps that took so long on this node.
 // It returns a refusal if the leader or too many voters have no room, so that completing them would stop the cluster.
 func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
+	return checkRoom(awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }))
+}
+
+// checkRoom returns the refusal of awaitLanes for the last answers of the members, or nil.
+func checkRoom(members []replication.MemberStatus) *fault.Error {
 	var full []string
 	voters, able := 0, 0
-	for _, m := range awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }) {
+	for _, m := range members {
 		if !m.Voter {
 			continue
 		}
