@@ -202,6 +202,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Frees:      record.FreesSpace,
 			NearlyFull: b.disk.NeedsCleanup,
 			Full:       b.disk.Full,
+			ApplyWait:  b.store.SQL().WaitedForRoom,
 			FreeSpace:  b.disk.FreeSpace,
 		},
 		Retention: replication.Retention{

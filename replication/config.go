@@ -98,6 +98,9 @@ type Disk struct {
 	NearlyFull func() bool
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
+	// ApplyWait returns how long the state machine has been waiting for space. Like a stalled log, that makes a
+	// leader hand over. nil = it never waits.
+	ApplyWait func() time.Duration
 	// FreeSpace returns how many bytes can still be written to a directory.
 	FreeSpace func(dir string) (uint64, error)
 }
@@ -120,6 +123,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MemoryLimit == nil {
 		c.MemoryLimit = func() uint64 { return 0 }
+	}
+	if c.Disk.ApplyWait == nil {
+		c.Disk.ApplyWait = func() time.Duration { return 0 }
 	}
 	c.Network.Bind = cmp.Or(c.Network.Bind, c.Network.Address)
 	return c

@@ -225,7 +225,8 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	elections := &failover.Config{
 		ID: cfg.ID, Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Timeouts: cfg.Timeouts,
-		Confirmed: r.Self.Confirmed, PendingWrite: r.storage.Log.PendingWrite, Tasks: r.tasks, Logger: log,
+		Confirmed: r.Self.Confirmed, Tasks: r.tasks, Logger: log,
+		PendingWrite: func() time.Duration { return max(r.storage.Log.PendingWrite(), cfg.Disk.ApplyWait()) },
 	}
 	r.handover = failover.NewHandover(elections)
 	r.monitor = failover.NewMonitor(elections, r.handover)

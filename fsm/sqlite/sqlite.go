@@ -68,6 +68,7 @@ type Store struct {
 	laneTime    time.Duration   // how long the last closed lane has run
 	waiting     context.Context // ends with StopWaiting
 	stopWaiting context.CancelFunc
+	noRoomSince atomic.Pointer[time.Time] // see WaitedForRoom
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 

@@ -22,7 +22,7 @@ type View struct {
 	Leaderless bool   `json:"orphan"`   // it sees no leader
 	LastIndex  uint64 `json:"index"`    // of the last entry of its log
 	LastTerm   uint64 `json:"last_term"`
-	Stalled    bool   `json:"stalled"` // its log has been waiting for the disk for a while
+	Stalled    bool   `json:"stalled"` // it has been waiting for the disk for a while
 	// Distance grades the round trip from the node to a majority; see Distance. Version 0.4 sends none.
 	Distance int `json:"distance,omitempty"`
 }

@@ -39,7 +39,7 @@ type Config struct {
 	Timeouts   consensus.Timeouts
 
 	Confirmed    func() bool          // reports whether this node may take part in elections
-	PendingWrite func() time.Duration // how long the log has been waiting for the disk
+	PendingWrite func() time.Duration // how long the log or apply has been waiting for the disk
 
 	Tasks  *task.Group
 	Logger *slog.Logger
