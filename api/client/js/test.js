@@ -182,7 +182,7 @@ const tests = {
       await db.documents('doubt').put('2', 'need not wait');
       endThird(send => send());
       await Promise.all([later, group.done]);
-      const { value: last, revision } = await db.get('doc:doubt:1');
+      const { value: last, revision } = await db.with({ consistency: 'linearizable' }).get('doc:doubt:1');
       deepEqual([last, revision], [['newer'], 2 * (writes.indexOf(write) + 1)]);
       deepEqual([error.code, error.name, error.cause], ['unknown_outcome', failure.name, failure]);
     }
