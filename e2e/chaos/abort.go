@@ -25,3 +25,8 @@ func abortStatements(_ *cluster, p *member, r *rand.Rand) error {
 func wasAborted(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "an operator has aborted the statement")
 }
+
+// timedOut reports whether the statement timeout of a request has passed.
+func timedOut(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "within its Kiss-Statement-Timeout")
+}

@@ -91,8 +91,12 @@ func (w *worker) singleTransfer(ctx context.Context) error {
 		op.Writes = []check.Write{w.change(0)}
 		path, body = "/v1/tx", object{"operations": append(statements, operation(op.Writes[0]))}
 	}
+	header := w.requestHeader(nil)
+	if w.random.IntN(4) == 0 { // The timeout may pass in the queue, in the lane, or just before the completion.
+		header.Set("Kiss-Statement-Timeout", fmt.Sprint(1<<w.random.IntN(10)))
+	}
 	var err error
-	op.Offset, op.Outcome, err = w.send(ctx, path, body, nil)
+	op.Offset, op.Outcome, err = w.requestWith(ctx, header, http.MethodPost, path, body, nil)
 	w.history.Add(op)
 	if op.Outcome == check.Refused && !refusedAs(err, "revision_mismatch") {
 		return fmt.Errorf("%v: %w", &op, err)
@@ -135,10 +139,22 @@ func (w *worker) send(ctx context.Context, path string, body object, out any) (u
 
 // request sends a request to one node after the other, with the same idempotency key.
 func (w *worker) request(ctx context.Context, method, path string, body, out any) (uint64, check.Outcome, error) {
+	return w.requestWith(ctx, w.requestHeader(out), method, path, body, out)
+}
+
+// requestHeader returns the result of keyHeader, sometimes with a statement timeout that never passes.
+func (w *worker) requestHeader(out any) http.Header {
 	header := w.keyHeader(out)
 	if w.random.IntN(3) == 0 {
 		header.Set("Kiss-Statement-Timeout", "600000")
 	}
+	return header
+}
+
+// requestWith is like request, but sends the given header.
+func (w *worker) requestWith(
+	ctx context.Context, header http.Header, method, path string, body, out any,
+) (uint64, check.Outcome, error) {
 	return retry(ctx, func(ctx context.Context) (uint64, error) {
 		c := w.nextNode()
 		c.Header = header
@@ -168,6 +184,8 @@ func retry(
 			return offset, check.Done, nil
 		case wasAborted(err): // the idempotency key has stored that refusal
 			return 0, check.Never, err
+		case timedOut(err): // a timeout in the queue is not stored, so it does not decide an earlier attempt
+			return 0, outcome, err
 		case !transient(err):
 			return offset, check.Refused, err
 		case !errors.As(err, &failure) || failure.Status == http.StatusGatewayTimeout:
