@@ -34,7 +34,9 @@ func (c *Client) WithStatementTimeout(timeout time.Duration) *Client {
 }
 
 // AbortSQL ends the statement or the transaction that holds the SQL write lock, without an effect. It reports
-// whether there was one, and needs the API key. It is not repeated after a lost response, because it could then
+// whether there was one, and needs the API key or a token that may write "*".
+//
+// It is not repeated after a lost response, because it could then
 // end the next statement.
 func (c *Client) AbortSQL(ctx context.Context) (aborted bool, err error) {
 	var out struct{ Aborted bool }

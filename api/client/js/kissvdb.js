@@ -3348,7 +3348,8 @@ export class KissVDB {
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
 
   /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
-   *  was one. It needs the API key. It is not repeated after a lost response, because it could end the next statement.
+   *  was one. It needs the API key or a token that may write `*`.
+   *  It is not repeated after a lost response, because it could end the next statement.
    *  @returns {Promise<boolean>} */
   async abortSQL() { return (await this.call('POST', '/v1/sql/abort', { once: true })).aborted; }
 

@@ -371,7 +371,7 @@ const tests = {
   async 'a commit without a result says so'() {
     intercept('/v1/sql/commit', lose);
     await rejects(db.with({ retry_ms: 0 }).transaction(tx => insert(tx, 1)), { code: 'unknown_outcome' });
-    deepEqual(await stored(), [1]);
+    equal(await committedRows(), 1);
   },
 
   async 'drafts outlive their node'() {

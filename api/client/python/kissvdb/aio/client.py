@@ -399,7 +399,8 @@ class AsyncClient(AsyncCaller):
     async def abort_sql(self) -> bool:
         """End the statement or the transaction that holds the SQL write lock, without an effect.
 
-        Return whether there was one. It needs the API key. It is not repeated after a lost
+        Return whether there was one. It needs the API key or a token that may write "*".
+        It is not repeated after a lost
         response, because it could then end the next statement.
         """
         response = await self._do(Request("POST", "/v1/sql/abort", kind=Kind.MANAGE))
