@@ -58,8 +58,13 @@ func openNode(t testing.TB, ring int) *node.Node {
 
 func openNodeWith(t testing.TB, cfg node.Config) *node.Node {
 	t.Helper()
+	return openNodeWithHooks(t, cfg, node.Hooks{})
+}
+
+func openNodeWithHooks(t testing.TB, cfg node.Config, hooks node.Hooks) *node.Node {
+	t.Helper()
 	cfg.ID = "n1"
-	n, err := node.Open(cfg)
+	n, err := node.OpenWithHooks(cfg, hooks)
 	if err != nil {
 		t.Fatal(err)
 	}

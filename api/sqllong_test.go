@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 const (
@@ -62,4 +65,23 @@ func TestAbort(t *testing.T) {
 	f.post("/v1/sql/abort", "").has(t, 200, `"aborted":true`)
 	tx.end("commit").has(t, 409, "transaction_ended")
 	f.querySQL("SELECT count(*) n FROM t").has(t, 200, `"n":0`)
+}
+
+func TestAbortOnADiskThatRefusesDeletes(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	cfg := node.Config{Dir: t.TempDir(), SQL: sqlite.Config{Open: true}}
+	hooks := node.Hooks{FreeSpace: func(string) (uint64, error) { return free.Load(), nil }}
+	f := newFixtureOn(t, openNodeWithHooks(t, cfg, hooks), nil)
+	f.execSQL("CREATE TABLE t(a)").has(t, 200, "")
+	reading := f.begin(`{"mode":"read","timeout_ms":60000}`)
+	f.begin(`{"timeout_ms":60000}`).must("INSERT INTO t VALUES (7)")
+
+	free.Store(80 << 20)
+	testenv.Eventually(t, "deletes are refused", func() bool {
+		return strings.Contains(f.do("DELETE", "/v1/state/k", "", nil).body, "too full even for deletes")
+	})
+	f.post("/v1/sql/abort", "").has(t, 200, `"aborted":true`)
+	reading.end("rollback").has(t, 200, "")
 }

@@ -124,7 +124,7 @@ var floorPlan = map[string][]string{
 		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/sqlite",
 		"fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/durable", "internal/fault",
 		"internal/task", "node/backup", "node/cluster", "node/host", "node/integrity", "node/reserve", "replication",
-		"replication/failpoint",
+		"replication/failpoint", "replication/write",
 	},
 	"node/archive": {"internal/durable", "internal/rawzstd"},
 	"node/backup": {
@@ -146,7 +146,7 @@ var floorPlan = map[string][]string{
 	},
 	"node/reserve": {
 		"fsm", "fsm/cache", "fsm/record", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",
-		"node/integrity", "replication",
+		"node/integrity", "replication", "replication/write",
 	},
 
 	"replication": {

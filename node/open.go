@@ -20,6 +20,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/node/reserve"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // Open starts a node: it locks the data directory, recovers the store and opens the
@@ -199,7 +200,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		},
 		Disk: replication.Disk{
 			Admit:      b.admit,
-			Frees:      record.FreesSpace,
+			Urgency:    reserve.UrgencyOf,
 			NearlyFull: b.disk.NeedsCleanup,
 			Full:       b.disk.Full,
 			ApplyWait:  b.store.SQL().WaitedForRoom,
@@ -226,7 +227,7 @@ func (b *builder) rebuild(ctx context.Context) error {
 }
 
 // admit is called on the leader before each entry. If it returns an error, nothing is written.
-func (b *builder) admit(frees bool) error {
+func (b *builder) admit(urgency write.Urgency) error {
 	n := b.node.Load()
 	if n == nil {
 		return nil
@@ -234,7 +235,7 @@ func (b *builder) admit(frees bool) error {
 	if err := contested(n.fsm, n.replica); err != nil {
 		return err
 	}
-	return n.Reserves.Admit(frees)
+	return n.Reserves.Admit(urgency)
 }
 
 // info returns this node's encoded info. Replication calls it whenever a member asks, and

@@ -223,7 +223,8 @@ func (s *SQL) fault(ctx context.Context, err error) *fault.Error {
 		one := *f
 		return &one
 	case ctx.Err() != nil:
-		return fault.New(fault.Overloaded, "too many queries are running on this node")
+		return fault.New(fault.Overloaded, "too many queries are running on this node, "+
+			"or the query has waited for an earlier statement of its transaction")
 	}
 	if durable.OutOfFiles(err) {
 		return fault.New(fault.Overloaded, "this node cannot open more files; raise the limit (ulimit -n, LimitNOFILE)")

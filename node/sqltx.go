@@ -14,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // How long an SQL transaction may be idle.
@@ -154,7 +155,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []byte) (a sqltx.Answer, ok bool) {
 	n, allowed := t.s.n, t.MayDraft
 	t.MayDraft = false
-	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(false) != nil {
+	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(write.Growing) != nil {
 		return a, false
 	}
 	local := t.local()

@@ -19,6 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/snapshot"
 	"github.com/kissvdb/kissvdb/replication/storage"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // These types are part of this package's interface, and documented in the packages below it.
@@ -90,10 +91,10 @@ type Network struct {
 // Disk is the policy for a disk that fills up.
 type Disk struct {
 	// Admit is called on the leader before records are written; an error refuses them.
-	// frees reports whether all of them free space.
-	Admit func(frees bool) error
-	// Frees reports whether a record frees space.
-	Frees func(record []byte) bool
+	// It gets the lowest urgency among them.
+	Admit func(write.Urgency) error
+	// Urgency classifies a record for Admit.
+	Urgency func(record []byte) write.Urgency
 	// NearlyFull reports whether to keep one snapshot instead of two, and a shorter log.
 	NearlyFull func() bool
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.

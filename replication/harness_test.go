@@ -20,6 +20,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 func TestMain(m *testing.M) { testenv.Main(m, 4) }
@@ -255,8 +256,8 @@ func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger)
 			Steady:      func() time.Duration { return time.Since(began) },
 		},
 		Disk: Disk{
-			Admit:      func(bool) error { return nil },
-			Frees:      func([]byte) bool { return false },
+			Admit:      func(write.Urgency) error { return nil },
+			Urgency:    func([]byte) write.Urgency { return write.Growing },
 			Full:       func() bool { return false },
 			NearlyFull: func() bool { return false },
 			FreeSpace:  func(string) (uint64, error) { return 1 << 40, nil },

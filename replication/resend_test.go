@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // cutter cuts a node's outgoing connections after a number of bytes.
@@ -256,8 +257,8 @@ func TestUndecidedWriteOnFullDisks(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) {
 		cutters[cfg.ID] = newCutter()
 		cfg.Network.Dial, cfg.Timeouts.Heartbeat = cutters[cfg.ID].dial, 10*time.Second
-		cfg.Disk.Admit = func(frees bool) error {
-			if frees {
+		cfg.Disk.Admit = func(urgency write.Urgency) error {
+			if urgency > write.Growing {
 				return nil
 			}
 			return fault.New(fault.InsufficientStorage, "only deletes")

@@ -515,8 +515,8 @@ var mutations = []mutation{
 		name:   "no-deletes",
 		breaks: "a full disk takes what frees room",
 		file:   "node/reserve/reserve.go",
-		old:    "		refusal = &r.freeing\n",
-		new:    "		_ = &r.freeing\n",
+		old:    "		return write.Freeing\n",
+		new:    "		return write.Growing\n",
 		by:     test("e2e", "TestLowDisk"), says: "delete through",
 	},
 	{

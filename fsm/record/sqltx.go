@@ -135,3 +135,16 @@ func DecodeSQLAdvance(rec []byte) (SQLAdvance, error) {
 	}
 	return a, r.Done("advance")
 }
+
+// EndsSQL reports whether a record only completes, aborts or rolls back SQL that is already in the log.
+func EndsSQL(rec []byte) bool {
+	kind := KindOf(rec)
+	if parts := kinds[kind].parts(rec); len(parts) == 1 {
+		return EndsSQL(parts[0])
+	}
+	if kind == KindSQLStep {
+		s, err := DecodeSQLStep(rec)
+		return err == nil && s.Op == StepRollback
+	}
+	return kind == KindSQLAbort || kind == KindSQLAdvance
+}

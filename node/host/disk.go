@@ -26,9 +26,9 @@ const (
 	// deleteReserve is where deletes are refused, too. The space between the two is for
 	// writes that free space, and for the background work that they cause.
 	deleteReserve = 96 << 20
-	// hardReserve is where a follower accepts no more entries. It still serves reads,
+	// HardReserve is where a follower accepts no more entries. It still serves reads,
 	// and catches up once there is space again.
-	hardReserve = 64 << 20
+	HardReserve = 64 << 20
 	// compactionReserve must remain after writing a file that will free space. It is enough
 	// for the next segment of the log, which is allocated at once.
 	compactionReserve = 32 << 20
@@ -134,7 +134,7 @@ func (d *Disk) NeedsCleanup() bool { return d.Below(cleanupThreshold) }
 func (d *Disk) RefusesDeletes() bool { return d.Below(deleteReserve) }
 
 // Full reports whether even a follower must not write.
-func (d *Disk) Full() bool { return d.Below(hardReserve) }
+func (d *Disk) Full() bool { return d.Below(HardReserve) }
 
 // Free returns the free bytes at the last measurement; 0 also if unknown.
 func (d *Disk) Free() uint64 { return d.free.Load() }

@@ -22,12 +22,14 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // Interval is how often disk and memory are measured. A node cannot write 256
@@ -37,19 +39,22 @@ const Interval = time.Second
 // reactionPause is the minimum time between two updates by React.
 const reactionPause = 25 * time.Millisecond
 
-// refusals holds the errors that the leader returns for writes; nil = they are
-// accepted.
-type refusals struct {
-	growing atomic.Pointer[fault.Error] // for writes that make the store larger
-	freeing atomic.Pointer[fault.Error] // for writes that free space
+// UrgencyOf returns the urgency with which Reserves.Admit is asked about a record.
+func UrgencyOf(rec []byte) write.Urgency {
+	switch {
+	case record.EndsSQL(rec):
+		return write.Ending
+	case record.FreesSpace(rec):
+		return write.Freeing
+	}
+	return write.Growing
 }
 
-func (r *refusals) admit(frees bool) error {
-	refusal := &r.growing
-	if frees {
-		refusal = &r.freeing
-	}
-	if err := refusal.Load(); err != nil {
+// refusals holds, for each urgency, the error that the leader returns. It is nil while such writes are accepted.
+type refusals [write.Ending + 1]atomic.Pointer[fault.Error]
+
+func (r *refusals) admit(urgency write.Urgency) error {
+	if err := r[urgency].Load(); err != nil {
 		return err
 	}
 	return nil
@@ -59,7 +64,7 @@ func (r *refusals) admit(frees bool) error {
 // as the leader. It refuses none while it cannot reach a majority, as right after a
 // restart: no write is confirmed then, and members that did not answer may have space.
 func (r *refusals) update(members []replication.MemberStatus, self string) {
-	voters, reachable, withSpace, writable := 0, 0, 0, 0
+	var voters, reachable, withSpace, writable, appending int
 	var diskShort, diskUse, memoryShort string
 	for _, m := range members {
 		i := cluster.DecodeInfo(m.Info)
@@ -88,8 +93,11 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 		if !i.DiskFull {
 			writable++
 		}
+		if i.DiskFree >= host.HardReserve || !i.DiskFull {
+			appending++
+		}
 	}
-	var growing, freeing *fault.Error
+	var growing, freeing, ending *fault.Error
 	if memoryShort != "" {
 		growing = fault.New(fault.InsufficientStorage, "%s", memoryShort)
 	}
@@ -99,9 +107,13 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 			freeing = fault.New(fault.InsufficientStorage,
 				"%s, and is too full even for deletes: give it a larger disk", diskShort)
 		}
+		if appending <= voters/2 {
+			ending = freeing
+		}
 	}
-	r.growing.Store(growing)
-	r.freeing.Store(freeing)
+	r[write.Growing].Store(growing)
+	r[write.Freeing].Store(freeing)
+	r[write.Ending].Store(ending)
 }
 
 // Config has what Reserves work with.
@@ -143,9 +155,9 @@ func New(cfg Config) *Reserves {
 }
 
 // Admit is called on the leader before each entry. If it returns an error, nothing is written.
-func (r *Reserves) Admit(frees bool) error {
-	err := r.refusals.admit(frees)
-	if err == nil && !frees {
+func (r *Reserves) Admit(urgency write.Urgency) error {
+	err := r.refusals.admit(urgency)
+	if err == nil && urgency == write.Growing {
 		r.cfg.Disk.Refresh()
 		if r.cfg.Disk.Low() {
 			r.overdrawn.Notify()

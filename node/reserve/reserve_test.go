@@ -6,6 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/write"
 )
 
 // TestRefusals: a leader refuses writes for lack of space only if it knows that too many
@@ -33,7 +34,7 @@ func TestRefusals(t *testing.T) {
 	} {
 		var r refusals
 		r.update([]replication.MemberStatus{member("n1", c.infos[0]), member("n2", c.infos[1]), member("n3", c.infos[2])}, "n1")
-		if growing, freeing := r.admit(false) != nil, r.admit(true) != nil; growing != c.growing || freeing != c.freeing {
+		if growing, freeing := r.admit(write.Growing) != nil, r.admit(write.Freeing) != nil; growing != c.growing || freeing != c.freeing {
 			t.Errorf("%s: refused are growing writes: %v, freeing writes: %v", c.name, growing, freeing)
 		}
 	}

@@ -121,23 +121,24 @@ func (w *Writer) forwardUntilDecided(b *batch) {
 }
 
 // refused answers a batch that the leader has refused. If the disk is full, it returns the
-// records that free space as a new batch, or nil.
+// proposals above the batch's lowest Urgency as a new batch. It returns nil if nothing is left to send.
 func (w *Writer) refused(b *batch, err error) *batch {
-	var freeing, rest []*proposal
+	lowest := w.urgency(b.own...)
+	var urgent, rest []*proposal
 	for _, p := range b.own {
-		if w.frees(p) {
-			freeing = append(freeing, p)
+		if w.urgency(p) > lowest {
+			urgent = append(urgent, p)
 		} else {
 			rest = append(rest, p)
 		}
 	}
-	if len(freeing) == 0 || len(rest) == 0 || !fault.Is(err, fault.InsufficientStorage) {
+	if len(urgent) == 0 || !fault.Is(err, fault.InsufficientStorage) {
 		w.finish(b, err)
 		return nil
 	}
 	w.session.End(b.seq)
 	finishAll(rest, outcome{err: err})
-	return w.newBatch(freeing)
+	return w.newBatch(urgent)
 }
 
 // send sends b to the leader once. This node may have become the leader.

@@ -77,31 +77,30 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 }
 
 // admit refuses proposals if the disk is nearly full, and returns the others. Records
-// that free space are accepted for longer. A forwarded batch is accepted or refused as a
+// of a higher Urgency are accepted for longer. A forwarded batch is accepted or refused as a
 // whole; its node then sends those records again on their own.
 //
 // An undecided batch is accepted for longer too, because only the log can decide it. There are
 // few: those that were on their way when a leader or a connection was lost.
 func (w *Writer) admit(all []*proposal) []*proposal {
-	refusal := w.cfg.Admit(false)
+	refusal := w.cfg.Admit(Growing)
 	if refusal == nil {
 		return all
 	}
 	return slices.DeleteFunc(all, func(p *proposal) bool {
+		urgency := w.urgency(p)
+		if p.undecided {
+			urgency = max(urgency, Freeing)
+		}
 		err := refusal
-		if p.undecided || w.frees(p) {
-			err = w.cfg.Admit(true)
+		if urgency > Growing {
+			err = w.cfg.Admit(urgency)
 		}
 		if err != nil {
 			p.finish(outcome{err: err})
 		}
 		return err != nil
 	})
-}
-
-// frees reports whether all records of p free space.
-func (w *Writer) frees(p *proposal) bool {
-	return !slices.ContainsFunc(p.records, func(rec []byte) bool { return !w.cfg.Frees(rec) })
 }
 
 // write appends an entry with all these records to the log.

@@ -39,11 +39,11 @@ type Config struct {
 	// Encode is machine.StateMachine.EncodeEntry.
 	Encode func(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 
-	Admit    func(frees bool) error   // refuses records on a leader whose disk is nearly full
-	Frees    func(record []byte) bool // reports whether a record frees space
-	Throttle func()                   // may delay an entry
-	Refusal  func() error             // is not nil while this node must not write, as after its removal
-	Reroute  task.Signal              // must be notified when the leader changes, or Refusal begins
+	Admit    func(Urgency) error         // refuses records on a leader whose disk is nearly full
+	Urgency  func(record []byte) Urgency // classifies a record for Admit
+	Throttle func()                      // may delay an entry
+	Refusal  func() error                // is not nil while this node must not write, as after its removal
+	Reroute  task.Signal                 // must be notified when the leader changes, or Refusal begins
 
 	Tasks  *task.Group
 	Logger *slog.Logger

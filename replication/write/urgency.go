@@ -1,0 +1,25 @@
+package write
+
+// Urgency orders records by how long a leader accepts them while its disk fills up. A leader that accepts
+// an urgency also accepts all higher urgencies.
+type Urgency uint8
+
+const (
+	// Growing records make the store larger, and are refused first.
+	Growing Urgency = iota
+	// Freeing records delete data, or add very little.
+	Freeing
+	// Ending records end work that is already running. They are accepted for as long as the log can be written.
+	Ending
+)
+
+// urgency returns the lowest urgency among the records of the proposals.
+func (w *Writer) urgency(proposals ...*proposal) Urgency {
+	lowest := Ending
+	for _, p := range proposals {
+		for _, rec := range p.records {
+			lowest = min(lowest, w.cfg.Urgency(rec))
+		}
+	}
+	return lowest
+}
