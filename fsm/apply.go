@@ -164,7 +164,7 @@ func (f *FSM) startStores() error {
 	if err := f.view.SQL.Start(); err != nil {
 		return err
 	}
-	if err := f.view.SQL.FollowFormat(f.format); err != nil {
+	if err := f.sql.FollowFormat(f.format); err != nil {
 		return err
 	}
 	f.started = true
@@ -177,7 +177,7 @@ func (f *FSM) publish(index uint64, closing bool) error {
 	f.mu.Lock()
 	err := f.view.SQL.Commit(index)
 	if err == nil {
-		err = f.view.SQL.FollowFormat(f.format)
+		err = f.sql.FollowFormat(f.format)
 	}
 	if err != nil {
 		f.mu.Unlock()

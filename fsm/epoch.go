@@ -25,7 +25,7 @@ func (f *FSM) StartEpoch(offset uint64) error {
 		f.failed = fmt.Errorf("start an epoch: %w", err)
 		return f.failed
 	}
-	if f.failed = f.sql.Reset(); f.failed != nil {
+	if f.failed = f.sql.Reset(f.format); f.failed != nil {
 		return f.failed
 	}
 	f.view.Offset = offset

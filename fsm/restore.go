@@ -170,10 +170,7 @@ func (f *FSM) swap(s *restored) error {
 	if err := s.sql.Commit(); err != nil {
 		return err
 	}
-	if err := f.view.SQL.FollowFormat(s.format); err != nil {
-		return err
-	}
-	if err := f.sql.Install(&s.sqlTx); err != nil {
+	if err := f.sql.Install(&s.sqlTx, s.format); err != nil {
 		return err
 	}
 	f.view.Offset, f.view.Time = s.offset, s.time

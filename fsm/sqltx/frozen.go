@@ -222,7 +222,8 @@ func readRequest(r *record.Reader) (*request, error) {
 }
 
 // Install replaces the state. The database must have been restored, which closes the old lane.
-func (s *Scheduler) Install(x *Restore) error {
+// format is the format that the log had reached at the snapshot.
+func (s *Scheduler) Install(x *Restore, format uint64) error {
 	tb, waiters := s.Table, map[uint64]bool{}
 	s.Close()
 	requests := slices.Clone(x.queue.waiting)
@@ -246,5 +247,8 @@ func (s *Scheduler) Install(x *Restore) error {
 	}
 	s.Waiters.keepOnly(waiters)
 	s.Publish()
+	if err := s.FollowFormat(format); err != nil {
+		return err
+	}
 	return s.db.StartLane()
 }

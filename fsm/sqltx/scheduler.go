@@ -81,6 +81,15 @@ func New(machine Machine, db *sqlite.Store) *Scheduler {
 // Locked reports whether SQL outside a transaction must wait.
 func (s *Scheduler) Locked() bool { return s.Table.holder != nil || s.db.EntryIsFull() }
 
+// FollowFormat calls sqlite.Store.FollowFormat with the format of the log, unless the holder of the lock began before
+// record.FormatScheduled. Other nodes may already run such a transaction in a plain file, so it gets one on every node.
+func (s *Scheduler) FollowFormat(format uint64) error {
+	if t := s.Table.holder; t != nil && t.format == 0 {
+		format = min(format, sqlite.FormatShrinkingFile-1)
+	}
+	return s.db.FollowFormat(format)
+}
+
 // Submit stages a request that has a waiter. Unless it is complete, the result has record.KindQueued.
 func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request) (record.Result, error) {
 	r, err := newRequest(parts)
@@ -264,8 +273,8 @@ func (s *Scheduler) Close() {
 	}
 }
 
-// Reset rolls back all transactions and drops all waiting requests, between entries.
-func (s *Scheduler) Reset() error {
+// Reset rolls back all transactions and drops all waiting requests, between entries. format is that of the log.
+func (s *Scheduler) Reset(format uint64) error {
 	err := s.db.DiscardLane()
-	return errors.Join(err, s.Install(&Restore{}))
+	return errors.Join(err, s.Install(&Restore{}, format))
 }
