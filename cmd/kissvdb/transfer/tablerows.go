@@ -19,6 +19,9 @@ import (
 // SELECT and on the arguments of a function.
 const maxTerms = 100
 
+// maxWidth is how many values fit into a row of selectAll. SQLite allows 2,000 columns, of which that query needs two.
+const maxWidth = 1998
+
 // A tableRow is a row and its table.
 type tableRow struct {
 	table  *schemaTable
@@ -32,6 +35,7 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 		if len(tables) == 0 {
 			return
 		}
+		var firstHalf []jsontext.Value // See selectTable.
 		for r, err := range c.query(ctx, selectAll(tables)) {
 			number := 0
 			if err == nil {
@@ -42,7 +46,7 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 				return
 			}
 			t := tables[number]
-			values := r[2 : 2+len(t.columns)]
+			values := r[2 : 2+selectedWidth(t)]
 			for i, tag := range unquote(r[1]) {
 				switch tag {
 				case 't':
@@ -50,6 +54,13 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 				case '+', '-':
 					values[i] = jsontext.Value(strings.TrimPrefix(string(tag), "+") + infinite)
 				}
+			}
+			if len(values) < len(t.columns) {
+				if firstHalf == nil {
+					firstHalf = values
+					continue
+				}
+				values, firstHalf = slices.Concat(firstHalf, values)[:len(t.columns)], nil
 			}
 			if !yield(tableRow{t, values}, nil) {
 				return
@@ -95,9 +106,7 @@ func isTooLarge(err error) bool {
 func selectAll(tables []*schemaTable) string {
 	all := make([]selection, len(tables))
 	for i, t := range tables {
-		// The plus sign removes the affinity of a column, which could convert the values of other tables.
-		columns := strconv.Itoa(i) + ",+" + strings.Join(quoteNames(t.columns), ",+")
-		all[i] = selection{columns, sqlite3.QuoteIdentifier(t.name), len(t.columns)}
+		all[i] = selectTable(i, t)
 	}
 	united := unite(all)
 	var tags, tagGroups, values []string
@@ -116,6 +125,32 @@ func selectAll(tables []*schemaTable) string {
 type selection struct {
 	columns, from string
 	width         int
+}
+
+// selectedWidth returns the width of the selection of a table.
+func selectedWidth(t *schemaTable) int {
+	if len(t.columns) > maxWidth {
+		return (len(t.columns) + 1) / 2
+	}
+	return len(t.columns)
+}
+
+// selectTable returns the selection of the table with an index. If the table is wider than maxWidth, each of its rows
+// becomes two consecutive rows with half of the values.
+func selectTable(index int, t *schemaTable) selection {
+	columns, from, width := quoteNames(t.columns), sqlite3.QuoteIdentifier(t.name), selectedWidth(t)
+	if width < len(columns) {
+		for i := range width {
+			second := "NULL"
+			if width+i < len(columns) {
+				second = "t." + columns[width+i]
+			}
+			columns[i] = fmt.Sprintf("iif(half.column1,%s,t.%s)", second, columns[i])
+		}
+		from += " t CROSS JOIN (VALUES(0),(1)) half" // SQLite never reorders a CROSS JOIN.
+	}
+	// The plus sign removes the affinity of a column, which could convert the values of other tables.
+	return selection{strconv.Itoa(index) + ",+" + strings.Join(columns[:width], ",+"), from, width}
 }
 
 // unite returns a selection with the rows of all parts in order, padded with NULL. Its columns are named n, c0,

@@ -16,6 +16,7 @@ func TestExportLargeSchema(t *testing.T) {
 		"many tables":  {501, 1, 1, false},
 		"many columns": {300, 30, 20, false},
 		"wide table":   {1, 1998, 1, false},
+		"widest":       {3, 1999, 1, false},
 		"long names":   {5, 5, 100_000, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,5 +51,26 @@ func TestExportLargeSchema(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestExportJoinsHalves checks that the rows of a table with SQLite's maximum of columns keep their own values.
+func TestExportJoinsHalves(t *testing.T) {
+	t.Parallel()
+	db := startSQL(t)
+	var columns, dump strings.Builder
+	for i := range 1998 {
+		fmt.Fprintf(&columns, "column%d,", i)
+	}
+	script := "CREATE TABLE half(a," + columns.String() + "z); INSERT INTO half(a, z) VALUES(1, 'x'), (2, 'y')"
+	if _, err := db.Script(t.Context(), script, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (&Export{Client: db, From: "sql", File: "-", Stdout: &dump}).Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	got := strings.ReplaceAll(dump.String(), strings.Repeat("null,", 1998), "")
+	if strings.Count(got, "VALUES") != 2 || !strings.Contains(got, "(1,'x')") || !strings.Contains(got, "(2,'y')") {
+		t.Errorf("the dump ends with %s", got[len(got)-100:])
 	}
 }
