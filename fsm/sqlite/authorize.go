@@ -21,8 +21,8 @@ const tempSchema = "temp"
 // authorizer decides what client statements may do, and records which tables they affect.
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
+	host        *host        // the host of the same connection
 	writer      bool         // the connection may write
-	movesRoots  bool         // the database is a shrinking file; see hidesRootPage
 	setsRoot    bool         // the last action was an update of a root page
 	sql         string       // the text that is being compiled
 	client      bool         // the statement is a client's, not an internal one
@@ -180,7 +180,7 @@ func (a *authorizer) authorize(
 // sqlite_master SET rootpage=x WHERE rootpage=y. That read must succeed. No client can update this table.
 func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, column string) bool {
 	root := a.writer && column == "rootpage" && strings.EqualFold(table, "sqlite_master")
-	own := a.movesRoots && a.setsRoot
+	own := a.setsRoot && a.host.shrinking
 	a.setsRoot = root && action == sqlite3.AUTH_UPDATE
 	return root && action == sqlite3.AUTH_READ && !own
 }

@@ -75,6 +75,7 @@ func open(loc location, memory int64) (*conn, error) {
 		return nil, err
 	}
 	c := &conn{db: db, scratch: scratch, own: map[string]*sqlite3.Stmt{}, cached: map[string]*statement{}}
+	c.authorizer.host = &c.host
 	switch err := recovering(c.configure); {
 	case isEnginePanic(err):
 		return nil, errors.Join(errLargeSchema, c.abandon())

@@ -46,13 +46,13 @@ func (s *Store) writerIsFree() bool {
 }
 
 // shrinks reports whether the database is a shrinking file.
-func (w *writer) shrinks() bool { return w.c.authorizer.movesRoots }
+func (w *writer) shrinks() bool { return w.c.host.shrinking }
 
 // isPointerMap reports whether a page lists the parents of the pages after it. In a shrinking file, SQLite skips over
 // a long value by reading these maps instead of the value's pages.
 func (h *host) isPointerMap(page uint32) bool {
 	const first, distance = 2, (pageSize-8)/5 + 1
-	return h.pointerMaps && page%distance == first
+	return h.shrinking && page%distance == first
 }
 
 // Convert turns a plain file into a shrinking file with the same digest, and reports whether it has done so. If the

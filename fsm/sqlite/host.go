@@ -29,7 +29,7 @@ type host struct {
 	ioErr error // the first error of a file; see hookFiles
 
 	meter         meter // counts the work of functions
-	pointerMaps   bool  // the database is a shrinking file
+	shrinking     bool  // the connection writes to a shrinking file
 	hidesCounters bool  // see hidingCounters
 	// updated is called with the arguments of every xUpdate of a virtual table.
 	updated func(n, args int32)

@@ -64,7 +64,7 @@ func prepareDatabase(c *conn, shrinking bool) error {
 	if err != nil {
 		return err
 	}
-	c.authorizer.movesRoots, c.host.pointerMaps = mode != 0, mode != 0
+	c.host.shrinking = mode != 0
 	// Commits need no fsync, because the Raft log is durable. After a power failure the file
 	// is intact, but may lack the latest entries.
 	for _, sql := range []string{
