@@ -35,6 +35,7 @@
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
 //	filekind.go, reclaim.go, freelist.go         returning free space to the file system
+//	freeorder.go, pager.go                       sorting the free list, so that a vacuum is fast
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions.
 //
@@ -75,7 +76,8 @@
 //     (filehooks.go; TestFileHooks).
 //  13. The WAL, its index and the page checksums have their documented layouts (image.go; TestSnapshotDuringWrites,
 //     TestIncrementalCopy). So has the free list, and the content of its leaves is never used (freelist.go;
-//     TestPlainFileGetsHoles).
+//     TestPlainFileGetsHoles). Three functions of the pager can be called by name to rewrite that list (pager.go;
+//     TestVacuumSearchesLittle).
 //  14. Damaged pages are reported with other codes and texts than malformed virtual tables (failure.go;
 //     TestFlippedBit, TestHarmfulSQLIsAResult).
 //  15. Temporary files are opened through the VFS without a name (scratch.go; TestWithoutTempDir).

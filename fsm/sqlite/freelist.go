@@ -28,32 +28,43 @@ var errFreeList = fmt.Errorf("the list of free pages: %w", sqlite3.CORRUPT)
 
 // readFreeList sets i.free.
 func (i *image) readFreeList() error {
-	page := make([]byte, pageSize)
-	if _, err := i.read(page, 0); err != nil {
+	leaves, _, err := walkFreeList(i.pages, func(number uint32, page []byte) error {
+		_, err := i.read(page, number-1)
 		return err
+	})
+	if err == nil {
+		i.free = *leaves
+	}
+	return err
+}
+
+// walkFreeList returns the free pages of a database with this many pages. read copies the page with a number.
+func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks *roaring.Bitmap, _ error) {
+	page := make([]byte, pageSize)
+	if err := read(1, page); err != nil {
+		return nil, nil, err
 	}
 	number := func(at uint32) uint32 { return binary.BigEndian.Uint32(page[at:]) }
-	var leaves, trunks roaring.Bitmap
+	leaves, trunks = roaring.New(), roaring.New()
 	total := number(freeCount)
 	for trunk := number(firstTrunk); trunk != 0; trunk = number(0) {
-		if trunk > i.pages || !trunks.CheckedAdd(trunk) {
-			return errFreeList
+		if trunk > pages || !trunks.CheckedAdd(trunk) {
+			return nil, nil, errFreeList
 		}
-		if _, err := i.read(page, trunk-1); err != nil {
-			return err
+		if err := read(trunk, page); err != nil {
+			return nil, nil, err
 		}
 		if number(trunkCount) > (pageSize-trunkLeaves)/4 {
-			return errFreeList
+			return nil, nil, errFreeList
 		}
 		for n := range number(trunkCount) {
 			leaves.Add(number(trunkLeaves + 4*n))
 		}
 	}
-	if leaves.OrCardinality(&trunks) != uint64(total) {
-		return errFreeList
+	if leaves.OrCardinality(trunks) != uint64(total) || leaves.Rank(pages) != leaves.GetCardinality() {
+		return nil, nil, errFreeList
 	}
-	i.free = leaves
-	return nil
+	return leaves, trunks, nil
 }
 
 // punchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have been

@@ -241,12 +241,19 @@ func (w *writer) vacuum() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if w.freeOrder.needsSort(free) {
+		if err := w.c.host.sortFreeList(); err != nil {
+			return false, err
+		}
+		return true, w.commitChore()
+	}
 	var removed int64
 	for began := time.Now(); removed < min(free, stepPages) && time.Since(began) < stepTime; removed += batchPages {
 		if err := w.c.db.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", batchPages)); err != nil {
 			return false, err
 		}
 	}
+	w.freeOrder.left = max(free-removed, 0)
 	return removed < free, w.commitChore()
 }
 

@@ -46,6 +46,7 @@ type writer struct {
 	uncommitted roaring.Bitmap  // like written, but since the last commit
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
 	chunks      map[uint32]bool // the chunks of those pages
+	freeOrder   freeOrder
 
 	done      []operation // operations of the current entry so far, without refused ones
 	repeated  int         // steps that were repeated in this entry

@@ -1,0 +1,106 @@
+package sqlite
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+// A vacuum removes one page after another from the end of the file. For each, SQLite searches the free list from its
+// start: for that page if it is free, and otherwise for a page that will remain, to which it moves the content. The
+// time is therefore quadratic, unless the list is in the order of these searches.
+
+const (
+	// minUnsorted is the number of pages that may enter or leave the free list before it is sorted again.
+	minUnsorted = 4096
+	// maxLeaves is the number of leaves that SQLite puts into a trunk.
+	maxLeaves = (pageSize-8)/4 - 8
+)
+
+// freeOrder estimates how much statements have disturbed the order of the free list.
+type freeOrder struct {
+	left     int64 // the number of free pages after the last step of a vacuum
+	unsorted int64 // the number of pages that have entered or left the list since it was sorted
+}
+
+// needsSort takes the current number of free pages. If it returns true, the list counts as sorted.
+func (o *freeOrder) needsSort(free int64) bool {
+	o.unsorted += max(free-o.left, o.left-free)
+	o.left = free
+	if min(o.unsorted, free) < max(minUnsorted, free/16) {
+		return false
+	}
+	o.unsorted = 0
+	return true
+}
+
+// sortFreeList rewrites the free list in the order in which a vacuum takes its pages. It writes about one page for
+// each thousand, and must be the only change of its transaction.
+func (h *host) sortFreeList() error {
+	var pages uint32
+	if err := h.withPage(1, false, func(p []byte) { pages = binary.BigEndian.Uint32(p[pageCount:]) }); err != nil {
+		return err
+	}
+	free, trunks, err := walkFreeList(pages, func(number uint32, into []byte) error {
+		return h.withPage(number, false, func(page []byte) { copy(into, page) })
+	})
+	if err != nil {
+		return err
+	}
+	free.Or(trunks)
+	previous, left := uint32(1), free.GetCardinality()
+	var group []uint32
+	for page := range h.vacuumOrder(free, pages) {
+		group = append(group, page)
+		if left--; left > 0 && len(group) <= maxLeaves {
+			continue
+		}
+		slices.Reverse(group) // The page that is needed last becomes the trunk.
+		if err := h.appendTrunk(previous, page, group[1:]); err != nil {
+			return err
+		}
+		previous, group = page, group[:0]
+	}
+	return nil
+}
+
+// vacuumOrder returns each free page of a file with this many pages once, in the order in which a vacuum takes them.
+func (h *host) vacuumOrder(free *roaring.Bitmap, pages uint32) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		lowest := free.Iterator()
+		for last := pages; lowest.HasNext() && lowest.PeekNext() <= last; last-- {
+			page := last
+			if !free.Contains(last) {
+				if h.isPointerMap(last) {
+					continue
+				}
+				page = lowest.Next()
+			}
+			if !yield(page) {
+				return
+			}
+		}
+	}
+}
+
+// appendTrunk makes a trunk with these leaves the end of the free list. previous is the trunk before it, or page 1.
+func (h *host) appendTrunk(previous, trunk uint32, leaves []uint32) error {
+	err := h.withPage(trunk, true, func(page []byte) {
+		clear(page)
+		binary.BigEndian.PutUint32(page[trunkCount:], uint32(len(leaves)))
+		for i, leaf := range leaves {
+			binary.BigEndian.PutUint32(page[trunkLeaves+4*i:], leaf)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return h.withPage(previous, true, func(page []byte) {
+		if previous == 1 {
+			page = page[firstTrunk:]
+		}
+		binary.BigEndian.PutUint32(page, trunk)
+	})
+}

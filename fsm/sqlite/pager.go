@@ -1,0 +1,45 @@
+package sqlite
+
+import (
+	"unsafe"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// This build of the engine lacks the table sqlite_dbpage, so this file calls the functions that the table would call.
+// If another build lacks one of them, the program fails to link.
+
+//go:linkname pagerGet github.com/ncruces/go-sqlite3-wasm/v6.(*Module)._getPageNormal
+func pagerGet(engine unsafe.Pointer, pager, number, out, flags int32) int32
+
+//go:linkname pagerWrite github.com/ncruces/go-sqlite3-wasm/v6.(*Module)._sqlite3PagerWrite
+func pagerWrite(engine unsafe.Pointer, page int32) int32
+
+//go:linkname pagerRelease github.com/ncruces/go-sqlite3-wasm/v6.(*Module)._sqlite3PagerUnref
+func pagerRelease(engine unsafe.Pointer, page int32)
+
+// cachedData is the offset of PgHdr.pData.
+const cachedData = 4
+
+// withPage calls fn with the content of a page, without its checksum. A write transaction must be open. If write is
+// set, fn may change the page as part of that transaction. fn must neither retain the page nor call the engine.
+func (h *host) withPage(number uint32, write bool, fn func(page []byte)) error {
+	out := h.env.Xsqlite3_malloc(4)
+	if out == 0 {
+		return sqlite3.NOMEM
+	}
+	defer h.env.Xsqlite3_free(out)
+	engine, pager := unsafe.Pointer(h.env.Module), h.follow(dbDatabases, databaseTree, treeShared, sharedPager)
+	if rc := pagerGet(engine, int32(pager), int32(number), out, 0); rc != 0 {
+		return sqlite3.ExtendedErrorCode(rc)
+	}
+	page := h.get32(uint32(out))
+	defer pagerRelease(engine, int32(page))
+	if write {
+		if rc := pagerWrite(engine, int32(page)); rc != 0 {
+			return sqlite3.ExtendedErrorCode(rc)
+		}
+	}
+	fn(h.env.Memory.Buf[h.get32(page+cachedData):][:pageSize-8])
+	return nil
+}
