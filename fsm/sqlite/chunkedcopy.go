@@ -102,8 +102,10 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	}
 	size := int64(i.pages) * pageSize
 	used := size - int64(i.free.GetCardinality())*pageSize
-	if growth := used - c.used; growth > chunkBytes && c.checkSpace != nil {
-		if err := c.checkSpace(growth+deleteRoom, true); err != nil {
+	growth := used - c.used
+	grows := growth > chunkBytes && c.checkSpace != nil
+	if grows {
+		if err := c.checkSpace(growth+roomBesideCopy(i), true); err != nil {
 			return nil, err
 		}
 	}
@@ -115,6 +117,9 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	buf := make([]byte, min(chunkBytes, size))
 	for chunk := range files {
 		bytes, err := c.updateChunk(i, chunk, buf[:min(chunkBytes, size-int64(chunk)*chunkBytes)], patch)
+		if err == nil && grows { // Statements take space meanwhile.
+			err = c.checkSpace(roomBesideCopy(i), true)
+		}
 		if err != nil {
 			clear(c.sizes) // a patch may be incomplete
 			c.files = before
@@ -130,6 +135,12 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		clear(c.sizes) // the database was replaced meanwhile
 	}
 	return files, c.removeStale()
+}
+
+// roomBesideCopy returns the space that a growing copy must leave: for deletes, and for the checkpoint that extends the
+// database file to the size of the image.
+func roomBesideCopy(i *image) int64 {
+	return deleteRoom + max(int64(i.pages)*pageSize-sizeOnDisk(i.db.Name()), 0)
 }
 
 // updateChunk updates the file of a chunk and returns its size. buf has the size of the chunk.

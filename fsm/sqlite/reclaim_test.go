@@ -167,13 +167,15 @@ func TestConvert(t *testing.T) {
 	r.expectIntactCopy()
 }
 
+// TestFailedCopyLeavesNoChunks lets other files fill the disk during a copy. The rest of the copy would still fit, but
+// only into the room for deletes.
 func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	t.Parallel()
 	errFull := errors.New("the disk is full")
 	r := newReplica(t, t.TempDir())
 	r.close()
-	s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(int64, bool) error {
-		if chunks, _ := filepath.Glob(r.path + ".snapshot/*"); len(chunks) > 0 {
+	s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(bytes int64, _ bool) error {
+		if chunks, _ := filepath.Glob(r.path + ".snapshot/*"); len(chunks) > 0 && bytes > 32<<20 {
 			return errFull
 		}
 		return nil
