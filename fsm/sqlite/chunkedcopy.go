@@ -110,6 +110,7 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		}
 	}
 	before := slices.Clone(c.files)
+	patch = patch && !c.isOversized(size) // A patch would keep the deleted rows that it replaces.
 	// There must be space for the patches, and for rewriting all files without them.
 	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
 	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
@@ -135,6 +136,12 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		clear(c.sizes) // the database was replaced meanwhile
 	}
 	return files, c.removeStale()
+}
+
+// isOversized reports whether a snapshot may hold a copy that is much larger than a database of this size.
+func (c *chunkedCopy) isOversized(size int64) bool {
+	largest := c.largest.Load()
+	return largest-size >= max(chunkBytes, largest/16)
 }
 
 // roomBesideCopy returns the space that a growing copy must leave: for deletes, and for the checkpoint that extends the

@@ -184,8 +184,7 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 
 // SnapshotsAreOversized reports whether the file has shrunk so much that the snapshots should be replaced.
 func (r *Reclaimer) SnapshotsAreOversized() bool {
-	largest := r.s.copy.largest.Load()
-	return r.size > 0 && r.waited == 0 && largest-r.size >= max(chunkBytes, largest/16)
+	return r.size > 0 && r.waited == 0 && r.s.copy.isOversized(r.size)
 }
 
 // SnapshotsTrimmed records that only the latest snapshot is left.

@@ -196,3 +196,27 @@ func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	errFull = nil
 	r.expectIntactCopy()
 }
+
+// TestCopyShrinksWithFile checks that the pages that a vacuum has moved replace the deleted rows in the copy for
+// snapshots, instead of being appended to them as patches.
+func TestCopyShrinksWithFile(t *testing.T) {
+	t.Parallel()
+	r := newShrinkingReplica(t)
+	copyWithPatches := func() {
+		z, err := r.Freeze(true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		z.Patch = true
+		r.persist(z)
+	}
+	r.createBulk("first", 5)
+	r.createBulk("kept", 9)
+	r.createBulk("last", 13)
+	copyWithPatches()
+	r.must(sql("DROP TABLE first"), sql("DROP TABLE last"))
+	r.reclaim()
+	copyWithPatches()
+	r.expectAllocated(".snapshot", 10<<20)
+	r.expectIntactCopy()
+}
