@@ -176,7 +176,7 @@ func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (
 	}
 	c.files[chunk], err = c.write(chunk, old, buf)
 	if err == nil && i.free.IntersectsWithInterval(uint64(first)+1, uint64(first)+1+chunkPages) {
-		punchZeroPages(filepath.Join(c.dir, c.files[chunk]), buf)
+		punchZeroPages(filepath.Join(c.dir, c.files[chunk]), 0, buf)
 	}
 	return int64(len(buf)), err
 }

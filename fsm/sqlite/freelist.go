@@ -110,16 +110,16 @@ func (w *writer) filledHoles() int64 {
 	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
 }
 
-// punchZeroPages turns the pages of zeros in the file at path, whose content is b, into holes. It ignores errors,
-// because the content stays the same.
-func punchZeroPages(path string, b []byte) {
+// punchZeroPages turns the pages of zeros in b into holes of the file at path, which contains b at offset. It ignores
+// errors, because the content stays the same.
+func punchZeroPages(path string, offset int64, b []byte) {
 	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return
 	}
 	defer f.Close()
 	var zeros [pageSize]byte
-	var start, end int64
+	start, end := offset, offset
 	punch := func() {
 		if end > start {
 			_ = durable.PunchHole(f, start, end-start)

@@ -111,6 +111,9 @@ func testSpaceReturns(t *testing.T, r *replica) {
 	}
 	r.reclaim()
 	r.expectIntactCopy()
+	received := newReplica(t, t.TempDir())
+	received.restore(r.snapshot())
+	received.expectAllocated("", 3<<20)
 	for _, suffix := range []string{"", "-wal", ".snapshot"} {
 		r.expectAllocated(suffix, 3<<20)
 	}

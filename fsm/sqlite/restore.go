@@ -25,9 +25,10 @@ type Restore struct {
 	patches  []int // number for each chunk; empty if the copy is not patched
 	local    bool
 
-	memory bytes.Buffer
-	file   *os.File  // the new database, unless the store is in memory
-	to     io.Writer // writes to file
+	memory  bytes.Buffer
+	file    *os.File  // the new database, unless the store is in memory
+	to      io.Writer // writes to file
+	written int64     // the number of bytes in file
 }
 
 // NewRestore starts a restore.
@@ -113,7 +114,7 @@ func (x *Restore) Read(r io.Reader) error {
 	return nil
 }
 
-// write appends the next bytes of the database.
+// write appends the next bytes of the database. Free pages become holes, as they are in the snapshot.
 func (x *Restore) write(b []byte) error {
 	if x.s.location.path == "" {
 		x.memory.Write(b)
@@ -126,8 +127,12 @@ func (x *Restore) write(b []byte) error {
 		}
 		x.file, x.to = f, durable.Steady(f)
 	}
-	_, err := x.to.Write(b)
-	return err
+	if _, err := x.to.Write(b); err != nil {
+		return err
+	}
+	punchZeroPages(x.file.Name(), x.written, b)
+	x.written += int64(len(b))
+	return nil
 }
 
 func truncatedError(err error) error {
