@@ -38,16 +38,20 @@ func (r *run) compare() (string, error) {
 }
 
 // measureLogs checks that the log of every node is within its limit. Segments may be deleted
-// meanwhile.
+// meanwhile. The oldest segment counts with at most its nominal size: one message from the leader can
+// overfill a segment, which must stay for as long as it has the last entry of the newest snapshot.
 func (r *run) measureLogs() error {
 	for _, p := range r.cluster.nodes {
 		what := "the log of " + p.config.ID + " to be within its bound"
 		err := eventually(recoveryTimeout, what, func(context.Context) error {
 			files, err := filepath.Glob(filepath.Join(p.config.Dir, "raft", "log", "*.wal"))
 			var bytes int64
-			for _, file := range files {
+			for i, file := range files {
 				if info, err := os.Stat(file); err == nil {
 					bytes += info.Size()
+				}
+				if i == 0 {
+					bytes = min(bytes, int64(r.cluster.tuning.LogBytes/8))
 				}
 			}
 			if err == nil && (bytes == 0 || uint64(bytes) > r.cluster.tuning.LogBytes) {
