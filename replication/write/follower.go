@@ -123,6 +123,10 @@ func (w *Writer) forwardUntilDecided(b *batch) {
 // refused answers a batch that the leader has refused. If the disk is full, it returns the
 // proposals above the batch's lowest Urgency as a new batch. It returns nil if nothing is left to send.
 func (w *Writer) refused(b *batch, err error) *batch {
+	if !fault.Is(err, fault.InsufficientStorage) {
+		w.finish(b, err)
+		return nil
+	}
 	lowest := w.urgency(b.own...)
 	var urgent, rest []*proposal
 	for _, p := range b.own {
@@ -132,7 +136,7 @@ func (w *Writer) refused(b *batch, err error) *batch {
 			rest = append(rest, p)
 		}
 	}
-	if len(urgent) == 0 || !fault.Is(err, fault.InsufficientStorage) {
+	if len(urgent) == 0 {
 		w.finish(b, err)
 		return nil
 	}
