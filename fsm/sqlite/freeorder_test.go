@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestVacuumSearchesLittle drops a table whose pages are scattered among those of another table. The vacuum must
-// find each page near the start of the free list.
+// TestVacuumSearchesLittle drops a table whose pages are interleaved with the pages of another table.
+// The vacuum must find each page near the start of the free list.
 func TestVacuumSearchesLittle(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {

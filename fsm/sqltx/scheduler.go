@@ -273,7 +273,8 @@ func (s *Scheduler) Close() {
 	}
 }
 
-// Reset rolls back all transactions and drops all waiting requests, between entries. format is that of the log.
+// Reset rolls back all transactions and drops all waiting requests, between entries.
+// format is the record format that the log has reached.
 func (s *Scheduler) Reset(format uint64) error {
 	err := s.db.DiscardLane()
 	return errors.Join(err, s.Install(&Restore{}, format))

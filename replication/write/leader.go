@@ -76,9 +76,9 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 	return fresh
 }
 
-// admit refuses proposals if the disk is nearly full, and returns the others. Records
-// of a higher Urgency are accepted for longer. A forwarded batch is accepted or refused as a
-// whole; its node then sends those records again on their own.
+// admit refuses proposals if the disk is nearly full, and returns the others. The higher the Urgency of
+// a proposal, the less free space it needs. A forwarded batch is accepted or refused as a whole; its node
+// then sends the more urgent records again in a separate batch.
 //
 // An undecided batch is accepted for longer too, because only the log can decide it. There are
 // few: those that were on their way when a leader or a connection was lost.
