@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
@@ -23,33 +22,19 @@ func (s *search) approximate(ctx context.Context, k int) error {
 	if err := s.rankLikely(ctx, k); err != nil {
 		return err
 	}
+	if s.crowded(k) {
+		if err := s.rankCrowd(ctx, k); err != nil {
+			return err
+		}
+	}
+	if s.err != nil {
+		return s.err
+	}
 	if err := s.rankFloat64Only(ctx); err != nil || s.ranking.complete() && !s.unresolved() {
 		return err
 	}
 	s.ranking.reset(s.reader, k)
 	return s.scanExact(ctx, k)
-}
-
-// minCrowd is the smallest pool from which unresolved concludes anything.
-const minCrowd = 32
-
-// unresolved reports whether the codes are too coarse for the distances in the sorted pool, so
-// that nearer rows may be missing from it. That happens in a cluster that is tight in relation
-// to its distance from the others, and for a query that is far from all rows.
-func (s *search) unresolved() bool {
-	x, candidates := s.reader.index, s.pool.items
-	if s.reader.metric != record.Euclidean || len(candidates) < minCrowd {
-		return false
-	}
-	if last, _ := s.ranking.last(); last == 0 { // no row is nearer
-		return false
-	}
-	distance := -float64(candidates[len(candidates)-1].Score)
-	coarse := func(g *hnsw.Graph) bool { return !g.Quantizer().Resolves(s.vector, distance) }
-	if len(x.graphs) > 0 {
-		return slices.ContainsFunc(x.graphs, coarse)
-	}
-	return !x.quantizer.Resolves(s.vector, distance)
 }
 
 // poolGraph finds candidates in a graph: by a graph search if that is worthwhile,

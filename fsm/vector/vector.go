@@ -17,6 +17,7 @@
 //	ondisk.go, resident.go, usage.go                evicted vectors, and memory accounting
 //	search.go, plan.go                              a search, and the choice of its method
 //	approximate.go, exact.go, scan.go               the methods
+//	crowd.go                                        rows that are too similar for their codes
 //	pool.go, rank.go, score.go, group.go            candidates, final scores, groups
 //	fusion.go                                       hybrid search by vector and text
 //	maintainer.go, maintenance.go, workers.go       background work

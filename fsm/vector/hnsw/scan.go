@@ -1,5 +1,18 @@
 package hnsw
 
+import (
+	"runtime"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
+)
+
+// Compare calls query.Compare for the codes of nodes. The query must have been prepared by the
+// graph's quantizer.
+func (g *Graph) Compare(query *sq8.Query, nodes []uint32, out []int32) {
+	query.Compare(g.codes, nodes, out)
+	runtime.KeepAlive(g) // The codes may be outside the Go heap.
+}
+
 // Scan appends the best keep of the given nodes to dst, best first. It is fastest if
 // nodes are in ascending order.
 func (g *Graph) Scan(vector []float32, nodes []uint32, keep int, dst []Candidate) []Candidate {

@@ -91,6 +91,16 @@ func (k *Query) Score(product int32) float32 {
 	return float32(k.base + k.unit*float64(product))
 }
 
+// Deviation returns the standard deviation of the error that rounding a row to its code adds to
+// its score. It is not defined for Euclidean.
+func (k *Query) Deviation() float64 {
+	squares := 0
+	for _, w := range k.weights {
+		squares += int(w) * int(w)
+	}
+	return k.unit * math.Sqrt(float64(squares)/12) // Rounding to an integer has a variance of 1/12.
+}
+
 // product returns the product of vector with the middles of the ranges.
 func (q *Quantizer) product(vector []float32) float32 {
 	var rows [1]*float32

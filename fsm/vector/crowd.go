@@ -1,0 +1,116 @@
+package vector
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
+)
+
+// A crowd is a group of rows that are too similar for their codes to order them. The candidates
+// of a search are an arbitrary part of a crowd, and the links of a graph do not reach all of its
+// rows. A search that ends in a crowd therefore falls back to a scan.
+
+// minCrowd is the smallest pool from which unresolved concludes anything.
+const minCrowd = 32
+
+// unresolved reports whether Euclidean codes are too coarse for the distances in the sorted pool,
+// so that nearer rows may be missing from it. That happens in a cluster that is tight in relation
+// to its distance from the others, and for a query that is far from all rows.
+func (s *search) unresolved() bool {
+	x, candidates := s.reader.index, s.pool.items
+	if s.reader.metric != record.Euclidean || len(candidates) < minCrowd {
+		return false
+	}
+	if last, _ := s.ranking.last(); last == 0 { // no row is nearer
+		return false
+	}
+	distance := -float64(candidates[len(candidates)-1].Score)
+	coarse := func(g *hnsw.Graph) bool { return !g.Quantizer().Resolves(s.vector, distance) }
+	if len(x.graphs) > 0 {
+		return slices.ContainsFunc(x.graphs, coarse)
+	}
+	return !x.quantizer.Resolves(s.vector, distance)
+}
+
+const (
+	// crowdRows is the number of rows after the best k that crowded examines. A graph search finds
+	// nearly all rows of a smaller group.
+	crowdRows = 64
+	// crowdReach is the largest difference between the scores of two rows whose codes may be in the
+	// wrong order, in standard deviations of the quantization error.
+	crowdReach = 8
+)
+
+// crowded reports whether the candidates in the sorted pool form a crowd that may hide rows with a
+// higher cosine or inner product. After an error, it sets s.err.
+func (s *search) crowded(k int) bool {
+	if s.reader.metric == record.Euclidean || len(s.pool.items) < k+crowdRows {
+		return false
+	}
+	// Scores are closer together at lower ranks, so the sample is spread more widely for a large k.
+	candidates, codeError := s.pool.items[k:min(k+max(k, crowdRows), len(s.pool.items))], s.codeError()
+	if float64(s.pool.items[k-1].Score-candidates[len(candidates)-1].Score) >= crowdReach*codeError {
+		return false
+	}
+	s.ids = s.ids[:0]
+	for i := range crowdRows {
+		s.ids = append(s.ids, candidates[i*len(candidates)/crowdRows].Row)
+	}
+	if s.scoreExactly(s.ids); s.err != nil {
+		return false
+	}
+	scores := s.exact[:crowdRows]
+	slices.Sort(scores)
+	if lastHit, _ := s.ranking.last(); lastHit == scores[0] {
+		return false // The rows are exact copies, so any of them is a correct hit.
+	}
+	// The interquartile range ignores single rows that stand out, such as the query itself.
+	return scores[crowdRows*3/4]-scores[crowdRows/4] < codeError*s.factor
+}
+
+// codeError returns the standard deviation of the approximate scores of nearly equal rows, for the
+// coarsest quantizer of the index. It returns 0 if no row has a code.
+func (s *search) codeError() (deviation float64) {
+	x := s.reader.index
+	if x.quantizer != nil {
+		deviation = s.prepare(x.quantizer).Deviation()
+	}
+	for _, g := range x.graphs {
+		deviation = max(deviation, s.prepare(g.Quantizer()).Deviation())
+	}
+	return deviation
+}
+
+// rankCrowd replaces the ranking. It scans the codes of all matching rows, and ranks every row that
+// the codes cannot rule out. Unlike scanExact, it does not read the other vectors, which may be on disk.
+func (s *search) rankCrowd(ctx context.Context, k int) error {
+	s.ranking.reset(s.reader, k)
+	s.pool.reset(s.ef(k), crowdReach*s.codeError())
+	for _, g := range s.reader.index.graphs {
+		if err := s.eachBatch(ctx, 0, func(rows []uint32) { s.poolNodesOf(g, rows) }); err != nil {
+			return err
+		}
+	}
+	if err := s.poolRest(ctx); err != nil {
+		return err
+	}
+	return s.rankPool(ctx)
+}
+
+// poolNodesOf compares rows by their codes in g. It skips rows that g does not contain.
+func (s *search) poolNodesOf(g *hnsw.Graph, rows []uint32) {
+	query, nodes := s.prepare(g.Quantizer()), s.positions[:0]
+	for _, row := range rows {
+		if node, ok := g.Node(row); ok {
+			nodes = append(nodes, node)
+		}
+	}
+	g.Compare(query, nodes, s.products[:len(nodes)])
+	for i, node := range nodes {
+		if score := query.Score(s.products[i]); score >= s.pool.limit {
+			s.poolRow(g.Row(node), score)
+		}
+	}
+}
