@@ -36,6 +36,9 @@ const (
 	// extraCandidates is how many more than k candidates a graph search must find.
 	extraCandidates = 6
 
+	// minLiveShare is the share of live nodes below which dead rows are treated like a filter.
+	minLiveShare = 0.5
+
 	// budgetFactor limits a filtered graph search: it may compare this many times the expected
 	// number of rows. If it needs more, most rows around the query do not match. It is then
 	// retried with widerFactor times the width, if a scan of the matching rows costs
@@ -115,6 +118,13 @@ func (s *search) plan(nodes, k int) []hnsw.Search {
 	scan := s.codeCost(share * float64(nodes))
 	if scan < s.walkCost(steps) {
 		return nil
+	}
+	if s.matches == nil && share >= minLiveShare && (walk.Admit != nil || share < 1) {
+		// Dead rows are removed from the result. The filtered searches below are needed only
+		// where most rows around the query are dead.
+		unfiltered := walk
+		unfiltered.Unfiltered = int(max(steps, float64(k+extraCandidates)/share))
+		s.walks = append(s.walks, unfiltered)
 	}
 	if walk.Admit == nil {
 		s.walks = append(s.walks, walk)

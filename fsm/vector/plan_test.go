@@ -57,3 +57,46 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+// TestDeadRowsAreNotAFilter checks that a search among dead rows needs a single walk, which looks up
+// only the rows of its result.
+func TestDeadRowsAreNotAFilter(t *testing.T) {
+	t.Parallel()
+	r, s := openLarge(t), new(search)
+	g := r.index.graphs[0]
+	for row := range uint32(centres) {
+		s.begin(r, &Query{Vector: valuesOf(r, row), K: 10})
+		walk, lookups := s.plan(g.Len(), 10)[0], 0
+		walk.Admit = func(row uint32) bool {
+			lookups++
+			return r.alive(row)
+		}
+		if _, done := g.Search(&walk, nil); !done || lookups > walk.Ef*5/4 {
+			t.Fatalf("row %d: done is %v after %d lookups for %d candidates", row, done, lookups, walk.Ef)
+		}
+	}
+}
+
+// TestSearchInDeadCluster checks the recall of queries whose nearest rows are all dead.
+func TestSearchInDeadCluster(t *testing.T) {
+	t.Parallel()
+	f := largeFixture
+	f.graphs, f.dead = nil, 0
+	r := f.reader(t, 5)
+	r.index = openLarge(t).index // The same seed yields the same vectors.
+	const deadClusters = 10
+	for row := range r.rows {
+		if row%centres < deadClusters {
+			r.markDead(row, 1)
+			r.live--
+		}
+	}
+	found := 0
+	for row := range uint32(deadClusters) {
+		q := &Query{Vector: valuesOf(r, row), K: 10, Ef: 32}
+		got := nearest(t, r, q)
+		checkHits(t, r, q, got)
+		found += common(got, plainSearch(r, q))
+	}
+	checkRecall(t, map[string]float64{"": float64(found) / (10 * deadClusters)}, 0.97)
+}

@@ -29,6 +29,11 @@ type Search struct {
 	MaxSkew float64
 	// Budget is how many nodes may be scored; 0 = no limit.
 	Budget int
+
+	// Unfiltered, if positive, is the width of a walk that treats all nodes alike. Admit is applied
+	// only to the nodes that it finds, which is much faster if most rows are accepted. The search
+	// gives up if few of those nodes are. Share and Budget are ignored.
+	Unfiltered int
 }
 
 // Search appends up to s.Ef candidates to dst, best first. done is false if it gave up.
@@ -41,12 +46,38 @@ func (g *Graph) Search(s *Search, dst []Candidate) (found []Candidate, done bool
 	defer g.release(sc)
 	g.quantizer.Query(&sc.query, s.Vector)
 	from := g.entryPoints(sc, s.Ef)
-	if s.Admit == nil && s.Budget == 0 && g.noTombstones && g.duplicates == nil {
-		g.walk(sc, g.layers[0], from, s.Ef)
-		return g.candidates(sc, &sc.pool, dst), true
+	if s.Unfiltered > 0 || s.Admit == nil && s.Budget == 0 && g.noTombstones {
+		g.walk(sc, g.layers[0], from, max(s.Ef, s.Unfiltered))
+		found = g.admitFound(sc, s, dst)
+		return found, (len(found)-len(dst))*minAdmittedShare >= min(s.Ef, len(sc.pool.entries))
 	}
 	done = g.filteredWalk(sc, s, from)
 	return g.candidates(sc, &sc.admitted, dst), done
+}
+
+// An unfiltered walk gives up if it yields less than 1/minAdmittedShare of the candidates.
+const minAdmittedShare = 2
+
+// admitFound appends up to s.Ef accepted rows of the nodes that a walk has found, and of their
+// duplicates.
+func (g *Graph) admitFound(sc *scratch, s *Search, dst []Candidate) []Candidate {
+	end := len(dst) + s.Ef
+	for _, e := range sc.pool.entries {
+		for node := positionOf(e); node != None && len(dst) < end; node = g.nextDuplicate(node) {
+			if row := g.rows[node]; row != None && (s.Admit == nil || s.Admit(row)) {
+				dst = append(dst, Candidate{row, sc.query.Score(productOf(e))})
+			}
+		}
+	}
+	return dst
+}
+
+// nextDuplicate returns the next node with the same code, or None.
+func (g *Graph) nextDuplicate(node uint32) uint32 {
+	if g.duplicates == nil {
+		return None
+	}
+	return g.duplicates[node]
 }
 
 // candidates appends the rows of the nodes in a pool.
@@ -133,10 +164,9 @@ func (g *Graph) admit(sc *scratch, s *Search, positions []uint32, products []int
 					sc.admitted.insert(product, node)
 				}
 			}
-			if g.duplicates == nil || g.duplicates[node] == None {
+			if node = g.nextDuplicate(node); node == None {
 				break
 			}
-			node = g.duplicates[node]
 		}
 	}
 	return admitted
