@@ -23,12 +23,25 @@ type textMembers struct {
 	In       weightsMember     `json:"in"`
 	Prefix   wire.OptionalBool `json:"prefix"`
 	Match    matchMember       `json:"match"`
+	Syntax   syntaxMember      `json:"syntax"`
 }
 
 func (m *textMembers) parse() (*textsearch.Query, error) {
 	return textsearch.Parse(string(m.Text), textsearch.Options{
-		Language: string(m.Language), Weights: m.In, Prefix: bool(m.Prefix), All: m.Match.all,
+		Language: string(m.Language), Weights: m.In, Prefix: bool(m.Prefix), All: m.Match.all, Plain: m.Syntax.plain,
 	})
+}
+
+// syntaxMember says whether a text is plain, or has operators.
+type syntaxMember struct{ plain bool }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *syntaxMember) UnmarshalJSON(v []byte) error {
+	m.plain = v[0] == '"' && string(wire.Unquote(v)) == "plain"
+	if !m.plain && !wire.IsNull(v) {
+		return fault.New(fault.InvalidArgument, `syntax must be "plain" or omitted, not %s`, wire.Clip(v))
+	}
+	return nil
 }
 
 // matchMember says whether any word of a text must match, or all.

@@ -87,7 +87,7 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 	return &find{query: q, fields: body.Fields.fields, count: bool(body.Count)}, err
 }
 
-// pageSize returns how many documents a request with a limit gets.
+// pageSize returns how many documents or points a request with a limit gets.
 func pageSize(limit wire.OptionalUint, l *limits) (int, error) {
 	if !limit.Set {
 		limit.Value = defaultFindLimit

@@ -1476,6 +1476,50 @@ paths:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
 
+  /v1/vector/{collection}/find:
+    parameters:
+      - $ref: '#/components/parameters/CollectionPath'
+    post:
+      tags: [vector]
+      operationId: findPoints
+      summary: List and count points by their metadata
+      description: |
+        Returns a page of the points that match the filter, in byte order of their ids. If the response has `next`, send it as `after`
+        to get the following page.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/MinOffset'
+        - $ref: '#/components/parameters/WaitMs'
+        - $ref: '#/components/parameters/Consistency'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/PointFind'}
+      responses:
+        '200':
+          description: A page of points.
+          headers:
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/PointPage'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
   /v1/vector/{collection}/search:
     parameters:
       - $ref: '#/components/parameters/CollectionPath'
@@ -3874,6 +3918,11 @@ components:
       nullable: true
       description: Whether any word of the text must match, which is the default, or all of them, each in some form.
       enum: [any, all, null]
+    TextSyntax:
+      type: string
+      nullable: true
+      description: With `plain`, quotes, minus signs and stars in the text are ordinary punctuation.
+      enum: [plain, null]
     DocSearch:
       type: object
       properties:
@@ -3887,6 +3936,7 @@ components:
         in: {$ref: '#/components/schemas/FieldWeights'}
         prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
+        syntax: {$ref: '#/components/schemas/TextSyntax'}
         filter: {type: object, description: Only documents that match., nullable: true}
         filters: {type: object, description: The same as filter., nullable: true}
         sort:
@@ -4128,6 +4178,33 @@ components:
         vector: {$ref: '#/components/schemas/Vector'}
         meta: {$ref: '#/components/schemas/Meta'}
         expires_at_ms: {type: integer, minimum: 1, description: Missing if the point does not expire.}
+    PointFind:
+      type: object
+      properties:
+        filter: {type: object, nullable: true, description: Only points whose metadata match.}
+        filters: {type: object, nullable: true, description: The same as filter.}
+        limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
+        after: {type: string, nullable: true, description: 'The `next` of the previous page, or any id.'}
+        count: {type: boolean, nullable: true, description: Also return how many points match.}
+        include_vector: {type: boolean, nullable: true, default: false}
+    PointPage:
+      type: object
+      required: [points]
+      x-closed: true
+      properties:
+        points:
+          type: array
+          items:
+            type: object
+            required: [id, meta]
+            x-closed: true
+            properties:
+              id: {type: string}
+              vector: {type: array, items: {type: number}, description: 'As it was written; only with `include_vector`.'}
+              meta: {$ref: '#/components/schemas/Meta'}
+              expires_at_ms: {type: integer, minimum: 1, description: Missing if the point does not expire.}
+        next: {type: string, description: Missing on the last page.}
+        count: {type: integer, minimum: 0, description: The number of matches on all pages; only with `count`.}
     Search:
       type: object
       required: [k]
@@ -4147,6 +4224,17 @@ components:
         in: {$ref: '#/components/schemas/FieldWeights'}
         prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
+        syntax: {$ref: '#/components/schemas/TextSyntax'}
+        text_weight:
+          type: number
+          format: double
+          minimum: 0
+          maximum: 1
+          default: 0.5
+          nullable: true
+          description: |
+            The share w of the text ranking. The score is 2w / (60 + text rank) + 2(1 - w) / (60 + vector rank). With 1, points that do not
+            match the text score 0 and come last, nearest first. It has no effect without `text`.
         min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this is about the ranking by vector.'}
         include_meta: {type: boolean, nullable: true, default: false}
         include_vector: {type: boolean, nullable: true, default: false}
@@ -4177,6 +4265,8 @@ components:
             properties:
               id: {type: string}
               score: {type: number}
+              vector_score: {type: number, description: 'The similarity to the vector, in a hybrid search. Missing if the vector ranking lacks the hit.'}
+              text_score: {type: number, description: 'The relevance to the text, in a hybrid search. Missing if the text ranking lacks the hit.'}
               meta: {$ref: '#/components/schemas/Meta'}
               vector: {type: array, items: {type: number}, description: 'As it was written; only with `include_vector`.'}
     SearchBatch:
@@ -4322,6 +4412,17 @@ components:
                   vector_b64: {$ref: '#/components/schemas/VectorB64'}
                   meta: {$ref: '#/components/schemas/Meta'}
                   ttl_ms: {type: integer, minimum: 0, nullable: true}
+              - type: object
+                required: [op, collection, items]
+                properties:
+                  op: {type: string, enum: [vector.upsert_batch]}
+                  collection: {$ref: '#/components/schemas/CollectionName'}
+                  items:
+                    type: array
+                    minItems: 1
+                    maxItems: 10000
+                    description: One bad item refuses the transaction. All batches of a transaction together have at most 10,000 items.
+                    items: {$ref: '#/components/schemas/Point'}
               - allOf:
                   - $ref: '#/components/schemas/PointUpdate'
                   - type: object
@@ -4365,6 +4466,7 @@ components:
               - $ref: '#/components/schemas/Documents'
               - $ref: '#/components/schemas/Deleted'
               - $ref: '#/components/schemas/MatchingDeleted'
+              - $ref: '#/components/schemas/PointBatchResult'
               - $ref: '#/components/schemas/Done'
               - $ref: '#/components/schemas/SQLExecuted'
     ErrorPair:

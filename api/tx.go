@@ -42,6 +42,7 @@ type txInput struct {
 	bearer  bearer
 	vectors *vectors  // of the body
 	rows    rowFormat // of the transaction
+	points  int       // in the batches of the earlier operations
 }
 
 // decode decodes the operation into the struct that out points to.
@@ -114,6 +115,7 @@ func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vecto
 		return nil, err
 	}
 	limit := wire.Limit{Max: record.MaxTx}
+	points := 0
 	return wire.DecodeList(body.Operations, "operations", limit, func(v jsontext.Value) (operation, error) {
 		name, err := operationName(v)
 		if err != nil {
@@ -123,7 +125,12 @@ func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vecto
 		if !ok {
 			return operation{}, wire.Unprocessable("there is no operation %q", wire.Clip(name))
 		}
-		return op.decode(txInput{object: v, bearer: sender, vectors: vectors, rows: body.rowFormat})
+		in := txInput{object: v, bearer: sender, vectors: vectors, rows: body.rowFormat, points: points}
+		decoded, err := op.decode(in)
+		if batch, ok := decoded.record.(*record.VectorPutAll); ok {
+			points += len(batch.Items)
+		}
+		return decoded, err
 	})
 }
 

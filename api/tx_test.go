@@ -301,6 +301,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 		"doc.delete":             `"collection":"c","id":"a"`,
 		"doc.delete_matching":    `"collection":"c","filter":{"a":1}`,
 		"vector.upsert":          `"collection":"c","id":"a","vector":[1]`,
+		"vector.upsert_batch":    `"collection":"c","items":[{"id":"a","vector":[1]}]`,
 		"vector.update":          `"collection":"c","id":"a","meta":1`,
 		"vector.delete":          `"collection":"c","id":"a"`,
 		"vector.delete_matching": `"collection":"c","filter":{"a":1}`,
@@ -337,6 +338,8 @@ func decodes(rec []byte) (err error) {
 		_, err = record.DecodeStateDelete(rec)
 	case record.KindStateCheck:
 		_, err = record.DecodeStateCheck(rec)
+	case record.KindVectorPutAll:
+		_, err = record.DecodeVectorPutAll(rec)
 	case record.KindVectorPut:
 		_, err = record.DecodeVectorPut(rec)
 	case record.KindVectorPatch:

@@ -30,7 +30,8 @@ type vectors struct {
 
 // parse returns the value of a body with vectors of up to maxDim values. They are in the
 // member vector of the body if list is empty, and otherwise of the objects in the member
-// list. check is wire.Parse, or something stricter.
+// list; the operations of a transaction may also have them in their items. check is wire.Parse,
+// or something stricter.
 func (v *vectors) parse(
 	body []byte, list string, maxDim int, check func([]byte) (jsontext.Value, error),
 ) (jsontext.Value, error) {
@@ -141,7 +142,7 @@ type extractor struct {
 }
 
 func (x *extractor) extract(list string) bool {
-	if !x.object(list) {
+	if !x.object(list == "", list) {
 		return false
 	}
 	x.rest = append(x.rest, x.body[x.copied:]...)
@@ -158,8 +159,9 @@ func (x *extractor) expect(c byte) bool {
 	return true
 }
 
-// object moves past an object. list is as in vectors.parse.
-func (x *extractor) object(list string) bool {
+// object moves past an object. It extracts the member vector if hasVector is set, and the vectors
+// in the member list unless list is empty.
+func (x *extractor) object(hasVector bool, list string) bool {
 	if !x.expect('{') {
 		return false
 	}
@@ -171,10 +173,10 @@ func (x *extractor) object(list string) bool {
 		switch {
 		case !ok:
 			return false
-		case list == "" && string(name) == "vector":
+		case hasVector && string(name) == "vector":
 			ok = x.vector()
 		case list != "" && string(name) == list:
-			ok = x.items()
+			ok = x.items(list)
 		default:
 			ok = x.skip()
 		}
@@ -216,15 +218,19 @@ func (x *extractor) vector() bool {
 	return true
 }
 
-// items moves past an array of objects with vectors.
-func (x *extractor) items() bool {
+// items moves past the member list, which is an array of objects with vectors.
+func (x *extractor) items(list string) bool {
+	nested := ""
+	if list == "operations" {
+		nested = "items"
+	}
 	if !x.expect('[') {
 		return false
 	}
 	if x.expect(']') {
 		return true
 	}
-	for x.object("") {
+	for x.object(true, nested) {
 		if !x.expect(',') {
 			return x.expect(']')
 		}

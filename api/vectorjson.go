@@ -80,6 +80,11 @@ func pointShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
 }
 
+// pointBatchShape returns the shape of a batch of points, after some other members.
+func pointBatchShape(others ...string) *wire.Shape {
+	return wire.NewShape(append(others, "items")...).With("items", pointShape())
+}
+
 // updateShape returns the shape of an update, after some other members.
 func updateShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
@@ -190,7 +195,7 @@ func decodeVectorBatch[T any](
 // pointResult is a point in a response.
 type pointResult struct {
 	ID        string     `json:"id"`
-	Vector    floatArray `json:"vector"`
+	Vector    floatArray `json:"vector,omitzero"`
 	Meta      wire.Raw   `json:"meta"`
 	ExpiresAt int64      `json:"expires_at_ms,omitzero"`
 }

@@ -74,13 +74,13 @@ func TestSearchByText(t *testing.T) {
 	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"a","vector":[1,0,0],"meta":{"t":"uno"}},{"id":"b","vector":[1,1,0],"meta":{"t":"Mañana"}},{"id":"c","vector":[-1,0,0]}]}`)
 	const path = "/v1/vector/docs/search"
 	f.post(path, `{"vector":[1,0,0],"k":2,"text":"manana"}`).
-		want(t, 200, `{"hits":[{"id":"b","score":0.032522473,"meta":null},{"id":"a","score":0.016393442,"meta":null}]}`)
+		want(t, 200, `{"hits":[{"id":"b","score":0.032522473,"vector_score":0.70710677,"text_score":4.904146296932595,"meta":null},{"id":"a","score":0.016393442,"vector_score":1,"meta":null}]}`)
 	f.post(path, `{"vector":[1,0,0],"k":1,"text":null}`).want(t, 200, `{"hits":[{"id":"a","score":1,"meta":null}]}`)
 	f.post(path, `{"vector":[1,0,0],"k":9,"filter":{"$text":"manana"}}`).want(t, 200, `{"hits":[{"id":"b","score":0.70710677,"meta":null}]}`)
 	f.post(path, `{"vector":[1,0,0],"k":1,"text":"","language":"spanish"}`).want(t, 200, `{"hits":[{"id":"a","score":1,"meta":null}]}`)
 	f.post(path, `{"vector":[1,0,0],"k":1,"text":"¿Qué hay en las mañanas?","language":"spanish","in":{"t":2}}`).
-		want(t, 200, `{"hits":[{"id":"b","score":0.032522473,"meta":null}]}`)
-	f.post(path, `{"vector":[1,0,0],"k":1,"text":"manana","in":{"other":1}}`).want(t, 200, `{"hits":[{"id":"a","score":0.016393442,"meta":null}]}`)
+		want(t, 200, `{"hits":[{"id":"b","score":0.032522473,"vector_score":0.70710677,"text_score":2.9621044002706185,"meta":null}]}`)
+	f.post(path, `{"vector":[1,0,0],"k":1,"text":"manana","in":{"other":1}}`).want(t, 200, `{"hits":[{"id":"a","score":0.016393442,"vector_score":1,"meta":null}]}`)
 	f.post(path, `{"vector":[1,0,0],"k":1,"language":"es"}`).want(t, 400, "invalid_argument")
 	for _, text := range []string{`1`, `["a"]`} {
 		f.post(path, `{"vector":[1,0,0],"k":1,"text":`+text+`}`).want(t, 400, "invalid_argument")

@@ -2,7 +2,9 @@ package api
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 
@@ -241,6 +243,50 @@ func (h *pointHandlers) txUpsert(in txInput) (operation, error) {
 		return operation{}, err
 	}
 	return h.writeOperation(&put, put.Collection), p.err()
+}
+
+// maxTxPoints limits the points in all batches of a transaction. A transaction can write as many
+// points as it can delete by a filter, so that a later transaction can replace them.
+const maxTxPoints = record.MaxDocDelete
+
+func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {
+	collection, err := in.collection(h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	items, err := decodeTxPoints(in, h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	return operation{
+		record:   &record.VectorPutAll{Collection: collection, Items: items},
+		resource: access.Vectors(string(collection)),
+		result: func(context.Context, *record.Result) (any, error) {
+			h.ops.Add(float64(len(items)))
+			results := make([]pointStatus, len(items))
+			for i := range items {
+				results[i] = pointStatus{Status: "upserted", ID: string(items[i].ID)}
+			}
+			return &resultList[pointStatus]{results}, nil
+		},
+	}, nil
+}
+
+// decodeTxPoints decodes the member items of an operation. It fails at the first invalid item.
+func decodeTxPoints(in txInput, l *limits) ([]record.VectorPut, error) {
+	decode := func(v jsontext.Value) (record.VectorPut, error) {
+		p, err := decodeFullPoint(v, "an item", in.vectors, l)
+		return p.record(), cmp.Or(err, p.err())
+	}
+	items, err := wire.DecodeList(wire.Lookup(in.object, "items"), "items", wire.Limit{Max: maxTxPoints}, decode)
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.HasOperation {
+		return nil, record.InItem(f, f.Operation)
+	}
+	if total := in.points + len(items); total > maxTxPoints {
+		return nil, fault.New(fault.InvalidArgument,
+			"too many items: %d in the batches of this transaction, at most %d are allowed", total, maxTxPoints)
+	}
+	return items, err
 }
 
 func (h *pointHandlers) txUpdate(in txInput) (operation, error) {

@@ -117,6 +117,7 @@ type search struct {
 	groupBy            wire.OptionalText
 	k, ef, groupLimit  wire.OptionalUint
 	minScore           *float64
+	textWeight         *float64
 	includeMeta, exact wire.OptionalBool
 	includeVector      wire.OptionalBool
 }
@@ -125,7 +126,7 @@ func searchShape() *wire.Shape {
 	options := wire.NewShape("filter", "filters", "include_meta", "include_vector")
 	return wire.NewShape(
 		"vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "prefix", "match", "min_score",
-		"include_meta", "include_vector", "exact", "ef", "group_by", "group_limit", "options",
+		"include_meta", "include_vector", "exact", "ef", "group_by", "group_limit", "options", "syntax", "text_weight",
 	).With("options", options)
 }
 
@@ -158,18 +159,8 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 		err = s.k.UnmarshalJSON(v)
 	case "filter", "filters":
 		err = s.filter.UnmarshalJSON(v)
-	case "text":
-		if s.text.Text.UnmarshalJSON(v) != nil {
-			err = fault.New(fault.InvalidArgument, "a text to search for must be a string")
-		}
-	case "language":
-		err = s.text.Language.UnmarshalJSON(v)
-	case "in":
-		err = s.text.In.UnmarshalJSON(v)
-	case "prefix":
-		err = s.text.Prefix.UnmarshalJSON(v)
-	case "match":
-		err = s.text.Match.UnmarshalJSON(v)
+	case "text_weight":
+		s.textWeight, err = decodeTextWeight(v)
 	case "min_score":
 		s.minScore, err = decodeMinScore(v)
 	case "include_meta":
@@ -186,8 +177,31 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 		err = s.groupLimit.UnmarshalJSON(v)
 	case "options":
 		err = s.decodeOptions(v)
+	default:
+		err = s.text.decodeMember(name, v)
 	}
 	return wire.NameError(err, name)
+}
+
+// decodeMember decodes a member of a search that describes its text, and ignores other members.
+func (m *textMembers) decodeMember(name []byte, v jsontext.Value) (err error) {
+	switch string(name) {
+	case "text":
+		if m.Text.UnmarshalJSON(v) != nil {
+			err = fault.New(fault.InvalidArgument, "a text to search for must be a string")
+		}
+	case "language":
+		err = m.Language.UnmarshalJSON(v)
+	case "in":
+		err = m.In.UnmarshalJSON(v)
+	case "prefix":
+		err = m.Prefix.UnmarshalJSON(v)
+	case "match":
+		err = m.Match.UnmarshalJSON(v)
+	case "syntax":
+		err = m.Syntax.UnmarshalJSON(v)
+	}
+	return err
 }
 
 // decodeOptions decodes the member options, in which clients of RustKissVDB send some members
@@ -226,6 +240,14 @@ func decodeMinScore(v jsontext.Value) (*float64, error) {
 	return &f, nil
 }
 
+func decodeTextWeight(v jsontext.Value) (*float64, error) {
+	weight, err := strconv.ParseFloat(string(v), 64)
+	if err != nil || weight < 0 || weight > 1 {
+		return nil, fault.New(fault.InvalidArgument, "text_weight must be a number from 0 to 1, not %s", wire.Clip(v))
+	}
+	return &weight, nil
+}
+
 // query checks the values of the search.
 func (s *search) query(l *limits) (*vector.Query, error) {
 	switch k := s.k.Value; {
@@ -250,6 +272,7 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 		Exact:       bool(s.exact),
 		Ef:          int(s.ef.Value),
 		MinScore:    s.minScore,
+		TextWeight:  s.textWeight,
 		GroupBy:     string(s.groupBy),
 		GroupLimit:  1,
 		WithVectors: bool(s.includeVector),
@@ -271,16 +294,21 @@ type searchResult struct {
 }
 
 type hit struct {
-	ID     string     `json:"id"`
-	Score  score      `json:"score"`
-	Meta   wire.Raw   `json:"meta"`
-	Vector floatArray `json:"vector,omitzero"`
+	ID          string     `json:"id"`
+	Score       score      `json:"score"`
+	VectorScore *score     `json:"vector_score,omitzero"`
+	TextScore   *float64   `json:"text_score,omitzero"`
+	Meta        wire.Raw   `json:"meta"`
+	Vector      floatArray `json:"vector,omitzero"`
 }
 
 func (s *search) result(hits []vector.Hit) *searchResult {
 	result := &searchResult{make([]hit, len(hits))}
 	for i, h := range hits {
-		result.Hits[i] = hit{ID: h.ID, Score: score(h.Score), Vector: h.Vector}
+		result.Hits[i] = hit{
+			ID: h.ID, Score: score(h.Score), Vector: h.Vector,
+			VectorScore: (*score)(h.Parts.Vector), TextScore: h.Parts.Text,
+		}
 		if s.includeMeta {
 			result.Hits[i].Meta = wire.Raw(h.Meta)
 		}

@@ -105,7 +105,7 @@ func TestSearchIncludesVectors(t *testing.T) {
 		`"include_vector":null`:                                    plain,
 		`"include_vector":true,"group_by":"x"`:                     full,
 		`"options":{"include_vector":true},"include_vector":false`: full,
-		`"include_vector":true,"include_meta":true,"text":"uno"`:   `{"hits":[{"id":"a","score":0.032522473,"meta":"uno","vector":[3e+38,-0,1e-45]}]}`,
+		`"include_vector":true,"include_meta":true,"text":"uno"`:   `{"hits":[{"id":"a","score":0.032522473,"vector_score":0,"text_score":3.4657359253178583,"meta":"uno","vector":[3e+38,-0,1e-45]}]}`,
 	} {
 		f.post("/v1/vector/docs/search?strict=1", `{"vector":[0,1,0],"k":1,`+members+`}`).want(t, 200, want)
 	}
@@ -131,7 +131,7 @@ func TestSearchByDistance(t *testing.T) {
 		`"vector":[3,4],"k":9,"min_score":-5`:  `b 0 c -5`,
 		`"vector":[0,0],"k":2,"group_by":"g"`:  `c 0 d -14142136`,
 		`"vector":[10000001,1e7],"k":1`:        `d -1`,
-		`"vector":[0,0],"k":2,"text":"far"`:    `d 0.032266457 c 0.016393442`,
+		`"vector":[0,0],"k":2,"text":"far"`:    `d 0.032266457,"vector_score":-14142136,"text_score":6.0198640607559355 c 0.016393442,"vector_score":0`,
 		`"vector":[3e38,0],"k":9,"exact":true`: `b -3e+38 c -3e+38 d -3e+38 a -6.0000000109955115e+38`,
 	} {
 		hits := regexp.MustCompile(`(\w) (\S+) ?`).ReplaceAllString(want, `{"id":"$1","score":$2,"meta":null},`)

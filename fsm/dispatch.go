@@ -159,6 +159,8 @@ func dispatchVector(vectors *vector.Store, c *record.Change, rec []byte) (record
 		return stage(vectors, c, rec, record.DecodeVectorDelete, (*vector.Store).Delete)
 	case record.KindVectorPutBatch, record.KindVectorPutTTLs:
 		return stage(vectors, c, rec, record.DecodeVectorPutBatch, (*vector.Store).PutBatch)
+	case record.KindVectorPutAll:
+		return stage(vectors, c, rec, record.DecodeVectorPutAll, (*vector.Store).PutAll)
 	case record.KindVectorDeleteBatch:
 		return stage(vectors, c, rec, record.DecodeVectorDeleteBatch, (*vector.Store).DeleteBatch)
 	}

@@ -40,6 +40,7 @@ func kindSamples() [][]byte {
 		&point,
 		&record.VectorDelete{Collection: name, ID: one},
 		&record.VectorPutBatch{Collection: name, Items: []record.VectorPut{point}},
+		&record.VectorPutAll{Collection: name, Items: []record.VectorPut{point}},
 		&record.VectorUpdate{Collection: name, ID: one, Meta: one, SetMeta: true},
 		&record.VectorPatch{VectorUpdate: record.VectorUpdate{Collection: name, ID: one}, Patch: []byte(`{"a":1}`), MaxBytes: 100},
 		&record.VectorDeleteBatch{Collection: name, IDs: [][]byte{one}},

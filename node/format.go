@@ -78,6 +78,11 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if err := f.require(ctx, oldest); err != nil {
 		return 0, err
 	}
+	if oldest > record.FormatVersioned {
+		// The header raises the format of the log even if a transaction is refused before it reaches
+		// the new record. Otherwise a node that cannot decode the transaction could still join.
+		return oldest, nil
+	}
 	needed := record.NeedsVersion(p.encoded)
 	if !needed && f.keepsAsGroup(ctx, p) {
 		return record.FormatGroups, nil

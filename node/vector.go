@@ -143,6 +143,24 @@ func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []str
 	return ids, offset, nil
 }
 
+// Find returns a page of the points that match a filter, at the returned offset.
+func (v *Vectors) Find(
+	ctx context.Context, collection string, q *vector.FindQuery, r Read,
+) (*vector.Page, uint64, error) {
+	reader, offset, err := v.reader(ctx, collection, r)
+	if err != nil {
+		return nil, 0, err
+	}
+	if reader == nil {
+		return nil, offset, collectionNotFound(offset)
+	}
+	page, err := reader.Find(ctx, q)
+	if err != nil {
+		return nil, offset, v.n.searchFault(err).At(offset)
+	}
+	return page, offset, nil
+}
+
 // reader returns a collection at the returned offset; nil if it does not exist. Reading
 // does not block writes.
 func (v *Vectors) reader(

@@ -57,6 +57,7 @@
 //	index.go, query.go, column.go            the inverted index of values
 //	posting.go, bitmap.go                    its sets of rows
 //	wordindex.go, terms.go, facets.go        its words, terms and counts of values
+//	selection.go, idorder.go                 pages of its matches in the order of their ids
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
 //	update.go, now.go                        Update and its $now
 //	span.go, orderkey.go                     the range of an ordered index that has a filter's matches; its keys

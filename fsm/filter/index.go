@@ -22,6 +22,10 @@ type Index struct {
 	columns cache.Map[column]
 	words   text.Index             // by path, and the terms under termsName
 	largest atomic.Pointer[extent] // nil = no row was measured
+
+	// Pages read these orders. The order of all rows is exempt from the limit of the cache: it takes
+	// four bytes per row, and without it every page would read all rows.
+	allByID, postingsByID cache.Map[idOrder]
 }
 
 // Source returns the id and the document of a row, which is valid JSON or empty for null. It
@@ -38,18 +42,26 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	if f == nil {
 		return FullBitmap(dst, n)
 	}
-	dst = dst.sized(n)
-	q := queryPool.Get().(*query)
-	q.index, q.rows, q.source, q.exact = x, n, source, n
-	q.add(dst, &f.root)
-	for row := q.exact; row < n; row++ {
+	dst, exact := x.superset(dst, f, n, source)
+	for row := exact; row < n; row++ {
 		if dst.Contains(row) && !f.Match(source(row)) {
 			dst.Unset(row)
 		}
 	}
+	return dst
+}
+
+// superset is like Rows, but uses only the columns. From the row exact on, the result may contain
+// rows that do not match.
+func (x *Index) superset(dst Bitmap, f *Filter, n uint32, source Source) (rows Bitmap, exact uint32) {
+	dst = dst.sized(n)
+	q := queryPool.Get().(*query)
+	q.index, q.rows, q.source, q.exact = x, n, source, n
+	q.add(dst, &f.root)
+	exact = q.exact
 	q.index, q.source = nil, nil
 	queryPool.Put(q)
-	return dst
+	return dst, exact
 }
 
 // extent is the size of the largest document among the first rows.
@@ -94,7 +106,9 @@ func (x *Index) largestBelow(n uint32, source Source) int {
 }
 
 // Bytes returns about how much memory the index takes.
-func (x *Index) Bytes() int64 { return x.columns.Bytes() + x.words.Bytes() }
+func (x *Index) Bytes() int64 {
+	return x.columns.Bytes() + x.words.Bytes() + x.allByID.Bytes() + x.postingsByID.Bytes()
+}
 
 // column returns a column, locked for reading. It covers the rows below n if the cache
 // has room for them.

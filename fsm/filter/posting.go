@@ -78,6 +78,40 @@ func (p *posting) all(yield func(row uint32) bool) {
 	}
 }
 
+// count returns the number of rows.
+func (p *posting) count() int {
+	switch {
+	case p.more == nil:
+		return 1
+	case p.more.many != nil:
+		return 1 + int(p.more.many.GetCardinality())
+	}
+	return 1 + len(p.more.few)
+}
+
+// appendRange appends the rows in [from, to) to dst, in ascending order.
+func (p *posting) appendRange(dst []uint32, from, to uint32) []uint32 {
+	add := func(row uint32) {
+		if from <= row && row < to {
+			dst = append(dst, row)
+		}
+	}
+	add(p.first)
+	if p.more == nil {
+		return dst
+	}
+	for _, row := range p.more.few {
+		add(row)
+	}
+	if p.more.many != nil {
+		it := p.more.many.Iterator()
+		for it.AdvanceIfNeeded(from); it.HasNext() && it.PeekNext() < to; {
+			dst = append(dst, it.Next())
+		}
+	}
+	return dst
+}
+
 // addTo sets the posting's rows below n in dst, which is sized for n.
 func (p *posting) addTo(dst Bitmap, n uint32, scratch *Bitmap) {
 	if p.first >= n {

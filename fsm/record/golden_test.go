@@ -149,6 +149,7 @@ func goldenSamples() map[string][]sample {
 		"vector-event-v1.golden":  vectorEventSamples(),
 		"vector-ttl-v1.golden":    slices.Concat(vectorTTLSamples(), ttlResults, ttlEvents),
 		"vector-v2.golden":        vectorFormat7Samples(),
+		"vector-tx-v1.golden":     vectorPutAllSamples(),
 		"sql-commit-v1.golden":    settledCommitSamples(),
 		"sql-v1.golden":           sqlSamples(),
 		"sql-script-v1.golden":    scriptSamples(),
@@ -238,8 +239,8 @@ func TestEveryKindIsGolden(t *testing.T) {
 
 // TestFormatOfEveryKind checks that no kind claims a format whose programs do not have it.
 func TestFormatOfEveryKind(t *testing.T) {
-	// The highest kind of each released format. All others belong to the next one.
-	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38}
+	// The highest kind of each earlier format. All others belong to the next one.
+	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38, 9: 40, 10: 40, 11: 40}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {
 		kind, format := record.KindOf(s.bytes), record.FormatOf(s.bytes)

@@ -51,6 +51,7 @@ const (
 	KindDocIndex             Kind = 38
 	KindNoop                 Kind = 39
 	KindSQLAbort             Kind = 40
+	KindVectorPutAll         Kind = 41
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -71,7 +72,8 @@ const (
 //	9: KindNoop, KindSQLAbort, Entry.Stamp, Entry.Schedule
 //	10: the rule of FormatGroups
 //	11: Versioned.SQLLimits
-const Format = 11
+//	12: KindVectorPutAll
+const Format = 12
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3
@@ -123,6 +125,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 
 	KindVectorPutBatch:       {name: "VectorPutBatch", format: since(0), result: withBatch, item: KindVectorPut},
 	KindVectorPutTTLs:        {name: "VectorPutTTLs", format: since(4), result: borrowed},
+	KindVectorPutAll:         {name: "VectorPutAll", format: since(12), result: headerOnly, inTx: true},
 	KindVectorDeleteBatch:    {name: "VectorDeleteBatch", format: since(0), result: withBatch, item: KindVectorDelete, frees: always},
 	KindVectorDeleteMatching: {name: "VectorDeleteMatching", format: formatOfDelete(4), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 

@@ -205,3 +205,13 @@ func TestFormatOfMetrics(t *testing.T) {
 		}
 	}
 }
+
+func vectorPutAllSamples() []sample {
+	return []sample{
+		sampleOf("vector put all", record.VectorPutAll{Collection: []byte("docs"), Items: []record.VectorPut{
+			{ID: []byte("1"), Vector: floats(1, 2), Meta: []byte(`{"x":1}`)},
+			{ID: []byte("2"), Vector: floats(3, 4), TTL: record.Some(60000)},
+		}}, record.DecodeVectorPutAll),
+		sampleOf("all vectors put", record.Result{Kind: record.KindVectorPutAll, Offset: 42}, record.DecodeResult),
+	}
+}

@@ -2,6 +2,7 @@ package record
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -26,11 +27,15 @@ func (v *VectorPutBatch) Append(dst []byte) []byte {
 	if slices.ContainsFunc(v.Items, hasTTL) {
 		kind = KindVectorPutTTLs
 	}
+	return v.append(dst, kind)
+}
+
+func (v *VectorPutBatch) append(dst []byte, kind Kind) []byte {
 	dst = AppendBytes(append(dst, byte(kind)), v.Collection)
 	dst = AppendUint(dst, uint64(len(v.Items)))
 	for i := range v.Items {
 		item := &v.Items[i]
-		if kind == KindVectorPutTTLs {
+		if kind != KindVectorPutBatch {
 			dst = appendBool(dst, item.TTL.Set)
 		}
 		dst = item.appendTTL(item.appendPoint(dst))
@@ -43,18 +48,21 @@ func hasTTL(item VectorPut) bool { return item.TTL.Set }
 // DecodeVectorPutBatch parses a record of KindVectorPutBatch or KindVectorPutTTLs. Its
 // byte slices are slices of rec.
 func DecodeVectorPutBatch(rec []byte) (VectorPutBatch, error) {
-	r := Reader{b: rec}
-	kind := KindVectorPutBatch
 	if KindOf(rec) == KindVectorPutTTLs {
-		kind = KindVectorPutTTLs
+		return decodePoints(rec, KindVectorPutTTLs)
 	}
+	return decodePoints(rec, KindVectorPutBatch)
+}
+
+func decodePoints(rec []byte, kind Kind) (VectorPutBatch, error) {
+	r := Reader{b: rec}
 	expectKind(&r, kind)
 	v := VectorPutBatch{Collection: r.collection("vector batch collection")}
 	n := r.operations("vector batch points")
 	v.Items = make([]VectorPut, 0, min(n, len(r.b)/minPoint))
 	for i := 0; i < n && r.err == nil; i++ {
 		var flags byte
-		if kind == KindVectorPutTTLs {
+		if kind != KindVectorPutBatch {
 			flags = r.flags(flagTTL, "vector batch flags")
 		}
 		item := r.point()
@@ -85,6 +93,31 @@ func (v *VectorPutBatch) size() int {
 		size += v.Items[i].size()
 	}
 	return size
+}
+
+// VectorPutAll writes several points in a transaction, and is refused if any of them is refused.
+// It has the layout of KindVectorPutTTLs, whether or not an item has a ttl.
+type VectorPutAll VectorPutBatch
+
+// Append appends the encoded record to dst.
+func (v *VectorPutAll) Append(dst []byte) []byte {
+	return (*VectorPutBatch)(v).append(dst, KindVectorPutAll)
+}
+
+// DecodeVectorPutAll parses a record of KindVectorPutAll. Its byte slices are slices of rec.
+func DecodeVectorPutAll(rec []byte) (VectorPutAll, error) {
+	v, err := decodePoints(rec, KindVectorPutAll)
+	return VectorPutAll(v), err
+}
+
+func (v *VectorPutAll) validate() error { return (*VectorPutBatch)(v).validate() }
+func (v *VectorPutAll) size() int       { return (*VectorPutBatch)(v).size() }
+
+// InItem returns a copy of f whose message names the item of a VectorPutAll that caused it.
+func InItem(f *fault.Error, index int) *fault.Error {
+	named := *f
+	named.Message = fmt.Sprintf("items[%d]: %s", index, f.Message)
+	return &named
 }
 
 // VectorDeleteBatch removes several points independently. Layout: kind, collection,

@@ -55,6 +55,22 @@ func (p *parser) parse(input string) (rest string) {
 	}
 }
 
+// parsePlain consumes a text without operators up to and including the next space or star.
+func (p *parser) parsePlain(input string) (rest string) {
+	for i, r := range input {
+		if r == '*' || unicode.IsSpace(r) {
+			p.addWords(input[:i])
+			return input[i+utf8.RuneLen(r):]
+		}
+	}
+	if p.prefix {
+		p.addWords(input + "*")
+	} else {
+		p.addWords(input)
+	}
+	return ""
+}
+
 // cutPart returns the text before the next space or phrase, that phrase, and what follows. A quote
 // after a digit means inches, and begins no phrase.
 func cutPart(input string) (bare, quoted, rest string) {

@@ -30,6 +30,7 @@ type Options struct {
 	Weights  map[string]float64 // the paths of the fields to search; nil = all strings
 	Prefix   bool               // the last word may be unfinished
 	All      bool               // every word must match
+	Plain    bool               // quotes, minus signs and stars are ordinary punctuation
 }
 
 // Query is a parsed text, with the fields and the language in which to search. It is immutable.
@@ -84,7 +85,7 @@ func (q *Query) Ranks() bool { return q.ranks }
 //
 // Any word of the text may match. A "phrase" must occur, a -word or -"phrase" must not, and wor*
 // also stands for the words that begin so. Everything else, such as a quote without its partner,
-// separates words.
+// separates words. With Options.Plain, the text has no such operators.
 func Parse(input string, options Options) (*Query, error) {
 	p := parser{
 		query: &Query{all: options.All, maxRead: maxRead}, index: map[pattern]int{}, stopIndex: map[pattern]int{},
@@ -97,8 +98,12 @@ func Parse(input string, options Options) (*Query, error) {
 	if p.query.fields, err = parseFields(options.Weights); err != nil {
 		return nil, err
 	}
+	parse := p.parse
+	if options.Plain {
+		parse = p.parsePlain
+	}
 	for rest := input; rest != ""; {
-		rest = p.parse(rest)
+		rest = parse(rest)
 		if p.tooLong() {
 			return nil, invalid("text is too long: beyond %d bytes it may have %d different words",
 				maxTextBytes, maxWords)

@@ -288,6 +288,23 @@ func (s *Store) PutBatch(c *record.Change, b *record.VectorPutBatch) record.Resu
 	return record.Result{Kind: record.KindVectorPutBatch, Offset: c.Offset, Batch: results}
 }
 
+// PutAll stages several points and stops at the first refusal. The enclosing transaction then
+// undoes the points that were staged.
+func (s *Store) PutAll(c *record.Change, b *record.VectorPutAll) record.Result {
+	s.begin()
+	col, exists := s.latest(b.Collection)
+	if !exists {
+		return record.Result{Kind: record.KindVectorPutAll, Offset: c.Offset, Fault: collectionNotFound()}
+	}
+	c.Grow(len(b.Items))
+	for i := range b.Items {
+		if refused := s.put(c, col, &b.Items[i]).Fault; refused != nil {
+			return record.Result{Kind: record.KindVectorPutAll, Offset: c.Offset, Fault: record.InItem(refused, i)}
+		}
+	}
+	return record.Result{Kind: record.KindVectorPutAll, Offset: c.Offset}
+}
+
 // DeleteBatch stages the deletion of several points independently.
 func (s *Store) DeleteBatch(c *record.Change, b *record.VectorDeleteBatch) record.Result {
 	s.begin()

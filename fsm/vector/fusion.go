@@ -18,8 +18,8 @@ const (
 )
 
 // fused returns the best k rows by reciprocal rank fusion of the vector and text rankings:
-// those with the highest sum of 1 / (rankOffset + rank). They are valid until the next call. k
-// must not exceed s.count.
+// those with the highest sum of weight / (rankOffset + rank), where the two weights add up to 2.
+// The rows and s.parts are valid until the next call. k must not exceed s.count.
 func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	depth := min(max(fusedRows, 2*k), s.count)
 	scores := make(map[uint32]float64)
@@ -27,26 +27,50 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	if err != nil {
 		return nil, err
 	}
+	nearest = slices.Clone(nearest) // s.ranking is reused below.
 	relevant, err := s.relevant(ctx, depth, nearest)
 	if err != nil {
 		return nil, err
 	}
-	for i, f := range nearest {
-		scores[f.row] += 1 / float64(rankOffset+i+1)
+	textWeight := 1.0
+	if share := s.query.TextWeight; share != nil {
+		textWeight = float64(2 * *share)
 	}
-	for row, rank := range relevant {
-		scores[row] += 1 / float64(rankOffset+rank)
+	s.parts = make(map[uint32]ScoreParts, len(nearest)+len(relevant))
+	for i, f := range nearest {
+		scores[f.row] += (2 - textWeight) / float64(rankOffset+i+1)
+		s.parts[f.row] = ScoreParts{Vector: &nearest[i].score}
+	}
+	for row, hit := range relevant {
+		scores[row] += textWeight / float64(rankOffset+hit.rank)
+		s.parts[row] = ScoreParts{Vector: s.parts[row].Vector, Text: &hit.score}
 	}
 	s.ranking.reset(s.reader, k)
 	for row, score := range scores {
-		s.ranking.add(row, round24(score))
+		if score > 0 {
+			s.ranking.add(row, round24(score))
+		}
 	}
-	return s.ranking.sorted(), nil
+	best := s.ranking.sorted()
+	// If only the text counts and it has too few matches, the nearest rows fill the result.
+	for _, f := range nearest {
+		if len(best) < k && scores[f.row] == 0 {
+			f.score = 0
+			best = append(best, f)
+		}
+	}
+	return best, nil
+}
+
+// textHit is the place of a row in the text ranking.
+type textHit struct {
+	rank  int
+	score float64
 }
 
 // relevant returns the ranks of the k rows whose metadata is most relevant to the text of the query.
 // Equal scores have equal rank. If more rows tie with the last, it adds those that are among the nearest.
-func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]int, error) {
+func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]textHit, error) {
 	run, matches, err := s.searchText(ctx)
 	if err != nil {
 		return nil, err
@@ -66,11 +90,11 @@ func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uin
 			return nil, err
 		}
 	}
-	ranks := make(map[uint32]int)
+	ranks := make(map[uint32]textHit)
 	for _, hit := range slices.Concat(hits, best) {
 		better := sort.Search(len(best), func(i int) bool { return best[i].Score <= hit.Score })
 		if better < len(best) {
-			ranks[hit.Row] = better + 1
+			ranks[hit.Row] = textHit{better + 1, hit.Score}
 		}
 	}
 	return ranks, nil

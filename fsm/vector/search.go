@@ -46,7 +46,7 @@ func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	hits := make([]Hit, len(found))
 	for i, f := range found {
 		p := r.point(f.row)
-		hits[i] = Hit{ID: p.id, Score: f.score, Meta: p.meta}
+		hits[i] = Hit{ID: p.id, Score: f.score, Meta: p.meta, Parts: s.parts[f.row]}
 		if q.WithVectors {
 			if hits[i].Vector, err = r.values(f.row); err != nil {
 				return nil, err
@@ -77,8 +77,13 @@ func (r *Reader) check(q *Query) error {
 	case q.GroupBy != "" && q.GroupLimit < 1:
 		return fault.New(fault.InvalidArgument, "group_limit is %d, it must be at least 1", q.GroupLimit)
 	}
+	return r.checkWork(q.Filter)
+}
+
+// checkWork returns an error if f takes too much work on a point that the reader sees.
+func (r *Reader) checkWork(f *filter.Filter) error {
 	sees := func(row uint32) bool { return r.alive(row) && r.where.Match(r.meta(row)) }
-	return r.metadata.CheckWork(q.Filter, r.rows, r.meta, sees)
+	return r.metadata.CheckWork(f, r.rows, r.meta, sees)
 }
 
 // batch is how many rows are compared before the search checks its context.
@@ -108,6 +113,7 @@ type search struct {
 	found   []hnsw.Candidate
 	bitmap  filter.Bitmap
 	nodes   []uint32
+	parts   map[uint32]ScoreParts // by row, in a hybrid search
 
 	// For the current batch.
 	ids       []uint32
@@ -128,7 +134,7 @@ const maxKept = 1 << 16
 
 func (s *search) release() {
 	s.reader, s.query, s.matches, s.quantizer = nil, nil, nil, nil
-	s.ranking.reader = nil
+	s.ranking.reader, s.parts = nil, nil
 	clear(s.walks)
 	s.pool.items, s.ranking.items = recycle(s.pool.items), recycle(s.ranking.items)
 	s.found, s.ids, s.nodes, s.bitmap = recycle(s.found), recycle(s.ids), recycle(s.nodes), recycle(s.bitmap)

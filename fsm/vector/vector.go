@@ -20,6 +20,7 @@
 //	crowd.go                                        rows that are too similar for their codes
 //	pool.go, rank.go, score.go, group.go            candidates, final scores, groups
 //	fusion.go                                       hybrid search by vector and text
+//	find.go                                         pages of points by filter, in the order of their ids
 //	maintainer.go, maintenance.go, workers.go       background work
 //	build.go, rebuild.go, save.go, vacuum.go        building, rebuilding and saving graphs; vacuum
 //	file.go, manifest.go, directory.go              vectors.bin, manifest.json and their directory
@@ -86,6 +87,8 @@ type Query struct {
 	// Text, if it is not nil and Ranks, also ranks points by the relevance of their metadata. Hits
 	// are then the best of both rankings, and their scores are fused ones.
 	Text *textsearch.Query
+	// TextWeight is the share of the text ranking in fused scores, from 0 to 1. The default is 0.5.
+	TextWeight *float64
 
 	MinScore *float64 // leave out points whose score for Vector is lower; nil = none
 
@@ -101,4 +104,9 @@ type Hit struct {
 	Score  float64   // has 24 significant bits: a float32, if it is in range
 	Meta   string    // compact JSON; empty = null
 	Vector []float32 // nil without Query.WithVectors; it must not be modified
+	Parts  ScoreParts
 }
+
+// ScoreParts holds the scores of a hit in the two rankings of a hybrid search. A score is nil if
+// its ranking lacks the hit, or if the search is not hybrid.
+type ScoreParts struct{ Vector, Text *float64 }

@@ -1,0 +1,176 @@
+package filter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// maxProbes is the number of documents that a Selection matches one by one. After that, it is
+// cheaper to evaluate the filters on the columns.
+const maxProbes = 512
+
+// Selection pages through and counts the live rows that match some filters. It examines only
+// candidates: the rows of the rarest value that a filter requires, or else all rows. It is not
+// safe for concurrent use.
+type Selection struct {
+	index   *Index
+	rows    uint32
+	source  Source
+	alive   func(row uint32) bool
+	filters []*Filter // A candidate must still match these filters.
+
+	column  *column // It is nil if all rows are candidates.
+	posting uint32  // This posting of the column has the candidates.
+	name    string  // The name identifies the posting in the cache.
+	size    int     // There are at most this many candidates.
+
+	probes  int
+	matches Bitmap // It is nil until maxProbes is reached.
+}
+
+// Select returns the rows below n that are alive and match all filters, which may be nil. The ids
+// of live rows must be distinct. n and source are as in Rows.
+func (x *Index) Select(n uint32, source Source, alive func(row uint32) bool, filters ...*Filter) *Selection {
+	s := &Selection{index: x, rows: n, source: source, alive: alive, size: int(n)}
+	var chosen *node
+	for _, f := range filters {
+		if f == nil {
+			continue
+		}
+		for nd := range f.root.conjuncts {
+			if s.narrow(nd) {
+				chosen = nd
+			}
+		}
+	}
+	for _, f := range filters {
+		if f != nil && !f.followsFrom(chosen) {
+			s.filters = append(s.filters, f)
+		}
+	}
+	return s
+}
+
+// followsFrom reports whether every document that satisfies a condition, which may be nil, matches f.
+func (f *Filter) followsFrom(condition *node) bool {
+	for nd := range f.root.conjuncts {
+		if nd != condition {
+			return false
+		}
+	}
+	return true
+}
+
+// narrow makes the rows that satisfy a condition the candidates, and returns true, if they are a
+// single posting and fewer than the current candidates.
+func (s *Selection) narrow(nd *node) bool {
+	if nd.op != opEqual && nd.op != opIn && nd.op != opContains || len(nd.values) != 1 || s.size == 0 {
+		return false
+	}
+	key := columnOf(nd)
+	c := s.index.column(key, s.rows, s.source)
+	defer c.mu.RUnlock()
+	if c.rows.Load() < s.rows {
+		return false
+	}
+	posting, found := c.ids[nd.values[0]]
+	if !found {
+		s.rows, s.size = 0, 0
+		return true
+	}
+	size := c.postings[posting].count()
+	if size >= s.size {
+		return false
+	}
+	s.column, s.posting, s.size = c, posting, size
+	s.name = fmt.Sprintf("%d%q%s", key.facet, key.path, nd.values[0])
+	return true
+}
+
+// candidates appends the candidates in [from, end) to dst, where end is at most rangeRows further.
+func (s *Selection) candidates(dst []uint32, from uint32) (rows []uint32, end uint32) {
+	end = from + min(s.rows-from, rangeRows)
+	if s.column == nil {
+		dst = slices.Grow(dst, int(end-from))
+		for row := from; row < end; row++ {
+			dst = append(dst, row)
+		}
+		return dst, end
+	}
+	s.column.mu.RLock()
+	defer s.column.mu.RUnlock()
+	return s.column.postings[s.posting].appendRange(dst, from, end), end
+}
+
+// scan visits the candidates from a row on, until ctx ends.
+func (s *Selection) scan(ctx context.Context, from uint32, visit func(row uint32)) {
+	var rows []uint32
+	for from < s.rows && ctx.Err() == nil {
+		rows, from = s.candidates(rows[:0], from)
+		for _, row := range rows {
+			visit(row)
+		}
+	}
+}
+
+// contains reports whether a candidate is selected. The result is meaningless once ctx has ended.
+func (s *Selection) contains(ctx context.Context, row uint32) bool {
+	switch {
+	case s.matches != nil:
+		return s.matches.Contains(row) && s.alive(row)
+	case len(s.filters) == 0:
+		return s.alive(row)
+	case !s.alive(row) || ctx.Err() != nil:
+		return false
+	}
+	if s.probes++; s.probes == maxProbes {
+		s.evaluate()
+	}
+	id, doc := s.source(row)
+	return !slices.ContainsFunc(s.filters, func(f *Filter) bool { return !f.Match(id, doc) })
+}
+
+// evaluate sets s.matches if the columns cover all rows. If the cache has no room for them, the
+// candidates are still matched one by one, so that a page does not read all documents.
+func (s *Selection) evaluate() {
+	matches := FullBitmap(nil, s.rows)
+	for _, f := range s.filters {
+		rows, exact := s.index.superset(nil, f, s.rows, s.source)
+		if exact < s.rows {
+			return
+		}
+		matches.And(rows)
+	}
+	s.matches = matches
+}
+
+// Count returns the number of selected rows, or the error of ctx.
+func (s *Selection) Count(ctx context.Context) (n int, err error) {
+	s.scan(ctx, 0, func(row uint32) {
+		if s.contains(ctx, row) {
+			n++
+		}
+	})
+	return n, ctx.Err()
+}
+
+// Page returns the first selected rows whose ids are greater than after, in byte order of their
+// ids, or the error of ctx. limit must be at least 1.
+func (s *Selection) Page(ctx context.Context, after string, limit int) ([]uint32, error) {
+	var page []uint32
+	sorted := s.sorted(ctx)
+	for i := s.seek(sorted.rows, after); i < len(sorted.rows) && len(page) < limit; i++ {
+		if s.contains(ctx, sorted.rows[i]) {
+			page = append(page, sorted.rows[i])
+		}
+	}
+	s.scan(ctx, sorted.end, func(row uint32) {
+		id := s.id(row)
+		if id > after && (len(page) < limit || id < s.id(page[limit-1])) && s.contains(ctx, row) {
+			page = page[:min(len(page), limit-1)]
+			page = slices.Insert(page, s.seek(page, id), row)
+		}
+	})
+	return page, ctx.Err()
+}
