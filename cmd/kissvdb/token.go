@@ -45,7 +45,7 @@ func (*tokenCommand) Help() string {
 
 RESOURCE is state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster or metrics. A * at its end stands for any text, and alone for everything. Write names as in a URL: a comma is %2C.
 
-RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and delete, and a filter.
+RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and delete, and a filter. $ne and $nin do not look into arrays: exclude an element with {"tags":{"$not":{"$contains":"secret"}}}.
 
   kissvdb token --read doc/tasks --write 'state/board:*,vector/*'
   kissvdb token --rule 'doc/messages read,create {"owner":"ann"}'`
@@ -76,6 +76,11 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	token, err := access.Sign(string(key), claims)
 	if err != nil {
 		return err
+	}
+	for _, rule := range c.Rule {
+		for _, warning := range ruleWarnings(rule) {
+			fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
+		}
 	}
 	_, err = fmt.Fprintln(p.Stdout, token)
 	return err
