@@ -7,39 +7,59 @@ import (
 	"log/slog"
 	"syscall"
 
+	"github.com/alecthomas/kong"
+
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 // vacuumCommand removes the dead rows of a collection on all nodes, or in the data of a
 // node that is not running.
 type vacuumCommand struct {
-	Target
+	Cluster
 	Storage
 	Collection Collection `required:"" placeholder:"NAME" help:"Name of the collection."`
 }
 
 // Help returns the long text of --help.
 func (*vacuumCommand) Help() string {
-	return "Asks the node on this machine, and all nodes run it. " +
-		"If no node is running here, it works on --data-dir directly. " +
+	return "Asks the nodes in --endpoints, or else the node on this machine, and all nodes run it. " +
+		"--data-dir, --port and --bind override KISSVDB_ENDPOINTS. " +
+		"Without endpoints, it works on --data-dir directly if no node is running here. " +
 		"In that case, use the same storage settings as the node. Example:\n\n" +
 		"  kissvdb vacuum --collection books"
 }
 
-// Run implements run. It prints by how much the file of this node has shrunk. It has no
+// AfterApply lets --data-dir override KISSVDB_ENDPOINTS, as --port and --bind do.
+func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
+	if countFlags(ctx, "data-dir") > 0 {
+		if countFlags(ctx, "endpoints") > 0 {
+			return &usageError{"--endpoints, --data-dir", "give one of them"}
+		}
+		c.Endpoints = nil
+	}
+	return c.Cluster.AfterApply(ctx)
+}
+
+// connect returns a client, which must be closed. A data directory belongs to a single node, so
+// no other node of a development cluster is asked in its place.
+func (c *vacuumCommand) connect() (*client.Client, error) {
+	if len(c.Endpoints) == 0 && c.DataDir != "" {
+		return c.openAt(c.url(), -1)
+	}
+	return c.newClient(-1)
+}
+
+// Run implements run. It prints by how much the file of the asked node has shrunk. It has no
 // time limit of its own, because the node has REQUEST_TIMEOUT_SECS.
 func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
-	url := c.url()
-	if c.DataDir == "" {
-		url = devFallback(url)
-	}
-	node, err := c.openAt(url, -1)
+	node, err := c.connect()
 	if err != nil {
 		return err
 	}
 	defer node.Close()
 	reclaimed, err := node.Vectors(string(c.Collection)).Vacuum(ctx)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if len(c.Endpoints) == 0 && errors.Is(err, syscall.ECONNREFUSED) {
 		if c.DataDir == "" {
 			return fmt.Errorf("no node listens at %s, and vacuum without a node needs --data-dir", c.url())
 		}

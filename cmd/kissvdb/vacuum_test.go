@@ -86,6 +86,29 @@ func TestVacuumOfALog(t *testing.T) {
 	}
 }
 
+// TestVacuumEndpoints checks that only flags for the local node override KISSVDB_ENDPOINTS.
+func TestVacuumEndpoints(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	url, unused, dir := "http://127.0.0.1:"+port, fmt.Sprint(freePorts(t, 1)), filepath.Join(t.TempDir(), "none")
+	writeVectors(t, url, "docs")
+	const local = "no node has its data in"
+	for flags, want := range map[string]string{
+		"":                                "bytes reclaimed",
+		"--port " + unused:                local,
+		"--bind 127.0.0.1":                local,
+		"--data-dir " + dir:               local,
+		"--data-dir x --endpoints " + url: "give one of them",
+	} {
+		var out strings.Builder
+		p := Program{Args: strings.Fields("vacuum --collection docs " + flags), Stdout: &out, Stderr: &out,
+			Environ: []string{"KISSVDB_ENDPOINTS=" + url, "PORT=" + unused, "DATA_DIR=" + dir}}
+		if code := p.Run(t.Context()); !strings.Contains(out.String(), want) {
+			t.Errorf("%q: exit %d, %q, want %q", flags, code, &out, want)
+		}
+	}
+}
+
 // writeVectors creates a collection of five points, each written ten times.
 func writeVectors(t *testing.T, url, collection string) {
 	t.Helper()
