@@ -47,6 +47,10 @@ func newEnvironment(pairs []string) environment {
 		name, value, _ := strings.Cut(pair, "=")
 		env[name] = value
 	}
+	// Other programs read RUST_LOG too, so a value such as hyper=debug is not an error.
+	if _, err := parseLogLevel(env["RUST_LOG"], nil); err != nil {
+		delete(env, "RUST_LOG")
+	}
 	return env
 }
 

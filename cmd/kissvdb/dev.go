@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 			return err
 		}
 	}
-	settings := append([]string{"LOGS=error"}, childEnviron(p.Environ)...) // the environment can override this
+	settings := append(childEnviron(p.Environ), "LOGS="+devLogLevel(newEnvironment(p.Environ)))
 	environ := settings
 	for _, key := range c.keys() {
 		// The key is not passed as a flag, which other users can read.
@@ -261,6 +262,9 @@ func childEnviron(environ []string) []string {
 	}
 	return kept
 }
+
+// devLogLevel returns the log level of the nodes, which log only errors by default.
+func devLogLevel(env environment) string { return cmp.Or(env["LOGS"], env["RUST_LOG"], "error") }
 
 // waitReady waits until all nodes are ready. If one exits first, it returns an error,
 // because it would exit again.

@@ -86,3 +86,22 @@ func TestJSONLogValues(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRustLog(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ environ, flags, want, dev string }{
+		{"RUST_LOG=warning", "", "warning\tRUST_LOG", "warning"},
+		{"RUST_LOG=warning LOGS=info", "", "info\tLOGS", "info"},
+		{"RUST_LOG=warning", "--logs error", "error\t--logs", "warning"},
+		{"RUST_LOG=hyper=debug", "", "info\tdefault", "error"},
+	} {
+		var out strings.Builder
+		p := Program{Args: strings.Fields("config " + tt.flags), Environ: strings.Fields(tt.environ), Stdout: &out, Stderr: &out}
+		if code := p.Run(t.Context()); code != exitOK || !strings.Contains(out.String(), "\nLOGS\t"+tt.want+"\n") {
+			t.Errorf("%s %s: exit %d\n%s", tt.environ, tt.flags, code, &out)
+		}
+		if got := devLogLevel(newEnvironment(p.Environ)); got != tt.dev {
+			t.Errorf("%s: dev logs at %s, want %s", tt.environ, got, tt.dev)
+		}
+	}
+}

@@ -49,7 +49,7 @@ type Settings struct {
 	BackupKeepDays     int64        `env:"BACKUP_KEEP_DAYS" default:"30" min:"0" max:"36500" group:"Backup:" help:"How many days of the continuous backup to keep; 0 keeps everything."`
 	Backups
 
-	Logs          LogLevel  `env:"LOGS" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical."`
+	Logs          LogLevel  `env:"LOGS,RUST_LOG" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical. Other values of RUST_LOG are ignored."`
 	LogFormat     LogFormat `env:"LOG_FORMAT" default:"text" group:"Logs:" help:"Format of the log: text or json."`
 	SlowRequestMS int64     `name:"slow-request-ms" env:"SLOW_REQUEST_MS" default:"1000" min:"0" max:"86400000" group:"Logs:" help:"Log requests that take longer than this many milliseconds; 0 logs none."`
 
