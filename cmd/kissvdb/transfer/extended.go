@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"slices"
@@ -28,9 +29,16 @@ func (in *extendedRows) next() (row, error) {
 	}
 	id := slices.IndexFunc(r.members, func(m member) bool { return m.name == idMember })
 	in.convert = in.convert || id >= 0 && r.members[id].value.Kind() != '"'
+	if in.convert {
+		r.wrapped = slices.Clone(r.members)
+	}
 	for i := 0; i < len(r.members) && (in.convert || !in.warned); i++ {
 		m := &r.members[i]
-		plain, changed := unwrapAll(m.value, 0)
+		date := sortableDate
+		if i == id {
+			date = idDate
+		}
+		plain, changed := unwrapAll(m.value, date, 0)
 		switch {
 		case !changed:
 		case in.convert:
@@ -48,13 +56,13 @@ func (in *extendedRows) next() (row, error) {
 const maxUnwrapDepth = 128
 
 // unwrapAll returns a value in which each wrapper is replaced.
-func unwrapAll(value jsontext.Value, depth int) (plain jsontext.Value, changed bool) {
+func unwrapAll(value jsontext.Value, date dateFormat, depth int) (plain jsontext.Value, changed bool) {
 	kind := value.Kind()
 	if kind != '{' && kind != '[' || depth > maxUnwrapDepth || !bytes.Contains(value, []byte(`"$`)) {
 		return value, false
 	}
 	inner := func(v jsontext.Value) jsontext.Value {
-		v, unwrapped := unwrapAll(v, depth+1)
+		v, unwrapped := unwrapAll(v, date, depth+1)
 		changed = changed || unwrapped
 		return v
 	}
@@ -70,18 +78,15 @@ func unwrapAll(value jsontext.Value, depth int) (plain jsontext.Value, changed b
 		members[i].value = inner(members[i].value)
 	}
 	if len(members) == 1 {
-		if plain := unwrap(members[0]); plain != nil {
+		if plain := unwrap(members[0], date); plain != nil {
 			return plain, true
 		}
 	}
 	return appendObject(nil, members), changed
 }
 
-// legacyDate is the layout of dates in version 1 of Extended JSON. Its offset is not that of RFC 3339.
-const legacyDate = "2006-01-02T15:04:05-0700"
-
 // unwrap returns the plain value for the only member of an object, or nil if that is no wrapper.
-func unwrap(m member) jsontext.Value {
+func unwrap(m member, date dateFormat) jsontext.Value {
 	isText := m.value.Kind() == '"'
 	switch m.name {
 	case "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal":
@@ -89,12 +94,7 @@ func unwrap(m member) jsontext.Value {
 			return number
 		}
 	case "$date":
-		if ms, err := strconv.ParseInt(string(m.value), 10, 64); err == nil {
-			return quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
-		}
-		if at, err := time.Parse(legacyDate, unquote(m.value)); err == nil {
-			return quote(at.UTC().Format(time.RFC3339Nano))
-		}
+		return date(m.value)
 	case "$oid", "$uuid", "$symbol":
 	default:
 		return nil
@@ -103,4 +103,65 @@ func unwrap(m member) jsontext.Value {
 		return m.value
 	}
 	return nil
+}
+
+const (
+	// legacyDate is the layout of dates in version 1 of Extended JSON. Its offset has no colon.
+	legacyDate = "2006-01-02T15:04:05-0700"
+	// millisecondDate has a fixed length, so that dates in UTC sort as text.
+	millisecondDate = "2006-01-02T15:04:05.000Z07:00"
+)
+
+// A dateFormat returns the value of $date as a JSON string, or nil if the value is not a date.
+type dateFormat func(jsontext.Value) jsontext.Value
+
+// idDate is the dateFormat of ids. It must never change, or importing a file again would
+// duplicate its documents.
+func idDate(value jsontext.Value) jsontext.Value {
+	if ms, err := strconv.ParseInt(string(value), 10, 64); err == nil {
+		return quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+	}
+	if value.Kind() != '"' {
+		return nil
+	}
+	if at, err := time.Parse(legacyDate, unquote(value)); err == nil {
+		return quote(at.UTC().Format(time.RFC3339Nano))
+	}
+	return value
+}
+
+// sortableDate is the dateFormat of fields. A date that is more precise than MongoDB's
+// milliseconds keeps its digits.
+func sortableDate(value jsontext.Value) jsontext.Value {
+	text := idDate(value)
+	at, err := time.Parse(time.RFC3339, unquote(text))
+	if err != nil || !at.Equal(at.Truncate(time.Millisecond)) {
+		return text
+	}
+	return quote(at.UTC().Format(millisecondDate))
+}
+
+// The size of a UUID, and its subtypes in BSON.
+const (
+	uuidBytes         = 16
+	subtypeLegacyUUID = 3
+	subtypeUUID       = 4
+)
+
+// parseBinary decodes a $binary of either version of Extended JSON. For any other value, data is nil.
+func parseBinary(value jsontext.Value) (data []byte, subtype uint64) {
+	var r row
+	r.members, _ = parseObject(value) // Other values have no members.
+	encoded, kind := r.takePath("$binary.base64"), r.takePath("$binary.subType")
+	if encoded == nil {
+		encoded, kind = r.take("$binary"), r.take("$type")
+	}
+	subtype, err := strconv.ParseUint(unquote(kind), 16, 8)
+	if err != nil || len(r.members) > 0 {
+		return nil, 0
+	}
+	if data, err = base64.StdEncoding.DecodeString(unquote(encoded)); err != nil {
+		return nil, 0
+	}
+	return data, subtype
 }

@@ -38,12 +38,16 @@ func (in *idReader) next() (row, error) {
 }
 
 func (in *idReader) identify(r *row) (err error) {
+	source := r
+	if r.wrapped != nil {
+		source = &row{members: r.wrapped}
+	}
 	i := r.find(in.names...)
 	if i < 0 {
-		r.id, err = idText(r.at(in.names[0])) // --id-column may be a path
+		r.id, err = idText(source.at(in.names[0])) // --id-column may be a path
 		return err
 	}
-	r.id, err = idText(r.members[i].value)
+	r.id, err = idText(source.members[i].value)
 	if in.stripsID(r.members[i].name) {
 		r.members = slices.Delete(r.members, i, i+1)
 	}
@@ -60,7 +64,14 @@ func idText(value jsontext.Value) (string, error) {
 	case '0':
 		return string(value), nil
 	}
-	if plain, changed := unwrapAll(value, 0); changed {
+	switch data, subtype := parseBinary(value); {
+	case len(data) == uuidBytes && subtype == subtypeUUID:
+		return fmt.Sprintf("%x-%x-%x-%x-%x", data[:4], data[4:6], data[6:8], data[8:10], data[10:]), nil
+	case len(data) == uuidBytes && subtype == subtypeLegacyUUID:
+		return "", errors.New("the id is a UUID of subtype 3, whose byte order depends on the driver that wrote it: " +
+			"--id-column names another id, and --new-ids generates ids")
+	}
+	if plain, changed := unwrapAll(value, idDate, 0); changed {
 		return idText(plain)
 	}
 	return "", fmt.Errorf("the id must be text or a number, not %s", clip(value))

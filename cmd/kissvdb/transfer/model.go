@@ -172,7 +172,8 @@ func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, e
 func documentMembers(doc []byte) []member {
 	members, err := parseObject(doc)
 	for _, m := range members {
-		if m.name != strings.TrimSpace(m.name) || m.name == "" || strings.HasPrefix(m.name, "_") {
+		reserved := findColumn([]string{idMember, wholeMember, expiryMember}, m.name) >= 0
+		if reserved || m.name != strings.TrimSpace(m.name) || m.name == "" {
 			err = errors.New("the name has a meaning in files")
 		}
 	}

@@ -182,7 +182,7 @@ func TestModelsRoundTrip(t *testing.T) {
 		}
 		var tx client.Tx
 		values := randomColumn(r)
-		for id, members := range randomObjects(r, []string{"id", "ID", "name", "_id", "_doc", "Größe", " x", "", "value", "key", "meta", "=a"}) {
+		for id, members := range randomObjects(r, []string{"id", "ID", "name", "_id", "_doc", "__v", "_ID", "_Doc", "_Expires_at_ms", "Größe", " x", "", "value", "key", "meta", "=a"}) {
 			doc := json.RawMessage(appendObject(nil, members))
 			if r.IntN(10) == 0 {
 				doc = json.RawMessage(pick(r, values))

@@ -15,6 +15,7 @@ type row struct {
 	line    int    // where it starts in the file; 0 = it is from a backup
 	id      string // of an imported row; "" = none
 	members []member
+	wrapped []member       // the members before Extended JSON was converted; nil = it was not
 	columns []string       // of the table that the row comes from; nil = not from a table
 	vector  []float32      // kept in binary form, outside members
 	stmt    *dumpStatement // instead of members: a statement of a dump
