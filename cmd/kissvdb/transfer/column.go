@@ -48,6 +48,14 @@ type column struct {
 	ambiguous   cellRef // the first cell that is a different number in each notation
 	notations   [2]numberSummary
 	json        jsonSummary
+
+	placeholders      map[string]bool // the cells that are in missing
+	quotedPlaceholder bool            // some placeholder is quoted, so --null does not apply to it
+}
+
+// nulledBy reports whether a value of --null covers all placeholders of the column.
+func (c *column) nulledBy(null string) bool {
+	return len(c.placeholders) == 1 && c.placeholders[null] && !c.quotedPlaceholder
 }
 
 // A numberSummary describes the cells of a column when parsed in one notation. Each
@@ -102,6 +110,10 @@ func (c *column) add(line int, cell string) {
 	}
 	if missing[cell] {
 		c.placeholder.set(line, cell)
+		if c.placeholders == nil {
+			c.placeholders = map[string]bool{}
+		}
+		c.placeholders[cell] = true
 		return
 	}
 	c.cells++

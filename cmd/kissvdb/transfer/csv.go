@@ -52,6 +52,23 @@ func (r record) filled() (n int) {
 	return n
 }
 
+// width returns the number of cells without the empty cells at the end.
+func (r record) width() int {
+	n := len(r.cells)
+	for n > 0 && r.cells[n-1].text() == "" {
+		n--
+	}
+	return n
+}
+
+// text returns the text of a cell, or "" if the record is shorter.
+func (r record) text(i int) string {
+	if i >= len(r.cells) {
+		return ""
+	}
+	return r.cells[i].text()
+}
+
 // blank reports whether a record is a blank line rather than a row without values. Python
 // and export write such a row with quotes around its first cell only.
 func (r record) blank() bool {

@@ -128,11 +128,11 @@ func TestAmbiguousTables(t *testing.T) {
 		im                  Import
 		want                string
 	}{
-		{"a dirty cell", "id,price\n1,12.5\n2,9\n3,about 7\n", "line 4, column price: about 7 is not a number, but 12.5 in line 2 is: --types price=number or --types price=text",
+		{"a dirty cell", "id,price\n1,12.5\n2,9\n3,about 7\n", "line 4, column price: about 7 is not a number, but 12.5 in line 2 is; import the file with --types price=text",
 			Import{Types: "price=text"}, `{"id":1,"price":"12.5"}` + "\n" + `{"id":2,"price":"9"}` + "\n" + `{"id":3,"price":"about 7"}` + "\n"},
 		{"a missing number", "id,price\n1,N/A\n2,9\n", "line 2, column price: N/A is not a number",
 			Import{Types: "price=number"}, `{"id":1}` + "\n" + `{"id":2,"price":9}` + "\n"},
-		{"a separator", "id;price\n1;1.234\n2;\n", "line 2, column price: 1.234 can have a decimal or a thousands separator: --decimal",
+		{"a separator", "id;price\n1;1.234\n2;\n", "line 2, column price: 1.234 can have a decimal or a thousands separator",
 			Import{Decimal: ","}, `{"id":1,"price":1234}` + "\n" + `{"id":2}` + "\n"},
 		{"thousands or thousandths", "id,price\n1,\"1,234\"\n", "line 2, column price: 1,234 can have",
 			Import{Decimal: "."}, `{"id":1,"price":1234}` + "\n"},

@@ -46,6 +46,13 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	if tie {
 		return "", errors.New("line 1: several characters can separate the cells: --delimiter says which")
 	}
+	if bestShare == 0 && o.columnNames == nil { // A preamble may have as many lines as its table.
+		for delimiter := range strings.SplitSeq(delimiters, "") {
+			if o.hasPreamble(head, dialect{delimiter, o.quotes == quotesNone}) {
+				return delimiter, nil
+			}
+		}
+	}
 	return best, nil
 }
 
@@ -68,9 +75,40 @@ func shape(head []byte, d dialect) (width int, share float64) {
 	return 1, 0
 }
 
-// findHeader returns the header record, which has no cells if the file is empty. It skips
-// a title: lines with a single value.
-func findHeader(in *recordReader, width int) (record, error) {
+// findHeader sets the header, which has no cells if the file is empty.
+func (t *table) findHeader(head []byte) (err error) {
+	width, _ := shape(head, t.dialect)
+	if t.header, err = skipTitle(t.in, width); err != nil {
+		return err
+	}
+	sample := sampleRecords(head, t.dialect, t.header.line)
+	i, doubt := t.skipPreamble(sample)
+	if t.preamble, t.otherHeader = i > 0, doubt; t.preamble {
+		t.header = sample[i]
+	}
+	return nil
+}
+
+// reportHeader names the lines that are skipped, and warns if the header may be the wrong line.
+func (t *table) reportHeader() {
+	if line := t.header.line; line == 2 {
+		fmt.Fprintln(t.notes, "The table starts in line 2. Line 1 is skipped.")
+	} else if line > 2 {
+		fmt.Fprintf(t.notes, "The table starts in line %d. Lines 1 to %d are skipped.\n", line, line-1)
+	}
+	if t.otherHeader > 0 {
+		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but line %d looks like a header too: "+
+			"if the table starts there, remove the lines above it\n", t.header.line, t.otherHeader)
+	}
+	if cell := dataCell(t.header); cell != "" && !t.preamble {
+		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: "+
+			"--columns names the columns of a file without a header\n",
+			t.header.line, clip(cell))
+	}
+}
+
+// skipTitle returns the first record that is not a title, which is a line with a single value.
+func skipTitle(in *recordReader, width int) (record, error) {
 	var first, previous record
 	for {
 		r, err := in.read()
@@ -82,6 +120,8 @@ func findHeader(in *recordReader, width int) (record, error) {
 		r.cells = slices.Clone(r.cells)
 		switch filled := r.filled(); {
 		case filled == 0:
+		case filled == 1 && r.line == previous.line+1 && findColumn(previous.names(), idMember, "id") >= 0:
+			return previous, nil // a column of ids is not a title
 		case filled == 1 && width > 1:
 			previous = r
 			if first.cells == nil && len(r.cells) == width {
@@ -118,11 +158,6 @@ func (t *table) nameColumns(columns []column) error {
 	t.names = slices.Clone(t.columnNames)
 	for _, c := range t.header.cells {
 		t.names = append(t.names, t.unmark(strings.TrimSpace(c.raw)))
-	}
-	if cell := dataCell(t.header); cell != "" {
-		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: "+
-			"--columns names the columns of a file without a header\n",
-			t.header.line, clip(cell))
 	}
 	if t.id = findColumn(t.names, t.ids...); t.id < 0 && len(t.ids) == 1 {
 		if n, err := strconv.Atoi(t.ids[0]); err == nil && n >= 1 && n <= len(t.names) {

@@ -27,10 +27,15 @@ func parseTypes(list string) (columnTypes, error) {
 	if list == "" {
 		return types, nil
 	}
-	for part := range strings.SplitSeq(list, ",") {
+	parts := strings.Split(list, ",")
+	for n, part := range parts {
 		i := strings.LastIndexByte(part, '=')
 		name, t := strings.TrimSpace(part[:max(i, 0)]), columnType(strings.TrimSpace(part[i+1:]))
 		if t != typeText && t != typeJSON && t != typeNumber {
+			if i < 0 && n+1 < len(parts) { // The comma is part of a column's name.
+				parts[n+1] = part + "," + parts[n+1]
+				continue
+			}
 			return nil, &OptionError{"--types", fmt.Sprintf("has the kinds text, number and json, not %q", t)}
 		}
 		types[name] = t
@@ -88,14 +93,14 @@ type inference struct {
 }
 
 // choose returns the conversion of a column.
-func (f *inference) choose(c *column, name string, isID bool) (conversion, error) {
+func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambiguity) {
 	given, declared := f.types.of(name), f.sql.column(name)
 	switch {
 	case given == typeText:
 		return conversion{columnType: typeText, verbatim: true}, nil
 	case given != "":
-		in, err := f.notation(c, name)
-		return conversion{columnType: given, notation: in}, err
+		in, doubt := f.notation(c, name)
+		return conversion{columnType: given, notation: in}, doubt
 	case declared.encodes(&c.json):
 		fmt.Fprintf(f.notes, "Column %s is read as JSON, as export writes it. --types %[1]s=text keeps its quotes.\n",
 			name)
@@ -105,14 +110,14 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, error
 	case isID && c.json.numbers == c.json.cells:
 		return conversion{columnType: typeJSON}, nil
 	case declared.takesAsNumbers(c):
-		in, err := f.notation(c, name)
+		in, doubt := f.notation(c, name)
 		if c.addresses > 0 {
 			f.warnSeparated(c, name, in)
 		}
 		if c.notations[in].invalid.found() || c.placeholder.found() {
-			return conversion{columnType: typeNumber, notation: in}, err
+			return conversion{columnType: typeNumber, notation: in}, doubt
 		}
-		return conversion{columnType: typeJSON, notation: in}, err
+		return conversion{columnType: typeJSON, notation: in}, doubt
 	case isID:
 		// An invalid cell among numbers may be a row of totals.
 		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) {
@@ -127,20 +132,18 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, error
 }
 
 // guess returns the conversion of a column that may hold values other than text.
-func (f *inference) guess(c *column, name string) (conversion, error) {
-	in, err := f.notation(c, name)
+func (f *inference) guess(c *column, name string) (conversion, *ambiguity) {
+	in, doubt := f.notation(c, name)
 	s := &c.notations[in]
 	invalid := s.invalid
-	if !invalid.found() {
+	if !invalid.found() && !c.nulledBy(f.null) {
 		invalid = c.placeholder
 	}
 	switch {
-	case err != nil, c.textual(in):
-		return conversion{columnType: typeText}, err
+	case doubt != nil, c.textual(in):
+		return conversion{columnType: typeText}, doubt
 	case invalid.found():
-		return conversion{}, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: "+
-			"--types %[2]s=number or --types %[2]s=text says what the column has",
-			invalid.line, name, invalid.cell, s.first.cell, s.first.line)
+		return conversion{}, &ambiguity{column: c, name: name, at: invalid, among: s}
 	case f.sql != nil && s.long.found() && s.numbers == c.cells:
 		fmt.Fprintf(f.notes, "Column %s is read as text, because a number in SQL cannot keep all digits of %s.\n",
 			name, s.long.cell)
@@ -157,7 +160,7 @@ func (f *inference) guess(c *column, name string) (conversion, error) {
 }
 
 // notation returns the notation of the numbers in a column.
-func (f *inference) notation(c *column, name string) (notation, error) {
+func (f *inference) notation(c *column, name string) (notation, *ambiguity) {
 	point, comma := c.notations[decimalPoint].exclusive, c.notations[decimalComma].exclusive
 	if point == comma && c.ambiguous.found() {
 		point, comma = f.implied(decimalPoint, c), f.implied(decimalComma, c)
@@ -166,9 +169,7 @@ func (f *inference) notation(c *column, name string) (notation, error) {
 	case f.decimal == ",", f.decimal == "" && comma && !point:
 		return decimalComma, nil
 	case f.decimal == "" && point == comma && c.ambiguous.found() && (f.semicolons || strings.Contains(cell, ",")):
-		return 0, fmt.Errorf("line %d, column %s: %s can have a decimal or a thousands separator: "+
-			"--decimal . or --decimal , says which, and --types %[2]s=text keeps it as text",
-			c.ambiguous.line, name, cell)
+		return 0, &ambiguity{column: c, name: name, at: c.ambiguous}
 	}
 	return decimalPoint, nil
 }

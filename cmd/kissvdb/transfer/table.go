@@ -43,6 +43,8 @@ type table struct {
 	in      *recordReader
 
 	header      record
+	preamble    bool // a preamble above the header is skipped
+	otherHeader int  // a later line that may be the real header; 0 = none
 	padded      bool // space around the cells is only alignment
 	marked      bool // formulas are marked as text
 	names       []string
@@ -75,9 +77,7 @@ func openTable(src *source, o *tableOptions) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.header.line > 1 {
-		fmt.Fprintf(t.notes, "The table starts in line %d.\n", t.header.line)
-	}
+	t.reportHeader()
 	if t.marked {
 		fmt.Fprintln(t.notes, "The ' that marks a formula as text is removed. --plain keeps it.")
 	}
@@ -90,18 +90,30 @@ func openTable(src *source, o *tableOptions) (*table, error) {
 	return t, t.rewind()
 }
 
-func (t *table) inferTypes(columns []column) error {
-	f := &inference{tableOptions: t.tableOptions, semicolons: t.dialect.delimiter == ";"}
+// infer returns the conversions of the columns under some options, and the columns that are ambiguous.
+func (t *table) infer(o *tableOptions, columns []column) (conversions []conversion, open []*ambiguity) {
+	f := &inference{tableOptions: o, semicolons: t.dialect.delimiter == ";"}
 	for i, name := range t.names {
-		if i != t.id && cmp.Or(t.types.of(name), t.sql.column(name).columnType) != typeText {
+		if i != t.id && cmp.Or(o.types.of(name), t.sql.column(name).columnType) != typeText {
 			f.evidence = append(f.evidence, &columns[i])
 		}
 	}
 	for i, name := range t.names {
-		r, err := f.choose(&columns[i], name, i == t.id)
-		if err != nil {
-			return err
+		r, doubt := f.choose(&columns[i], name, i == t.id)
+		if conversions = append(conversions, r); doubt != nil {
+			open = append(open, doubt)
 		}
+	}
+	return conversions, open
+}
+
+func (t *table) inferTypes(columns []column) error {
+	var open []*ambiguity
+	if t.conversions, open = t.infer(t.tableOptions, columns); open != nil {
+		return t.ambiguityError(columns, open)
+	}
+	for i, name := range t.names {
+		r := t.conversions[i]
 		if null := columns[i].null; null.found() && r.columnType == typeText && t.types.of(name) == "" {
 			fmt.Fprintf(t.notes, "warning: line %d, column %s: %s is read as text: --null '%[3]s' reads it as null\n",
 				null.line, name, null.cell)
@@ -109,7 +121,6 @@ func (t *table) inferTypes(columns []column) error {
 		if t.sql != nil {
 			t.sql.newTypes[name] = columns[i].sqlType(r)
 		}
-		t.conversions = append(t.conversions, r)
 		t.template = append(t.template, newMember(name, nil))
 	}
 	return nil
@@ -139,8 +150,7 @@ func (t *table) rewind() error {
 func (t *table) scan(head []byte) (columns []column, err error) {
 	t.in = t.records(t.dialect)
 	if t.columnNames == nil {
-		width, _ := shape(head, t.dialect)
-		if t.header, err = findHeader(t.in, width); err != nil {
+		if err := t.findHeader(head); err != nil {
 			return nil, err
 		}
 	}
@@ -165,9 +175,15 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 		} else if err != nil {
 			return nil, err
 		}
+		if r.err != nil || r.width() > len(columns) {
+			continue // The row will be rejected, so it must not affect the types.
+		}
 		for i, c := range r.cells[:min(len(r.cells), len(columns))] {
-			if r.err == nil && !t.isNull(c) {
+			if !t.isNull(c) {
 				columns[i].add(r.line, c.text())
+				if c.quoted && missing[c.raw] {
+					columns[i].quotedPlaceholder = true
+				}
 				formulas.add(c.text())
 			}
 		}

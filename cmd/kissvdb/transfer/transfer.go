@@ -10,7 +10,9 @@
 //	source.go, unpack.go               input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
 //	csv.go, header.go, table.go        reading tables: records, column names, rows
+//	preamble.go                        the lines above a table
 //	column.go, infer.go, number.go     inferring column types
+//	ambiguity.go                       the options that ambiguous columns need
 //	tablewriter.go, formula.go         writing tables
 //	json.go, dataframe.go              JSON, and pandas DataFrames in JSON
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON

@@ -1,0 +1,177 @@
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// A preamble is the text that reports and data portals put above a table, such as the lines
+// "Source,Harbour office" and "Updated,2026-01-05". Its first line can be mistaken for the header.
+
+const (
+	maxPreamble = 40 // the most records that a preamble may have
+	sampleRows  = 40 // the number of records below a possible header that are examined
+)
+
+// period matches the years, months and days that name the columns of a time series.
+var period = regexp.MustCompile(`^((1[89]|2[01])\d\d([-/]\d\d){0,2}|\d\d?[./]\d\d?[./](\d\d){1,2})$`)
+
+// sampleRecords returns the first records of head that start at or after a line, without
+// leading empty records.
+func sampleRecords(head []byte, d dialect, line int) (sample []record) {
+	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head))}
+	for r, err := in.read(); err == nil && len(sample) <= maxPreamble+sampleRows; r, err = in.read() {
+		if r.line >= line && (sample != nil || r.filled() > 0) {
+			r.cells = slices.Clone(r.cells)
+			sample = append(sample, r)
+		}
+	}
+	return sample
+}
+
+// skipPreamble returns the index of the header in sample, which is 0 if there is no preamble.
+// If a later record may be the header too, but the evidence is too weak to skip what may be
+// rows, doubt is its line.
+func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
+	width, isTable := 0, false // These describe the records above the candidate.
+	for i := 1; i < min(len(sample), maxPreamble+1) && !o.namesKnownColumns(sample[i-1]); i++ {
+		width = max(width, sample[i-1].width())
+		isTable = isTable || (i == 1 || sample[i-2].filled() == 0) && startsNumericTable(sample[i-1:])
+		candidate, rows := sample[i], sample[i+1:]
+		if !mayBeHeader(candidate, rows) {
+			continue
+		}
+		var (
+			extra     = candidate.width() - width
+			separated = sample[i-1].filled() == 0
+			known     = o.namesKnownColumns(candidate)
+			distinct  = differsFromRows(candidate, rows)
+			overflows = most(rows, func(r record) bool { return r.width() > len(sample[header].cells) })
+			certain   bool
+		)
+		if extra > 0 {
+			// A single extra cell may be a row name, for which R writes no column name.
+			certain = (known || separated) && (distinct || overflows) || distinct && extra > 1 ||
+				findColumn(candidate.names(), o.ids...) >= 0
+		} else {
+			certain = known && separated && distinct
+		}
+		switch {
+		case certain && !isTable:
+			header, doubt = i, 0
+		case doubt == 0 && (certain || separated && distinct || extra > 1 || extra > 0 && (known || separated || distinct)):
+			doubt = candidate.line
+		}
+	}
+	return header, doubt
+}
+
+// hasPreamble reports whether a dialect reveals a table below a preamble. A single column whose
+// values contain the delimiter does not count.
+func (o *tableOptions) hasPreamble(head []byte, d dialect) bool {
+	sample := sampleRecords(head, d, 1)
+	i, _ := o.skipPreamble(sample)
+	return i > 0 &&
+		(sample[0].filled() > 1 || o.namesKnownColumns(sample[i]) || differsFromRows(sample[i], sample[i+1:]))
+}
+
+// namesKnownColumns reports whether a record names an id column, or only columns of the SQL
+// table. Such a record is never skipped.
+func (o *tableOptions) namesKnownColumns(r record) bool {
+	names := r.names()
+	if findColumn(names, idMember, "id") >= 0 || findColumn(names, o.ids...) >= 0 {
+		return true
+	}
+	return o.sql != nil && names != nil && !slices.ContainsFunc(r.cells, func(c cell) bool {
+		_, declared := o.sql.columns[foldName(c.text())]
+		return !declared && c.text() != ""
+	})
+}
+
+// names returns the cells that are neither empty nor integers, which --id-column takes as positions.
+func (r record) names() (names []string) {
+	for _, c := range r.cells {
+		if name := c.text(); digits(name) != name {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// mayBeHeader reports whether a record has several different names, and most rows fit under it.
+func mayBeHeader(r record, rows []record) bool {
+	seen := map[string]bool{}
+	for _, c := range r.cells {
+		name := c.text()
+		if name != "" && seen[name] || dataSyntax.MatchString(name) && !period.MatchString(name) {
+			return false
+		}
+		seen[name] = true
+	}
+	return r.err == nil && r.filled() > 1 && most(rows, func(row record) bool { return row.width() <= len(r.cells) }) &&
+		!resemblesRows(r, rows)
+}
+
+// resemblesRows reports whether a record has a date or a year in a column of such values.
+func resemblesRows(r record, rows []record) bool {
+	for i, c := range r.cells {
+		if period.MatchString(c.text()) && most(rows, func(row record) bool { return period.MatchString(row.text(i)) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// differsFromRows reports whether a record has a word above a column of numbers or similar
+// data, or has consecutive years.
+func differsFromRows(r record, rows []record) bool {
+	for i, c := range r.cells {
+		name := c.text()
+		if year, err := strconv.Atoi(name); err == nil &&
+			(r.text(i+1) == strconv.Itoa(year+1) || r.text(i+1) == strconv.Itoa(year-1)) {
+			return true
+		}
+		if isWord(name) && most(rows, func(row record) bool { return dataSyntax.MatchString(row.text(i)) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func isWord(cell string) bool { return cell != "" && !missing[cell] && !dataSyntax.MatchString(cell) }
+
+// startsNumericTable reports whether the records up to the next empty line have a named column
+// of at least two numbers, which a preamble is unlikely to have.
+func startsNumericTable(block []record) bool {
+	if end := slices.IndexFunc(block, func(r record) bool { return r.filled() == 0 }); end >= 0 {
+		block = block[:end]
+	}
+	for i := 0; len(block) > 2 && i < len(block[0].cells); i++ {
+		if isWord(block[0].text(i)) && !slices.ContainsFunc(block[1:], func(r record) bool {
+			_, point := parseNumber(r.text(i), decimalPoint)
+			_, comma := parseNumber(r.text(i), decimalComma)
+			return !point && !comma
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// most reports whether more than half of the rows that have values satisfy a condition.
+func most(rows []record, satisfies func(record) bool) bool {
+	balance := 0
+	for _, r := range rows {
+		switch {
+		case r.filled() == 0:
+		case satisfies(r):
+			balance++
+		default:
+			balance--
+		}
+	}
+	return balance > 0
+}

@@ -1,0 +1,38 @@
+package transfer
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestPreambles checks that the lines above a table are skipped with a note, and that rows are not.
+func TestPreambles(t *testing.T) {
+	t.Parallel()
+	const (
+		years    = "Lake,2020,2021\nComo,4,5\nGarda,6,7\n"
+		firstRow = `{"Lake":"Como","2020":4,"2021":5}`
+		doubt    = "looks like a header too"
+	)
+	for _, tt := range []struct{ name, text, first, message string }{
+		{"blocks", "By,Survey\n\nOn,2022-03-04\n\n" + years, firstRow, "Lines 1 to 4 are skipped"},
+		{"padded", "By,Survey,\n,,\n" + years, firstRow, "Lines 1 to 2 are skipped"},
+		{"as long as the table", strings.ReplaceAll("Lakes\nBy,Survey\nUnit,m\n\n"+years, ",", ";"), firstRow, "Lines 1 to 4"},
+		{"only text", "By,Survey\n\na,b,c\nx,y,z\n", `{"a":"x","b":"y","c":"z"}`, "Lines 1 to 2"},
+		{"no empty line", "By,Survey\nid,b,c\nx,y,z\n", `{"id":"x","b":"y","c":"z"}`, "Line 1 is skipped"},
+		{"as wide as the table", "By,Survey\n\nid,b\n1,y\n", `{"id":1,"b":"y"}`, "Lines 1 to 2"},
+		{"ids", "ID,b\nx,y\n\n" + years, `{"ID":"x","b":"y"}`, "line 4: has 3 cells"},
+		{"only ids", "id\nx\n\n" + years, `{"id":"x"}`, "line 4: has 3 cells"},
+		{"two tables", "a,b\nx,1\ny,2\n\n" + years, `{"a":"x","b":1}`, doubt},
+		{"row names", "a,b\nr,x,y\ns,z,w\n", "", "line 2: has 3 cells"},
+		{"an unnamed column", "a,b,\n\nr,x,y\ns,z,w\n", `{"a":"r","b":"x","column 3":"y"}`, doubt},
+		{"unnamed years", "a,b,,\n\nr,x,2020,2021\ns,z,1999,2004\n", `{"a":"r","b":"x","column 3":2020,"column 4":2021}`, ""},
+		{"an empty row", "a,b\nx,y\n\nid,z\nv,w\n", `{"a":"x","b":"y"}`, ""},
+		{"Idaho", "a,b,\nr,CA,\ns,ID,moved\nt,NY,\n", `{"a":"r","b":"CA"}`, doubt},
+		{"lists", "tags\na\nb\n\nc;d\ne;f\n", `{"tags":"a"}`, ""},
+	} {
+		got, report, err := readAll(t, "a.csv", tt.text, Import{NewIDs: true})
+		if first, _, _ := strings.Cut(got, "\n"); err != nil || first != tt.first || !mentions(report, tt.message) {
+			t.Errorf("%s: %v\n%s%s", tt.name, err, report, got)
+		}
+	}
+}
