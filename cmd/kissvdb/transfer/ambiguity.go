@@ -73,12 +73,14 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 // remarks returns what the user should check before accepting the suggested options.
 func (t *table) remarks(suggested *tableOptions, columns []column) (remarks []string) {
 	if suggested.decimal != t.decimal {
-		remarks = append(remarks, fmt.Sprintf("the decimal separator is probably %q, but check that", suggested.decimal))
+		remarks = append(remarks,
+			fmt.Sprintf("the decimal separator is probably %q, but check that", suggested.decimal))
 	}
 	var texts []string
 	conversions, _ := t.infer(suggested, columns)
 	for i, name := range t.names {
-		if suggested.null != t.null && columns[i].placeholders[suggested.null] && conversions[i].columnType == typeText {
+		if suggested.null != t.null && columns[i].placeholders[suggested.null] &&
+			conversions[i].columnType == typeText {
 			texts = append(texts, name)
 		}
 	}

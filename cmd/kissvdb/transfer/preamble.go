@@ -62,7 +62,8 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 		switch {
 		case certain && !isTable:
 			header, doubt = i, 0
-		case doubt == 0 && (certain || separated && distinct || extra > 1 || extra > 0 && (known || separated || distinct)):
+		case doubt == 0 && (certain || separated && distinct || extra > 1 ||
+			extra > 0 && (known || separated || distinct)):
 			doubt = candidate.line
 		}
 	}
@@ -118,7 +119,8 @@ func mayBeHeader(r record, rows []record) bool {
 // resemblesRows reports whether a record has a date or a year in a column of such values.
 func resemblesRows(r record, rows []record) bool {
 	for i, c := range r.cells {
-		if period.MatchString(c.text()) && most(rows, func(row record) bool { return period.MatchString(row.text(i)) }) {
+		if period.MatchString(c.text()) &&
+			most(rows, func(row record) bool { return period.MatchString(row.text(i)) }) {
 			return true
 		}
 	}
