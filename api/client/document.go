@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"iter"
-	"math"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -184,8 +182,7 @@ func (d Documents) DeleteMatching(ctx context.Context, filter Filter) (deleted i
 	return d.client.deleteMatching(ctx, filter, "doc", d.name, "delete")
 }
 
-// deleteMatching repeats a delete request until nothing matches. Later rounds derive their
-// idempotency keys from the caller's, which would only replay the result of the first.
+// deleteMatching repeats a delete request until nothing matches.
 func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...string) (deleted int, err error) {
 	route, err := path(segments...)
 	if err != nil {
@@ -196,15 +193,11 @@ func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...
 		return 0, err
 	}
 	for round := 0; ; round++ {
-		sender := c
-		if c.key != "" && round > 0 {
-			sender = c.WithKey(c.key + "/" + strconv.Itoa(round))
-		}
 		var out struct {
 			Deleted int
 			More    bool
 		}
-		err := sender.do(ctx, &request{kind: write, method: http.MethodPost, path: route, body: body}, &out)
+		err := c.forPart(round).do(ctx, &request{kind: write, method: http.MethodPost, path: route, body: body}, &out)
 		if deleted += out.Deleted; err != nil || !out.More {
 			return deleted, err
 		}
@@ -233,86 +226,4 @@ func (c *Client) DocumentCollections(ctx context.Context) ([]DocumentCollection,
 	var out struct{ Collections []DocumentCollection }
 	err := c.do(ctx, &request{method: http.MethodGet, path: "/v1/doc"}, &out)
 	return out.Collections, err
-}
-
-// A FindOption configures [Documents.Find].
-type FindOption func(query map[string]any)
-
-// SortBy sorts the results of Find by the given fields, then by id. A leading minus sorts
-// a field in descending order. Documents that lack a field come last. "-$score", which
-// must be the only field, sorts by relevance to the filter's $text, best first.
-func SortBy(fields ...string) FindOption {
-	return func(query map[string]any) { query["sort"] = fields }
-}
-
-// Fields makes Find return only these fields of the documents.
-func Fields(fields ...string) FindOption {
-	return func(query map[string]any) { query["fields"] = fields }
-}
-
-// totalLimit marks the value of Limit in a query; a plain int there is the page size.
-type totalLimit int
-
-// Limit makes Find return at most n documents.
-func Limit(n int) FindOption {
-	return func(query map[string]any) { query["limit"] = totalLimit(n) }
-}
-
-// Count returns the number of documents that match filter. A nil filter matches all.
-func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
-	var page struct{ Count int }
-	err := d.findPage(ctx, filter, map[string]any{"count": true, "limit": 1}, &page)
-	return page.Count, err
-}
-
-// Find iterates over the documents that match filter, in byte order of their ids unless
-// [SortBy] is given. A nil filter matches all. Documents are fetched in pages, so one
-// whose position changes during the iteration may be yielded twice or skipped.
-func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Document, error] {
-	return func(yield func(Document, error) bool) {
-		var err error
-		query := map[string]any{"limit": d.client.core.cfg.PageSize}
-		for _, option := range options {
-			option(query)
-		}
-		left, limited := query["limit"].(totalLimit)
-		if !limited {
-			left = math.MaxInt
-		} else if left < 0 {
-			err = newError(ErrInvalidArgument, "Limit is negative")
-		}
-		for err == nil {
-			if left == 0 {
-				return
-			}
-			if limited {
-				query["limit"] = min(int(left), d.client.core.cfg.PageSize)
-			}
-			var page struct {
-				Documents []documentWire
-				Next      string
-			}
-			if err = d.findPage(ctx, filter, query, &page); err != nil {
-				break
-			}
-			for _, doc := range page.Documents {
-				if !yield(doc.document(), nil) {
-					return
-				}
-			}
-			if page.Next == "" {
-				return
-			}
-			query["after"] = page.Next
-			left -= totalLimit(len(page.Documents))
-		}
-		yield(Document{}, err)
-	}
-}
-
-func (d Documents) findPage(ctx context.Context, filter Filter, query map[string]any, page any) error {
-	if filter != nil {
-		query["filter"] = filter
-	}
-	return d.client.post(ctx, read, query, page, "doc", d.name, "find")
 }

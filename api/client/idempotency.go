@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
+	"strconv"
 	"time"
 )
 
@@ -11,6 +12,15 @@ import (
 // of the keys they have evicted, so it must follow their clock, which is skew ahead of
 // the local one.
 func newKey(skew time.Duration) string { return uuid7(time.Now().Add(skew)) }
+
+// forPart returns the client for one request of a call that needs several. Part 0 uses the
+// caller's idempotency key, and later parts derive their keys from it.
+func (c *Client) forPart(part int) *Client {
+	if c.key == "" || part == 0 {
+		return c
+	}
+	return c.WithKey(c.key + "/" + strconv.Itoa(part))
+}
 
 // uuid7 returns a UUIDv7 for the time t. Those of different microseconds sort by time.
 func uuid7(t time.Time) string {

@@ -24,7 +24,16 @@ type TextSearch struct {
 	Offset    int                `json:"offset,omitzero"`    // hits to skip, at most 10,000
 	Facets    []string           `json:"facets,omitzero"`    // fields whose values are counted over all matches
 	Highlight bool               `json:"highlight,omitzero"` // report where the words occur
+	Syntax    Syntax             `json:"syntax,omitzero"`    // how Text is parsed
 }
+
+// Syntax says how the text of a search is parsed. With the zero value, quotes, minus signs
+// and stars are operators.
+type Syntax string
+
+// SyntaxPlain gives quotes, minus signs and stars no meaning. Use it for questions and
+// pasted text.
+const SyntaxPlain Syntax = "plain"
 
 // Match says which words of a text a document must have.
 type Match string

@@ -160,6 +160,13 @@ func (tx *Tx) UpsertVector(collection string, p Point) {
 	}, nil)
 }
 
+// UpsertVectors writes several vectors as one operation. If a point is refused, the whole
+// transaction is refused.
+func (tx *Tx) UpsertVectors(collection string, points []Point) {
+	items := append([]Point{}, points...) // A nil slice would be encoded as null.
+	tx.add(map[string]any{"op": "vector.upsert_batch", "collection": collection, "items": items}, nil)
+}
+
 // UpdateVector changes the vector or the metadata of a point, as [Vectors.Update] does.
 func (tx *Tx) UpdateVector(collection string, p Point) {
 	tx.add(txVector{

@@ -12,7 +12,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 )
 
@@ -157,6 +156,23 @@ func (v Vectors) Create(ctx context.Context, dim int, metric Metric) error {
 	return v.write(ctx, http.MethodPost, "", map[string]any{"dim": dim, "metric": metric}, nil)
 }
 
+// Ensure creates the collection unless it exists. If it exists with another dimension or
+// metric, the error is [ErrAlreadyExists].
+func (v Vectors) Ensure(ctx context.Context, dim int, metric Metric) error {
+	err := v.Create(ctx, dim, metric)
+	refused, ok := errors.AsType[*Error](err)
+	if !ok || refused.Code != ErrAlreadyExists {
+		return err
+	}
+	existing, err := v.client.Linearizable().Vectors(v.name).Describe(ctx)
+	if err != nil || existing.Dim == dim && existing.Metric == metric {
+		return err
+	}
+	refused.Message = fmt.Sprintf("collection %s exists with dim %d and metric %s, not dim %d and metric %s",
+		v.name, existing.Dim, existing.Metric, dim, metric)
+	return refused
+}
+
 // Describe returns the collection's settings and statistics. If it does not exist, the
 // error is [ErrNotFound].
 func (v Vectors) Describe(ctx context.Context) (Collection, error) {
@@ -216,36 +232,6 @@ func (v Vectors) Delete(ctx context.Context, id string) error {
 // left, so a larger delete is not atomic.
 func (v Vectors) DeleteMatching(ctx context.Context, filter Filter) (deleted int, err error) {
 	return v.client.deleteMatching(ctx, filter, "vector", v.name, "delete_matching")
-}
-
-// UpsertBatch upserts several vectors in one request, each independently of the others.
-// refused is nil if all succeeded; otherwise refused[i] is the error of points[i], or
-// nil. By default, nodes accept up to 256 vectors and 16 MiB per request.
-func (v Vectors) UpsertBatch(ctx context.Context, points []Point) (refused []error, err error) {
-	return v.batch(ctx, "upsert_batch", map[string]any{"items": points}, len(points))
-}
-
-// DeleteBatch deletes several vectors in one request. It reports errors as
-// [Vectors.UpsertBatch] does.
-func (v Vectors) DeleteBatch(ctx context.Context, ids []string) (refused []error, err error) {
-	return v.batch(ctx, "delete_batch", map[string]any{"ids": ids}, len(ids))
-}
-
-func (v Vectors) batch(ctx context.Context, verb string, body any, n int) (refused []error, err error) {
-	var out struct{ Results []json.RawMessage }
-	if err := v.write(ctx, http.MethodPost, verb, body, &out); err != nil {
-		return nil, err
-	}
-	err = eachResult(out.Results, n, func(i int, result json.RawMessage) error {
-		if err := resultError(result); err != nil {
-			if refused == nil {
-				refused = make([]error, n)
-			}
-			refused[i] = err
-		}
-		return nil
-	})
-	return refused, err
 }
 
 func (v Vectors) write(ctx context.Context, method, verb string, body, into any) error {
@@ -312,84 +298,4 @@ func (v Vectors) list(ctx context.Context, yield func(Point, error) bool) error 
 			return errStopped
 		}
 	}
-}
-
-// A Search is a nearest-neighbor query. Vector and K are required.
-type Search struct {
-	Vector     []float32
-	Text       string // also search the metadata for these words, and combine both rankings
-	K          int    // maximum number of hits
-	Filter     Filter // on the metadata; nil = all
-	WithMeta   bool   // return the metadata of hits
-	Exact      bool   // scan all vectors instead of using the graph index
-	Ef         int    // size of the candidate list in the graph index; 0 = chosen by the node
-	GroupBy    string // return at most GroupLimit hits with the same value of this metadata field
-	GroupLimit int    // 0 = 1
-
-	MinScore *float64 // omit hits with a lower score, unless Text matches them; nil = no minimum
-
-	WithVector bool               // return the vectors of hits
-	Language   string             // of Text, as in a [TextSearch]
-	In         map[string]float64 // the metadata fields in which Text is searched, with their weights; nil = all
-	Prefix     bool               // the last word of Text may be unfinished
-	Match      Match              // of Text; empty = MatchAny
-}
-
-// MarshalJSON implements json.Marshaler.
-func (s Search) MarshalJSON() ([]byte, error) {
-	return encode(struct {
-		Vector     *string            `json:"vector_b64,omitempty"`
-		K          int                `json:"k"`
-		Filter     Filter             `json:"filters,omitempty"`
-		WithMeta   bool               `json:"include_meta,omitempty"`
-		Exact      bool               `json:"exact,omitempty"`
-		Ef         int                `json:"ef,omitempty"`
-		GroupBy    string             `json:"group_by,omitempty"`
-		GroupLimit int                `json:"group_limit,omitempty"`
-		MinScore   *float64           `json:"min_score,omitempty"`
-		Text       string             `json:"text,omitempty"`
-		WithVector bool               `json:"include_vector,omitempty"`
-		Language   string             `json:"language,omitempty"`
-		In         map[string]float64 `json:"in,omitzero"`
-		Prefix     bool               `json:"prefix,omitempty"`
-		Match      Match              `json:"match,omitempty"`
-	}{
-		encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text,
-		s.WithVector, s.Language, s.In, s.Prefix, s.Match,
-	})
-}
-
-// A Hit is one result of a search.
-type Hit struct {
-	ID     string          `json:"id"`
-	Score  float64         `json:"score"`
-	Meta   json.RawMessage `json:"meta"`            // null unless WithMeta
-	Vector []float32       `json:"vector,omitzero"` // nil unless WithVector
-}
-
-// Search returns up to s.K nearest vectors, best first. It returns fewer only if fewer
-// match.
-func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
-	var out struct{ Hits []Hit }
-	err := v.client.post(ctx, read, s, &out, "vector", v.name, "search")
-	return out.Hits, err
-}
-
-// SearchBatch runs several searches on the same snapshot and returns the hits of each. By
-// default, nodes accept up to 256 searches per request.
-func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
-	body := map[string]any{"searches": searches}
-	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
-		// Nodes of version 0.2 ignore these options within a batch, but refuse this member.
-		body["include_vector"] = false
-	}
-	var out struct{ Results []struct{ Hits []Hit } }
-	if err := v.client.post(ctx, read, body, &out, "vector", v.name, "search_batch"); err != nil {
-		return nil, err
-	}
-	found := make([][]Hit, len(out.Results))
-	for i := range found {
-		found[i] = out.Results[i].Hits
-	}
-	return found, nil
 }

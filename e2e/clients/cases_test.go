@@ -338,9 +338,14 @@ func match(want, got any, tolerance float64) error {
 }
 
 // startGateways starts a cluster of n nodes that clients reach through gateways.
-func startGateways(t *testing.T, n int) *gateways {
+func startGateways(t *testing.T, n int, options ...func(*api.Config)) *gateways {
 	f := newGateways(t, n)
-	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure, API: func(cfg *api.Config) { cfg.APIKey = casesKey }})
+	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure, API: func(cfg *api.Config) {
+		cfg.APIKey = casesKey
+		for _, option := range options {
+			option(cfg)
+		}
+	}})
 	for i, m := range f.cluster.Members() {
 		f.all[i].member = m
 		f.all[i].open(t)

@@ -58,12 +58,15 @@ type args struct {
 	Text, Language string
 	In             map[string]float64
 	Match          client.Match
+	Syntax         client.Syntax
+	TextWeight     *float64 `json:"text_weight"`
 	Offset         int
 	Facets         []string
 	Highlight      bool
 
 	Dim        int
 	Metric     client.Metric
+	ExistOK    bool `json:"exist_ok"`
 	Vector     []float32
 	Meta       any
 	Items      []args
@@ -193,10 +196,34 @@ func (a *args) increase(decode func(into any) error) (any, error) {
 
 func (a *args) point() client.Point { return client.Point{ID: a.ID, Vector: a.Vector, Meta: a.Meta} }
 
+func (a *args) points() (points []client.Point) {
+	for _, item := range a.Items {
+		points = append(points, item.point())
+	}
+	return points
+}
+
+func (a *args) find() (options []client.FindOption) {
+	if a.Sort != nil {
+		options = append(options, client.SortBy(a.Sort...))
+	}
+	if a.Fields != nil {
+		options = append(options, client.Fields(a.Fields...))
+	}
+	if a.Limit != nil {
+		options = append(options, client.Limit(*a.Limit))
+	}
+	if a.WithVector {
+		options = append(options, client.WithVectors())
+	}
+	return options
+}
+
 func (a *args) search() client.Search {
 	return client.Search{
 		Vector: a.Vector, K: a.K, Filter: a.Filter, WithMeta: a.WithMeta, WithVector: a.WithVector,
 		Text: a.Text, Language: a.Language, In: a.In, Prefix: a.Prefix == true, Match: a.Match,
+		Syntax: a.Syntax, TextWeight: a.TextWeight,
 	}
 }
 

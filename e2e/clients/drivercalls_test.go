@@ -137,6 +137,8 @@ func (c *goDriver) commit(a *args) (any, error) {
 			tx.Ack(c.jobs[o.Name])
 		case "doc.delete_matching":
 			result = tx.DeleteDocuments(o.Collection, o.Filter)
+		case "vector.upsert_batch":
+			tx.UpsertVectors(o.Collection, o.points())
 		case "vector.update":
 			if o.MetaPatch != nil {
 				tx.PatchVectorMeta(o.Collection, o.ID, o.MetaPatch)
@@ -196,22 +198,12 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 	case "doc.delete":
 		return docs.Delete(c.ctx, a.ID, a.delete()...)
 	case "doc.find":
-		var options []client.FindOption
-		if a.Sort != nil {
-			options = append(options, client.SortBy(a.Sort...))
-		}
-		if a.Fields != nil {
-			options = append(options, client.Fields(a.Fields...))
-		}
-		if a.Limit != nil {
-			options = append(options, client.Limit(*a.Limit))
-		}
-		return collect(docs.Find(c.ctx, a.Filter, options...), document)
+		return collect(docs.Find(c.ctx, a.Filter, a.find()...), document)
 	case "doc.search":
 		return searchResult(docs.Search(c.ctx, client.TextSearch{
 			Text: a.Text, Language: a.Language, In: a.In, Filter: a.Filter, Fields: a.Fields,
 			Limit: *cmp.Or(a.Limit, new(0)), Offset: a.Offset, Facets: a.Facets, Highlight: a.Highlight,
-			Prefix: a.Prefix == true, Match: a.Match, Sort: a.Sort,
+			Prefix: a.Prefix == true, Match: a.Match, Sort: a.Sort, Syntax: a.Syntax,
 		}))
 	case "doc.count":
 		return docs.Count(c.ctx, a.Filter)
@@ -246,6 +238,9 @@ func (c *goDriver) vectors(name string, a *args) (any, error) {
 	vectors := c.client.WithKey(a.IdempotencyKey).Vectors(a.Collection)
 	switch name {
 	case "vector.create":
+		if a.ExistOK {
+			return nil, vectors.Ensure(c.ctx, a.Dim, a.Metric)
+		}
 		return nil, vectors.Create(c.ctx, a.Dim, a.Metric)
 	case "vector.describe":
 		described, err := vectors.Describe(c.ctx)
@@ -267,6 +262,10 @@ func (c *goDriver) vectors(name string, a *args) (any, error) {
 		return vectors.DeleteMatching(c.ctx, a.Filter)
 	case "vector.get":
 		return point(vectors.Get(c.ctx, a.ID))
+	case "vector.find":
+		return collect(vectors.Find(c.ctx, a.Filter, a.find()...), point)
+	case "vector.count":
+		return vectors.Count(c.ctx, a.Filter)
 	case "vector.list":
 		return collect(vectors.List(c.ctx), point)
 	case "vector.search":
@@ -274,10 +273,7 @@ func (c *goDriver) vectors(name string, a *args) (any, error) {
 	case "vector.search_batch":
 		return vectors.SearchBatch(c.ctx, []client.Search{a.search()})
 	case "vector.upsert_batch":
-		var points []client.Point
-		for _, i := range a.Items {
-			points = append(points, i.point())
-		}
+		points := a.points()
 		refused, err := vectors.UpsertBatch(c.ctx, points)
 		results := make([]any, len(points))
 		for i, err := range refused {

@@ -123,7 +123,9 @@ const calls = {
     db.with({ idempotency_key }).documents(collection).deleteMatching(filter, options),
   'doc.drop': ({ collection, ...options }) => db.documents(collection).drop(options),
 
-  'vector.create': ({ collection, dim, metric }) => db.vectors(collection).create(dim, metric),
+  'vector.create': ({ collection, dim, metric, ...options }) => db.vectors(collection).create(dim, metric, options),
+  'vector.find': ({ collection, filter, ...options }) => all(db.vectors(collection).find(filter, options)),
+  'vector.count': ({ collection, filter }) => db.vectors(collection).count(filter),
   'vector.describe': ({ collection }) => db.vectors(collection).describe(),
   'vector.drop': ({ collection }) => db.vectors(collection).drop(),
   'vector.add': ({ collection, ...point }) => db.vectors(collection).add(point),
@@ -136,8 +138,8 @@ const calls = {
   'vector.list': ({ collection }) => all(db.vectors(collection).list()),
   'vector.search': ({ collection, ...search }) => db.vectors(collection).search(search),
   'vector.search_batch': ({ collection, ...search }) => db.vectors(collection).searchBatch([search]),
-  'vector.upsert_batch': async ({ collection, items }) =>
-    outcomes(await db.vectors(collection).upsertBatch(items)).map(({ error }) => error),
+  'vector.upsert_batch': async ({ collection, items, idempotency_key }) =>
+    outcomes(await db.with({ idempotency_key }).vectors(collection).upsertBatch(items)).map(({ error }) => error),
 
   lock: ({ name, ttl_ms, try: trying, timeout_ms }) =>
     keep(db.lock(name, ttl_ms, { wait_ms: trying ? 0 : undefined, signal: timeout(timeout_ms) })),

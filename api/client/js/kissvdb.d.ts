@@ -87,6 +87,11 @@ export class KissVDBError extends Error {
     request_id: string | undefined;
     /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
     sqlite_code: string | undefined;
+    /** The results of the items that `upsertBatch` or `deleteBatch` completed before it failed.
+     *  @type {({id: string} & Outcome)[] | undefined} */
+    results: ({
+        id: string;
+    } & Outcome)[] | undefined;
 }
 /**
  * A collection of JSON documents.
@@ -302,14 +307,15 @@ export class Queue<T = any> {
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /**
- * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
+ * @typedef {{id: string, score: number, meta: any, vector?: number[], vector_score?: number, text_score?: number}} Hit
+ *   `meta` is null without `include_meta`; `vector` needs `include_vector`. A search with `text` reports the score in
+ *   each ranking that has the hit, except on nodes of version 0.4.
  */
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
- *   docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all', syntax?: 'plain',
+ *   text_weight?: number}} Search as described in docs/VECTORS.md
  */
 /** A collection of vectors, searched by similarity. */
 export class Vectors {
@@ -320,9 +326,12 @@ export class Vectors {
     constructor(db: KissVDB, name: string);
     db: KissVDB;
     name: string;
-    /** Creates the collection. If it exists, the error is `already_exists`.
-     *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
-    create(dim: number, metric?: "cosine" | "dot" | "euclidean" | undefined): Promise<void>;
+    /** Creates the collection. If it exists, the error is `already_exists`. With `exist_ok`, an existing collection is
+     *  accepted if it has the same dimension and metric.
+     *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean', options?: {exist_ok?: boolean}) => Promise<void>} */
+    create(dim: number, metric?: "cosine" | "dot" | "euclidean" | undefined, options?: {
+        exist_ok?: boolean | undefined;
+    } | undefined): Promise<void>;
     /** Returns the collection's settings and statistics.
      *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number,
      *    memory: number}>} */
@@ -351,12 +360,14 @@ export class Vectors {
     /** Removes a vector. If it does not exist, the error is `not_found`.
      *  @type {(id: string) => Promise<void>} */
     delete(id: string): Promise<void>;
-    /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
+    /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
+     *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
+     *  effect, and the KissVDBError has their `results`.
      *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
     upsertBatch(items: Point[]): Promise<({
         id: string;
     } & Outcome)[]>;
-    /** Deletes several vectors, each independently of the others.
+    /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
      *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
     deleteBatch(ids: string[]): Promise<({
         id: string;
@@ -378,6 +389,23 @@ export class Vectors {
         vector: number[];
         meta: any;
     }, void>;
+    /**
+     * Yields up to `limit` points whose metadata matches, by default all, in byte order of their ids. Points are fetched
+     * in pages, so the result is not a snapshot.
+     * @type {(filter?: Filter, options?: {limit?: number, include_vector?: boolean})
+     *   => AsyncGenerator<{id: string, meta: any, vector?: number[]}, void>}
+     */
+    find(filter?: Record<string, any> | undefined, options?: {
+        limit?: number | undefined;
+        include_vector?: boolean | undefined;
+    } | undefined): AsyncGenerator<{
+        id: string;
+        meta: any;
+        vector?: number[];
+    }, void>;
+    /** Returns the number of points whose metadata matches.
+     *  @type {(filter?: Filter) => Promise<number>} */
+    count(filter?: Record<string, any> | undefined): Promise<number>;
     /** Returns the nearest vectors, best first.
      *  @type {(search: Search) => Promise<Hit[]>} */
     search(search: Search): Promise<Hit[]>;
@@ -590,10 +618,6 @@ export type Wait = {
      */
     signal?: AbortSignal | undefined;
 };
-/**
- * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
- */
-export type Filter = Record<string, any>;
 export type Item<T = any> = {
     key: string;
     value: T;
@@ -626,6 +650,10 @@ export type Put = PutOptions & {
  * computes the new value from the current one
  */
 export type Change<T> = (old: T | undefined) => T | Promise<T>;
+/**
+ * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
+ */
+export type Filter = Record<string, any>;
 /**
  * selects the events of a stream; by default all
  */
@@ -957,6 +985,10 @@ export type TextSearch = {
      * which words a document must have; `any` by default
      */
     match?: "all" | "any" | undefined;
+    /**
+     * with `plain`, quotes, minus signs and stars in `text` have no meaning
+     */
+    syntax?: "plain" | undefined;
     filter?: Record<string, any> | undefined;
     /**
      * as for `find`, but `-$score` may be among fields; best first by default
@@ -1113,18 +1145,19 @@ export type Point = {
     ttl_ms?: number;
 };
 /**
- * `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
+ * `meta` is null without `include_meta`; `vector` needs `include_vector`. A search with `text` reports the score in
+ * each ranking that has the hit, except on nodes of version 0.4.
  */
 export type Hit = {
     id: string;
     score: number;
     meta: any;
     vector?: number[];
+    vector_score?: number;
+    text_score?: number;
 };
 /**
- * as described in
- *   docs/VECTORS.md
+ * as described in docs/VECTORS.md
  */
 export type Search = {
     vector: Vector;
@@ -1142,6 +1175,8 @@ export type Search = {
     in?: Record<string, number>;
     prefix?: boolean;
     match?: 'any' | 'all';
+    syntax?: 'plain';
+    text_weight?: number;
 };
 /**
  * an element of `KissVDB.commit`

@@ -61,6 +61,9 @@ export class KissVDBError extends Error {
     this.request_id = request_id;
     /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
     this.sqlite_code = sqlite_code;
+    /** The results of the items that `upsertBatch` or `deleteBatch` completed before it failed.
+     *  @type {({id: string} & Outcome)[] | undefined} */
+    this.results = undefined;
   }
 }
 
@@ -700,7 +703,7 @@ const OPTIONS = {
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match'],
+    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
@@ -708,6 +711,7 @@ const OPTIONS = {
   /** @type {Record<string, string[]>} All members of the operations that have others. */
   operations: {
     'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'vector.upsert_batch': ['op', 'collection', 'items'],
     'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
     'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
     'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
@@ -733,7 +737,7 @@ function checkOptions(options, names = []) {
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
-    'set', 'add', 'by', 'min', 'max', 'expect_documents']) {
+    'set', 'add', 'by', 'min', 'max', 'expect_documents', 'text_weight']) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }
@@ -1215,20 +1219,6 @@ function updatesIn(method, path, body) {
   return operations.filter((/** @type {any} */ operation) => operation?.op === 'doc.update');
 }
 
-// Filters of documents and of the metadata of vectors.
-
-/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
-
-/** Repeats a request, which deletes up to 10,000 items, until nothing matches.
- *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
-async function deleteMatching(db, path, filter) {
-  for (let deleted = 0, round = 0; ; round++) {
-    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
-    deleted += result.deleted;
-    if (!result.more) return deleted;
-  }
-}
-
 // Keys, and the read-modify-write cycle that documents share with them.
 
 /** The largest page of keys that nodes return. */
@@ -1286,6 +1276,35 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
   }
 }
 
+// Filters of documents and of the metadata of vectors.
+
+/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
+
+/** Yields the items in `member` of the pages that `fetchPage` returns, up to `limit` in total.
+ *  @type {(db: KissVDB, fetchPage: (body: object) => Promise<any>, member: string,
+ *    query: {filter: Filter, limit?: number}) => AsyncGenerator<any, void>} */
+async function* findMatching(db, fetchPage, member, { limit, ...query }) {
+  let left = limit ?? Infinity;
+  if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
+  for (let after; left > 0;) {
+    /** @type {Record<string, any>} */
+    const page = await fetchPage({ ...query, limit: Math.min(db.page_size ?? MAX_PAGE, left), after });
+    yield* page[member];
+    after = page.next;
+    left = after ? left - page[member].length : 0;
+  }
+}
+
+/** Repeats a request, which deletes up to 10,000 items, until nothing matches.
+ *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
+async function deleteMatching(db, path, filter) {
+  for (let deleted = 0, round = 0; ; round++) {
+    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
+    deleted += result.deleted;
+    if (!result.more) return deleted;
+  }
+}
+
 // Collections of documents, and their ranked search.
 
 /**
@@ -1314,6 +1333,7 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
  * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
  * @property {boolean} [prefix] the last word may be unfinished
  * @property {'any' | 'all'} [match] which words a document must have; `any` by default
+ * @property {'plain'} [syntax] with `plain`, quotes, minus signs and stars in `text` have no meaning
  * @property {Filter} [filter]
  * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
  * @property {string[]} [fields] the fields to return
@@ -1420,17 +1440,10 @@ export class Documents {
    *   => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
-    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
-    let left = limit ?? Infinity;
-    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
-    for (let after; left > 0;) {
-      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
-      /** @type {{documents: Document<T>[], next?: string}} */
-      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
-      yield* page.documents;
-      after = page.next;
-      left = after ? left - page.documents.length : 0;
-    }
+    const query = { ...checkOptions(options, ['sort', 'fields', 'limit']), filter };
+    const target = path`/v1/doc/${this.name}/find`;
+    const fetchPage = (/** @type {object} */ body) => this.db.call('POST', target, { body, reads: true });
+    yield* findMatching(this.db, fetchPage, 'documents', checkValues(query));
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
@@ -2994,20 +3007,59 @@ async function* eventsOf(lines) {
   }
 }
 
+// Batches of vectors, which may take several requests.
+
+/** These are the nodes' default values of MAX_VECTOR_BATCH and MAX_BODY_BYTES. */
+const MAX_BATCH_ITEMS = 256, MAX_BATCH_BYTES = 16 << 20;
+
+/** Sends items in parts, and returns the result of each. The size of the parts is halved whenever a part is too large.
+ *  @type {(db: KissVDB, path: string, member: string, list: unknown[]) => Promise<({id: string} & Outcome)[]>} */
+async function writeBatch(db, path, member, list) {
+  if (!Array.isArray(list)) throw invalid(`${member} must be an array`);
+  const items = [...list], results = []; // The caller may reuse its array during the call.
+  for (let size = MAX_BATCH_ITEMS, start = 0; start < items.length;) {
+    size = Math.min(size, items.length - start);
+    try {
+      const json = stringify({ [member]: items.slice(start, start + size) });
+      if (size > 1 && new TextEncoder().encode(json).length > MAX_BATCH_BYTES) {
+        throw new KissVDBError({ error: 'payload_too_large', message: 'the batch is too large' });
+      }
+      results.push(...(await db.call('POST', path, { body: new Literal(json), round: start })).results);
+      start += size;
+    } catch (error) {
+      if (!(error instanceof KissVDBError)) throw error;
+      if (size === 1 || !batchTooLarge(error)) {
+        error.results = results;
+        if (error.operation !== undefined) error.operation += start;
+        throw error;
+      }
+      size >>= 1;
+    }
+  }
+  return results;
+}
+
+/** Reports whether a batch was refused for its size and certainly had no effect.
+ *  @type {(error: KissVDBError) => boolean} */
+function batchTooLarge({ code, message }) {
+  return code === 'payload_too_large' || (code === 'invalid_argument' && message.includes('(MAX_VECTOR_BATCH)'));
+}
+
 // Collections of vectors.
 
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /**
- * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
+ * @typedef {{id: string, score: number, meta: any, vector?: number[], vector_score?: number, text_score?: number}} Hit
+ *   `meta` is null without `include_meta`; `vector` needs `include_vector`. A search with `text` reports the score in
+ *   each ranking that has the hit, except on nodes of version 0.4.
  */
 
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
- *   docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all', syntax?: 'plain',
+ *   text_weight?: number}} Search as described in docs/VECTORS.md
  */
 
 /** A collection of vectors, searched by similarity. */
@@ -3026,10 +3078,21 @@ export class Vectors {
     return this.db.call('POST', path`/v1/vector/${this.name}/${verb}`, { body: checkValues(body), reads });
   }
 
-  /** Creates the collection. If it exists, the error is `already_exists`.
-   *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
-  create(dim, metric = 'cosine') {
-    return this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+  /** Creates the collection. If it exists, the error is `already_exists`. With `exist_ok`, an existing collection is
+   *  accepted if it has the same dimension and metric.
+   *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean', options?: {exist_ok?: boolean}) => Promise<void>} */
+  async create(dim, metric = 'cosine', options = {}) {
+    const { exist_ok } = checkOptions(options, ['exist_ok']);
+    try {
+      return await this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+    } catch (/** @type {any} */ error) {
+      if (!exist_ok || error?.code !== 'already_exists') throw error;
+      const existing = await this.db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
+      if (existing.dim === dim && existing.metric === metric) return undefined;
+      error.message = `collection ${this.name} exists with dim ${existing.dim} and metric ${existing.metric}, `
+        + `not dim ${dim} and metric ${metric}`;
+      throw error;
+    }
   }
 
   /** Returns the collection's settings and statistics.
@@ -3057,16 +3120,18 @@ export class Vectors {
    *  @type {(id: string) => Promise<void>} */
   delete(id) { return this.#post('delete', { id }); }
 
-  /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
+  /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
+   *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
+   *  effect, and the KissVDBError has their `results`.
    *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
   async upsertBatch(items) {
     items.forEach(item => checkOptions(item, OPTIONS.point));
-    return (await this.#post('upsert_batch', { items })).results;
+    return writeBatch(this.db, path`/v1/vector/${this.name}/upsert_batch`, 'items', items);
   }
 
-  /** Deletes several vectors, each independently of the others.
+  /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
    *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
-  async deleteBatch(ids) { return (await this.#post('delete_batch', { ids })).results; }
+  async deleteBatch(ids) { return writeBatch(this.db, path`/v1/vector/${this.name}/delete_batch`, 'ids', ids); }
 
   /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
    *  @param {Filter} filter */
@@ -3079,6 +3144,33 @@ export class Vectors {
   /** Yields all vectors, in byte order of their ids.
    *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
   list() { return this.db.lines('GET', path`/v1/vector/${this.name}/list`); }
+
+  /**
+   * Yields up to `limit` points whose metadata matches, by default all, in byte order of their ids. Points are fetched
+   * in pages, so the result is not a snapshot.
+   * @type {(filter?: Filter, options?: {limit?: number, include_vector?: boolean})
+   *   => AsyncGenerator<{id: string, meta: any, vector?: number[]}, void>}
+   */
+  async *find(filter = {}, options = {}) {
+    const query = { ...checkOptions(options, ['limit', 'include_vector']), filter };
+    yield* findMatching(this.db, body => this.#findPage(body), 'points', query);
+  }
+
+  /** Returns the number of points whose metadata matches.
+   *  @type {(filter?: Filter) => Promise<number>} */
+  async count(filter = {}) { return (await this.#findPage({ filter, count: true, limit: 1 })).count; }
+
+  /** @type {(body: object) => Promise<any>} */
+  #findPage(body) {
+    return this.#post('find', body, true).catch(error => {
+      // A node of version 0.4 lacks the route, which callers would take for a missing collection.
+      if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
+        error.code = 'method_not_allowed';
+        error.message = 'the node cannot find or count vectors before an upgrade';
+      }
+      throw error;
+    });
+  }
 
   /** Returns the nearest vectors, best first.
    *  @type {(search: Search) => Promise<Hit[]>} */
@@ -3096,7 +3188,7 @@ export class Vectors {
 }
 
 refuseOptions(Vectors, {
-  add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0,
+  add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, count: 1, search: 1, drop: 0,
 });
 
 // Live views, which apply the stream to a snapshot.
@@ -3416,6 +3508,7 @@ export class KissVDB {
   async #commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
     operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
+    operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });

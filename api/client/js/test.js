@@ -99,6 +99,14 @@ const beginWithDraft = () => watchDrafts(async drafters => {
 const committedRows = async () => (await stored(db.with({ consistency: 'linearizable' }))).length;
 
 const tests = {
+  async 'a failed batch has the results of its earlier requests'() {
+    const vectors = db.vectors('partial');
+    await vectors.create(1);
+    const points = Array.from({ length: 299 }, (_, i) => ({ id: `${i}`, vector: [1] }));
+    const error = await vectors.upsertBatch([...points, { id: 'no vector' }]).catch(error => error);
+    deepEqual([error.code, error.operation, error.results.length], ['unprocessable', 299, 256]);
+  },
+
   ...httpTests,
 
   async 'node:http is used unless fetch is replaced'() {

@@ -97,6 +97,9 @@ def commit(db, operations):
                 outcomes.append(tx.check(o["key"], o["if_revision"]))
             elif op == "queue.ack":
                 outcomes.append(tx.ack(o["job"]))
+            elif op == "vector.upsert_batch":
+                points = (kissvdb.Point(**item) for item in o["items"])
+                outcomes.append(tx.upsert_vectors(o["collection"], points))
             elif op == "sql.exec":
                 outcomes.append(tx.execute(**o))
             else:

@@ -236,6 +236,15 @@ class ClientTest(unittest.TestCase):
         self.assertRaises(Conflict, asyncio.run, main())
         self.assertEqual(numbers(), [])
 
+    def test_failed_batch_has_results(self):
+        vectors = self.db.vectors("partial")
+        vectors.create(1)
+        self.addCleanup(vectors.drop)
+        with self.assertRaises(InvalidRequest) as raised:  # The last id is not a string.
+            vectors.upsert_many(Point(id, [1]) for id in [*map(str, range(299)), 299])
+        self.assertEqual(raised.exception.results, [None] * 256)
+        self.assertEqual(raised.exception.operation, 299)
+
     def test_vectors(self):
         vectors = self.db.vectors("test")
         vectors.create(2, "dot")

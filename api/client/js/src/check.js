@@ -13,7 +13,7 @@ export const OPTIONS = {
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match'],
+    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
@@ -21,6 +21,7 @@ export const OPTIONS = {
   /** @type {Record<string, string[]>} All members of the operations that have others. */
   operations: {
     'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'vector.upsert_batch': ['op', 'collection', 'items'],
     'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
     'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
     'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
@@ -46,7 +47,7 @@ export function checkOptions(options, names = []) {
  *  @type {<T>(members: T) => T} */
 export function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
-    'set', 'add', 'by', 'min', 'max', 'expect_documents']) {
+    'set', 'add', 'by', 'min', 'max', 'expect_documents', 'text_weight']) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }

@@ -279,6 +279,7 @@ export class KissVDB {
   async #commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
     operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
+    operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });

@@ -2,10 +2,10 @@
 
 import { path } from './call.js';
 import { checkOptions, checkValues, refuseOptions } from './check.js';
-import { invalid, orUndefined } from './error.js';
-import { deleteMatching } from './filter.js';
+import { orUndefined } from './error.js';
+import { deleteMatching, findMatching } from './filter.js';
 import { parseIntegers } from './json.js';
-import { MAX_PAGE, update } from './state.js';
+import { update } from './state.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./client.js').KissVDB} KissVDB */
@@ -42,6 +42,7 @@ import { MAX_PAGE, update } from './state.js';
  * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
  * @property {boolean} [prefix] the last word may be unfinished
  * @property {'any' | 'all'} [match] which words a document must have; `any` by default
+ * @property {'plain'} [syntax] with `plain`, quotes, minus signs and stars in `text` have no meaning
  * @property {Filter} [filter]
  * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
  * @property {string[]} [fields] the fields to return
@@ -148,17 +149,10 @@ export class Documents {
    *   => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
-    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
-    let left = limit ?? Infinity;
-    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
-    for (let after; left > 0;) {
-      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
-      /** @type {{documents: Document<T>[], next?: string}} */
-      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
-      yield* page.documents;
-      after = page.next;
-      left = after ? left - page.documents.length : 0;
-    }
+    const query = { ...checkOptions(options, ['sort', 'fields', 'limit']), filter };
+    const target = path`/v1/doc/${this.name}/find`;
+    const fetchPage = (/** @type {object} */ body) => this.db.call('POST', target, { body, reads: true });
+    yield* findMatching(this.db, fetchPage, 'documents', checkValues(query));
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.

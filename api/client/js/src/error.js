@@ -43,6 +43,9 @@ export class KissVDBError extends Error {
     this.request_id = request_id;
     /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
     this.sqlite_code = sqlite_code;
+    /** The results of the items that `upsertBatch` or `deleteBatch` completed before it failed.
+     *  @type {({id: string} & Outcome)[] | undefined} */
+    this.results = undefined;
   }
 }
 

@@ -1,9 +1,10 @@
 // Collections of vectors.
 
+import { writeBatch } from './batch.js';
 import { path } from './call.js';
 import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
 import { orUndefined } from './error.js';
-import { deleteMatching } from './filter.js';
+import { deleteMatching, findMatching } from './filter.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @typedef {import('./error.js').Outcome} Outcome */
@@ -12,15 +13,16 @@ import { deleteMatching } from './filter.js';
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /**
- * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
+ * @typedef {{id: string, score: number, meta: any, vector?: number[], vector_score?: number, text_score?: number}} Hit
+ *   `meta` is null without `include_meta`; `vector` needs `include_vector`. A search with `text` reports the score in
+ *   each ranking that has the hit, except on nodes of version 0.4.
  */
 
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all'}} Search as described in
- *   docs/VECTORS.md
+ *   language?: string, in?: Record<string, number>, prefix?: boolean, match?: 'any' | 'all', syntax?: 'plain',
+ *   text_weight?: number}} Search as described in docs/VECTORS.md
  */
 
 /** A collection of vectors, searched by similarity. */
@@ -39,10 +41,21 @@ export class Vectors {
     return this.db.call('POST', path`/v1/vector/${this.name}/${verb}`, { body: checkValues(body), reads });
   }
 
-  /** Creates the collection. If it exists, the error is `already_exists`.
-   *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
-  create(dim, metric = 'cosine') {
-    return this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+  /** Creates the collection. If it exists, the error is `already_exists`. With `exist_ok`, an existing collection is
+   *  accepted if it has the same dimension and metric.
+   *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean', options?: {exist_ok?: boolean}) => Promise<void>} */
+  async create(dim, metric = 'cosine', options = {}) {
+    const { exist_ok } = checkOptions(options, ['exist_ok']);
+    try {
+      return await this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+    } catch (/** @type {any} */ error) {
+      if (!exist_ok || error?.code !== 'already_exists') throw error;
+      const existing = await this.db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
+      if (existing.dim === dim && existing.metric === metric) return undefined;
+      error.message = `collection ${this.name} exists with dim ${existing.dim} and metric ${existing.metric}, `
+        + `not dim ${dim} and metric ${metric}`;
+      throw error;
+    }
   }
 
   /** Returns the collection's settings and statistics.
@@ -70,16 +83,18 @@ export class Vectors {
    *  @type {(id: string) => Promise<void>} */
   delete(id) { return this.#post('delete', { id }); }
 
-  /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
+  /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
+   *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
+   *  effect, and the KissVDBError has their `results`.
    *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
   async upsertBatch(items) {
     items.forEach(item => checkOptions(item, OPTIONS.point));
-    return (await this.#post('upsert_batch', { items })).results;
+    return writeBatch(this.db, path`/v1/vector/${this.name}/upsert_batch`, 'items', items);
   }
 
-  /** Deletes several vectors, each independently of the others.
+  /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
    *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
-  async deleteBatch(ids) { return (await this.#post('delete_batch', { ids })).results; }
+  async deleteBatch(ids) { return writeBatch(this.db, path`/v1/vector/${this.name}/delete_batch`, 'ids', ids); }
 
   /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
    *  @param {Filter} filter */
@@ -92,6 +107,33 @@ export class Vectors {
   /** Yields all vectors, in byte order of their ids.
    *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
   list() { return this.db.lines('GET', path`/v1/vector/${this.name}/list`); }
+
+  /**
+   * Yields up to `limit` points whose metadata matches, by default all, in byte order of their ids. Points are fetched
+   * in pages, so the result is not a snapshot.
+   * @type {(filter?: Filter, options?: {limit?: number, include_vector?: boolean})
+   *   => AsyncGenerator<{id: string, meta: any, vector?: number[]}, void>}
+   */
+  async *find(filter = {}, options = {}) {
+    const query = { ...checkOptions(options, ['limit', 'include_vector']), filter };
+    yield* findMatching(this.db, body => this.#findPage(body), 'points', query);
+  }
+
+  /** Returns the number of points whose metadata matches.
+   *  @type {(filter?: Filter) => Promise<number>} */
+  async count(filter = {}) { return (await this.#findPage({ filter, count: true, limit: 1 })).count; }
+
+  /** @type {(body: object) => Promise<any>} */
+  #findPage(body) {
+    return this.#post('find', body, true).catch(error => {
+      // A node of version 0.4 lacks the route, which callers would take for a missing collection.
+      if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
+        error.code = 'method_not_allowed';
+        error.message = 'the node cannot find or count vectors before an upgrade';
+      }
+      throw error;
+    });
+  }
 
   /** Returns the nearest vectors, best first.
    *  @type {(search: Search) => Promise<Hit[]>} */
@@ -109,5 +151,5 @@ export class Vectors {
 }
 
 refuseOptions(Vectors, {
-  add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0,
+  add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, count: 1, search: 1, drop: 0,
 });

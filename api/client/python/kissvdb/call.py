@@ -40,7 +40,7 @@ from .http import Response
 from .models import TTL, seconds
 from .nodes import Destination, Endpoint
 from .process import ForkSafe
-from .request import Kind, Request
+from .request import Kind, Request, as_text
 
 T = TypeVar("T")
 
@@ -143,6 +143,13 @@ class Options:
         """Raise an error if there is an idempotency key, because `what` takes several writes."""
         if self.key:
             raise new_error("invalid_argument", f"a key is for one write, not {what}")
+
+    def for_part(self, part: int) -> Options:
+        """Return the options for one request of a call that needs several.
+
+        Part 0 uses the caller's idempotency key, and later parts derive their keys from it.
+        """
+        return replace(self, key=f"{as_text(self.key)}/{part}") if self.key and part else self
 
 
 class Call:

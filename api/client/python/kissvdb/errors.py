@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Dict, Optional, Type
+from typing import Dict, List, Optional, Type
 
 
 class Error(Exception):
@@ -20,6 +20,8 @@ class Error(Exception):
         self.node = ""  #: id of the node that responded
         self.leader = ""  #: URL of the leader, if relevant and known
         self.request_id = ""  #: id of the request in the node's log
+        #: the results of the items that `upsert_many` or `delete_many` completed before it failed
+        self.results: List[Optional[Error]] = []
 
     def __str__(self) -> str:
         return f"{self.code}: {self.message}"

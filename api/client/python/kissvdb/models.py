@@ -83,6 +83,10 @@ class Hit:
     score: float
     meta: Any  #: None unless the search is `with_meta`
     vector: Optional[List[float]] = None  #: None unless the search is `with_vector`
+    #: The scores in the two rankings of a search with `text`. A score is None if its ranking lacks
+    #: the hit. Nodes of version 0.4 report neither.
+    vector_score: Optional[float] = field(default=None, compare=False)
+    text_score: Optional[float] = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -369,11 +373,12 @@ def read_documents(data: Dict[str, Any]) -> List[Document]:
 
 def read_point(data: Dict[str, Any]) -> Point:
     expires = from_unix_ms(data.get("expires_at_ms"))
-    return Point(data["id"], data["vector"], data["meta"], expires=expires)
+    return Point(data["id"], data.get("vector", []), data["meta"], expires=expires)
 
 
 def read_hits(data: Dict[str, Any]) -> List[Hit]:
-    return [Hit(hit["id"], hit["score"], hit["meta"], hit.get("vector")) for hit in data["hits"]]
+    optional = ("vector", "vector_score", "text_score")
+    return [Hit(h["id"], h["score"], h["meta"], *map(h.get, optional)) for h in data["hits"]]
 
 
 def read_collection(data: Dict[str, Any]) -> Collection:

@@ -204,6 +204,11 @@ class Transaction:
         """Write a vector."""
         self._add("vector.upsert", lambda r: None, collection=collection, **point(p))
 
+    def upsert_vectors(self, collection: str, points: Iterable[Point]) -> None:
+        """Write several vectors as one operation. A refused point fails the whole transaction."""
+        items = [point(p) for p in points]
+        self._add("vector.upsert_batch", lambda r: None, collection=collection, items=items)
+
     def update_vector(
         self,
         collection: str,

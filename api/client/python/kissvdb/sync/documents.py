@@ -4,14 +4,13 @@
 from __future__ import annotations
 
 import re
-import sys
-from typing import Any, Iterator, Callable, Dict, List, Literal, Mapping, Optional, Sequence
+from typing import Any, Iterator, Callable, List, Literal, Mapping, Optional, Sequence
 
 from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
-from ..errors import InvalidRequest
+from ..find import count_matching, find_pages
 from ..models import (
     TTL,
     Document,
@@ -144,19 +143,12 @@ class Documents(Caller):
         Documents are fetched in pages, so one whose position changes during the iteration may be
         yielded twice or skipped.
         """
-        query: Dict[str, Any] = omit_none(filter=filter, sort=sort, fields=fields)
-        left = sys.maxsize if limit is None else limit
-        if left < 0:
-            raise InvalidRequest("invalid_argument", "limit is negative")
-        while left > 0:
-            query["limit"] = min(left, self._options.page_size)
-            page = self._do(read_request(path("doc", self._name, "find"), encode(query)))
-            for document in page["documents"]:
+        at = path("doc", self._name, "find")
+        query = omit_none(filter=filter, sort=sort, fields=fields)
+        pages = find_pages(self._core, self._options, at, "documents", query, limit)
+        for page in self._each(pages):
+            for document in page:
                 yield read_document(document)
-            if not page.get("next"):
-                return
-            query["after"] = page["next"]
-            left -= len(page["documents"])
 
     def search(
         self,
@@ -166,6 +158,7 @@ class Documents(Caller):
         in_: Optional[Mapping[str, float]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
+        syntax: Optional[Literal["plain"]] = None,
         sort: Optional[Sort] = None,
         filter: Optional[Filter] = None,
         fields: Optional[Sequence[str]] = None,
@@ -180,13 +173,15 @@ class Documents(Caller):
         such as "english", enables stemming and stop words. `in_` maps the fields to search to their
         weights. With `prefix`, the last word may be unfinished, and with `match="all"` every word
         must match. `sort` is as for `find`, but "-$score" may be among fields. The values of the
-        fields in `facets` are counted over all matches.
+        fields in `facets` are counted over all matches. With `syntax="plain"`, quotes, minus signs
+        and stars have no meaning.
         """
         query = omit_none(
             text=text,
             language=language,
             prefix=prefix or None,
             match=match,
+            syntax=syntax,
             sort=sort,
             filter=filter,
             fields=fields,
@@ -201,9 +196,8 @@ class Documents(Caller):
 
     def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of documents that match a filter."""
-        query = encode(omit_none(filter=filter, count=True, limit=1))
-        response = self._do(read_request(path("doc", self._name, "find"), query))
-        return int(response["count"])
+        at = path("doc", self._name, "find")
+        return self._run(count_matching(self._core, self._options, at, filter))
 
     def update_matching(
         self,

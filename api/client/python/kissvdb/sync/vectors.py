@@ -3,13 +3,16 @@
 
 from __future__ import annotations
 
-from typing import Any, Iterator, Dict, Iterable, List, Literal, Mapping, Optional
+from dataclasses import replace
+from typing import Any, Iterator, Iterable, List, Literal, Mapping, Optional
 
+from ..batch import write_batch
 from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
-from ..errors import Error
+from ..errors import Conflict, Error
+from ..find import count_matching, find_pages
 from ..models import (
     TTL,
     Collection,
@@ -22,11 +25,10 @@ from ..models import (
     point,
     point_update,
     read_collection,
-    read_error,
     read_hits,
     read_point,
 )
-from ..request import path, read_request, write_request
+from ..request import as_text, path, read_request, write_request
 
 
 class Vectors(Caller):
@@ -39,13 +41,26 @@ class Vectors(Caller):
     def _write(self, verb: str, **body: Any) -> Any:
         return self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
-    def create(self, dim: int, metric: str = "cosine") -> None:
+    def create(self, dim: int, metric: str = "cosine", *, exist_ok: bool = False) -> None:
         """Create the collection, or raise Conflict if it exists.
 
-        The metric is cosine, dot or euclidean, whose score is the negative distance.
+        The metric is cosine, dot or euclidean, whose score is the negative distance. With
+        `exist_ok`, an existing collection is accepted if it has the same dimension and metric.
         """
         body = encode({"dim": dim, "metric": metric})
-        self._do(write_request("POST", path("vector", self._name), body))
+        try:
+            self._do(write_request("POST", path("vector", self._name), body))
+        except Conflict as error:
+            if not exist_ok:
+                raise
+            fresh = replace(self._options, consistency="linearizable")
+            existing = Vectors(self._core, fresh, self._name).describe()
+            if (existing.dim, existing.metric) != (dim, metric):
+                error.message = (
+                    f"collection {existing.name} exists with dim {existing.dim} and metric "
+                    f"{existing.metric}, not dim {dim} and metric {as_text(metric)}"
+                )
+                raise
 
     def describe(self) -> Collection:
         """Return the collection's settings and statistics, or raise NotFound."""
@@ -73,11 +88,14 @@ class Vectors(Caller):
         self._write("upsert", **point(Point(id, vector, meta, ttl)))
 
     def upsert_many(self, points: Iterable[Point]) -> List[Optional[Error]]:
-        """Upsert several vectors independently, and return the error of each, or None.
+        """Upsert any number of vectors independently, and return the error of each, or None.
 
-        By default, nodes accept up to 256 vectors and 16 MiB per request.
+        The points are sent in order, in as many requests as the nodes' limits require. If the call
+        raises an exception, the earlier requests stay in effect; an `Error` has their `results`.
+        Use `Transaction.upsert_vectors` to write all points or none.
         """
-        return _errors(self._write("upsert_batch", items=[point(p) for p in points]))
+        at, items = path("vector", self._name, "upsert_batch"), map(point, points)
+        return self._run(write_batch(self._core, self._options, at, "items", items))
 
     def update(
         self,
@@ -99,8 +117,9 @@ class Vectors(Caller):
         self._write("delete", id=id)
 
     def delete_many(self, ids: Iterable[str]) -> List[Optional[Error]]:
-        """Remove several vectors independently, and return the error of each, or None."""
-        return _errors(self._write("delete_batch", ids=list(ids)))
+        """Remove any number of vectors independently. The result is as for `upsert_many`."""
+        at = path("vector", self._name, "delete_batch")
+        return self._run(write_batch(self._core, self._options, at, "ids", ids))
 
     def delete_matching(self, filter: Filter) -> int:
         """Delete the vectors whose metadata matches a filter. See `Documents.delete_matching`."""
@@ -120,6 +139,30 @@ class Vectors(Caller):
         for data in self._lines(read_request(path("vector", self._name, "list"))):
             yield read_point(data)
 
+    def find(
+        self,
+        filter: Optional[Filter] = None,
+        *,
+        limit: Optional[int] = None,
+        with_vector: bool = False,
+    ) -> Iterator[Point]:
+        """Yield up to `limit` points whose metadata matches a filter, in byte order of their ids.
+
+        Their vectors are empty unless `with_vector` is set. Points are fetched in pages, so the
+        result is not a snapshot.
+        """
+        at = path("vector", self._name, "find")
+        query = omit_none(filter=filter, include_vector=with_vector or None)
+        pages = find_pages(self._core, self._options, at, "points", query, limit)
+        for page in self._each(pages):
+            for data in page:
+                yield read_point(data)
+
+    def count(self, filter: Optional[Filter] = None) -> int:
+        """Return the number of points whose metadata matches a filter."""
+        at = path("vector", self._name, "find")
+        return self._run(count_matching(self._core, self._options, at, filter))
+
     def search(
         self,
         vector: Iterable[float],
@@ -130,6 +173,8 @@ class Vectors(Caller):
         in_: Optional[Mapping[str, float]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
+        syntax: Optional[Literal["plain"]] = None,
+        text_weight: Optional[float] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
@@ -141,8 +186,9 @@ class Vectors(Caller):
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
-        `text` also searches the metadata for words, with `language`, `in_`, `prefix` and `match` as
-        in `Documents.search`. docs/VECTORS.md explains the options.
+        `text` also searches the metadata for words, with `language`, `in_`, `prefix`, `match` and
+        `syntax` as in `Documents.search`. `text_weight`, from 0 to 1, is the share of the text
+        ranking in the score. docs/VECTORS.md explains the options.
         """
         query = omit_none(
             vector_b64=encode_vector(vector),
@@ -151,6 +197,8 @@ class Vectors(Caller):
             language=language,
             prefix=prefix or None,
             match=match,
+            syntax=syntax,
+            text_weight=text_weight,
             filter=filter,
             include_meta=with_meta,
             include_vector=with_vector or None,
@@ -184,7 +232,3 @@ class Vectors(Caller):
         body = encode(omit_none(searches=searches, include_vector=with_vector or None))
         response = self._do(read_request(path("vector", self._name, "search_batch"), body))
         return [read_hits(result) for result in response["results"]]
-
-
-def _errors(response: Dict[str, Any]) -> List[Optional[Error]]:
-    return [read_error(result) for result in response["results"]]

@@ -1,0 +1,148 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+	"strings"
+)
+
+// A FindOption configures [Documents.Find] or [Vectors.Find].
+type FindOption func(query map[string]any)
+
+// SortBy sorts documents by the given fields, then by id. A leading minus sorts
+// a field in descending order. Documents that lack a field come last. "-$score", which
+// must be the only field, sorts by relevance to the filter's $text, best first.
+func SortBy(fields ...string) FindOption {
+	return func(query map[string]any) { query["sort"] = fields }
+}
+
+// Fields makes Find return only these fields of the documents.
+func Fields(fields ...string) FindOption {
+	return func(query map[string]any) { query["fields"] = fields }
+}
+
+// totalLimit marks the value of Limit in a query; a plain int there is the page size.
+type totalLimit int
+
+// Limit makes Find return at most n documents or points.
+func Limit(n int) FindOption {
+	return func(query map[string]any) { query["limit"] = totalLimit(n) }
+}
+
+// WithVectors makes [Vectors.Find] return the vector of each point.
+func WithVectors() FindOption {
+	return func(query map[string]any) { query["include_vector"] = true }
+}
+
+// Count returns the number of documents that match filter. A nil filter matches all.
+func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
+	return finder[Document](d.findPage).count(ctx, filter)
+}
+
+// Find iterates over the documents that match filter, in byte order of their ids unless
+// [SortBy] is given. A nil filter matches all. Documents are fetched in pages, so one
+// whose position changes during the iteration may be yielded twice or skipped.
+func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Document, error] {
+	return finder[Document](d.findPage).all(ctx, filter, d.client.core.cfg.PageSize, options)
+}
+
+func (d Documents) findPage(ctx context.Context, query map[string]any) ([]Document, pageInfo, error) {
+	var page struct {
+		pageInfo
+		Documents []documentWire
+	}
+	err := d.client.post(ctx, read, query, &page, "doc", d.name, "find")
+	docs := make([]Document, len(page.Documents))
+	for i := range docs {
+		docs[i] = page.Documents[i].document()
+	}
+	return docs, page.pageInfo, err
+}
+
+// Count returns the number of points whose metadata matches filter. A nil filter matches all.
+func (v Vectors) Count(ctx context.Context, filter Filter) (int, error) {
+	return finder[Point](v.findPage).count(ctx, filter)
+}
+
+// Find iterates over the points whose metadata matches filter, in byte order of their ids.
+// A nil filter matches all. It accepts the options [Limit] and [WithVectors]. Points are
+// fetched in pages, so the result is not a snapshot.
+func (v Vectors) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Point, error] {
+	return finder[Point](v.findPage).all(ctx, filter, v.client.core.cfg.PageSize, options)
+}
+
+func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, pageInfo, error) {
+	var page struct {
+		pageInfo
+		Points []Point
+	}
+	err := v.client.post(ctx, read, query, &page, "vector", v.name, "find")
+	// A node of version 0.4 answers not_found, which callers would take for a missing collection.
+	if refused, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(refused.Message, "no such route") {
+		refused.Code, refused.Message = ErrMethodNotAllowed, "the node cannot find or count vectors before an upgrade"
+	}
+	return page.Points, page.pageInfo, err
+}
+
+// pageInfo holds the members that pages of documents and of points have in common.
+type pageInfo struct {
+	Next  string
+	Count int
+}
+
+// A finder fetches one page of the items that match a query.
+type finder[T any] func(ctx context.Context, query map[string]any) ([]T, pageInfo, error)
+
+func newFindQuery(filter Filter, limit int) map[string]any {
+	query := map[string]any{"limit": limit}
+	if filter != nil {
+		query["filter"] = filter
+	}
+	return query
+}
+
+func (f finder[T]) count(ctx context.Context, filter Filter) (int, error) {
+	query := newFindQuery(filter, 1)
+	query["count"] = true
+	_, page, err := f(ctx, query)
+	return page.Count, err
+}
+
+// all iterates over the items of all pages.
+func (f finder[T]) all(ctx context.Context, filter Filter, pageSize int, options []FindOption) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var zero T
+		query := newFindQuery(filter, pageSize)
+		for _, option := range options {
+			option(query)
+		}
+		left, limited := query["limit"].(totalLimit)
+		if !limited {
+			left = math.MaxInt
+		} else if left < 0 {
+			yield(zero, newError(ErrInvalidArgument, "Limit is negative"))
+		}
+		for left > 0 {
+			if limited {
+				query["limit"] = min(int(left), pageSize)
+			}
+			items, page, err := f(ctx, query)
+			if err != nil {
+				yield(zero, err)
+				return
+			}
+			for _, item := range items {
+				if !yield(item, nil) {
+					return
+				}
+			}
+			if page.Next == "" {
+				return
+			}
+			query["after"] = page.Next
+			left -= totalLimit(len(items))
+		}
+	}
+}

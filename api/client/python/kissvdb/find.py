@@ -1,0 +1,46 @@
+"""The pages of a find, for documents and vectors."""
+
+from __future__ import annotations
+
+import json
+import sys
+from typing import Any, AsyncGenerator, Dict, Optional
+
+from .call import Call, Options
+from .core import Core
+from .errors import Error, InvalidRequest, NotFound
+from .models import Filter, encode, omit_none
+from .request import read_request
+
+
+async def find_pages(
+    core: Core, options: Options, at: str, member: str, query: Dict[str, Any], limit: Optional[int]
+) -> AsyncGenerator[Any, None]:
+    """Yield the list in `member` of each page, with up to `limit` items in total."""
+    left = sys.maxsize if limit is None else limit
+    if left < 0:
+        raise InvalidRequest("invalid_argument", "limit is negative")
+    while left > 0:
+        page = await _fetch(core, options, at, {**query, "limit": min(left, options.page_size)})
+        yield page[member]
+        if not page.get("next"):
+            return
+        query = {**query, "after": page["next"]}
+        left -= len(page[member])
+
+
+async def count_matching(core: Core, options: Options, at: str, filter: Optional[Filter]) -> int:
+    """Return the number of items that match a filter."""
+    page = await _fetch(core, options, at, omit_none(filter=filter, count=True, limit=1))
+    return int(page["count"])
+
+
+async def _fetch(core: Core, options: Options, at: str, query: Dict[str, Any]) -> Any:
+    try:
+        return json.loads(await Call(core, options, read_request(at, encode(query))).read())
+    except NotFound as error:
+        # A node of version 0.4 lacks the route, which callers would take for a missing collection.
+        if at.startswith("/v1/vector/") and error.message.startswith("no such route"):
+            message = "the node cannot find or count vectors before an upgrade"
+            raise Error("method_not_allowed", message) from error
+        raise

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+)
+
+// A Search is a nearest-neighbor query. Vector and K are required.
+type Search struct {
+	Vector     []float32
+	Text       string // also search the metadata for these words, and combine both rankings
+	K          int    // maximum number of hits
+	Filter     Filter // on the metadata; nil = all
+	WithMeta   bool   // return the metadata of hits
+	Exact      bool   // scan all vectors instead of using the graph index
+	Ef         int    // size of the candidate list in the graph index; 0 = chosen by the node
+	GroupBy    string // return at most GroupLimit hits with the same value of this metadata field
+	GroupLimit int    // 0 = 1
+
+	MinScore *float64 // omit hits with a lower score, unless Text matches them; nil = no minimum
+
+	WithVector bool               // return the vectors of hits
+	Language   string             // of Text, as in a [TextSearch]
+	In         map[string]float64 // the metadata fields in which Text is searched, with their weights; nil = all
+	Prefix     bool               // the last word of Text may be unfinished
+	Match      Match              // of Text; empty = MatchAny
+	Syntax     Syntax             // of Text
+
+	// TextWeight is the share of the text ranking in the score, from 0 to 1. If it is nil,
+	// both rankings count equally.
+	TextWeight *float64
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s Search) MarshalJSON() ([]byte, error) {
+	return encode(struct {
+		Vector     *string            `json:"vector_b64,omitempty"`
+		K          int                `json:"k"`
+		Filter     Filter             `json:"filters,omitempty"`
+		WithMeta   bool               `json:"include_meta,omitempty"`
+		Exact      bool               `json:"exact,omitempty"`
+		Ef         int                `json:"ef,omitempty"`
+		GroupBy    string             `json:"group_by,omitempty"`
+		GroupLimit int                `json:"group_limit,omitempty"`
+		MinScore   *float64           `json:"min_score,omitempty"`
+		Text       string             `json:"text,omitempty"`
+		WithVector bool               `json:"include_vector,omitempty"`
+		Language   string             `json:"language,omitempty"`
+		In         map[string]float64 `json:"in,omitzero"`
+		Prefix     bool               `json:"prefix,omitempty"`
+		Match      Match              `json:"match,omitempty"`
+		Syntax     Syntax             `json:"syntax,omitempty"`
+		TextWeight *float64           `json:"text_weight,omitempty"`
+	}{
+		encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text,
+		s.WithVector, s.Language, s.In, s.Prefix, s.Match, s.Syntax, s.TextWeight,
+	})
+}
+
+// A Hit is one result of a search.
+type Hit struct {
+	ID     string          `json:"id"`
+	Score  float64         `json:"score"`
+	Meta   json.RawMessage `json:"meta"`            // null unless WithMeta
+	Vector []float32       `json:"vector,omitzero"` // nil unless WithVector
+
+	// VectorScore and TextScore are the scores in the two rankings of a search with Text.
+	// A score is nil if its ranking lacks the hit. Nodes of version 0.4 report neither.
+	VectorScore *float64 `json:"vector_score,omitzero"`
+	TextScore   *float64 `json:"text_score,omitzero"`
+}
+
+// Search returns up to s.K nearest vectors, best first. It returns fewer only if fewer
+// match.
+func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
+	var out struct{ Hits []Hit }
+	err := v.client.post(ctx, read, s, &out, "vector", v.name, "search")
+	return out.Hits, err
+}
+
+// SearchBatch runs several searches on the same snapshot and returns the hits of each. By
+// default, nodes accept up to 256 searches per request.
+func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
+	body := map[string]any{"searches": searches}
+	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
+		// Nodes of version 0.2 ignore these options within a batch, but refuse this member.
+		body["include_vector"] = false
+	}
+	var out struct{ Results []struct{ Hits []Hit } }
+	if err := v.client.post(ctx, read, body, &out, "vector", v.name, "search_batch"); err != nil {
+		return nil, err
+	}
+	found := make([][]Hit, len(out.Results))
+	for i := range found {
+		found[i] = out.Results[i].Hits
+	}
+	return found, nil
+}
