@@ -76,6 +76,7 @@ type vectorCommands struct {
 	Get    clientCommand[commands.GetVector]     `cmd:"" help:"Print a vector."`
 	Patch  clientCommand[commands.PatchVector]   `cmd:"" help:"Change some fields of the metadata of a vector."`
 	Del    clientCommand[commands.DeleteVectors] `cmd:"" help:"Delete vectors, or a collection of them."`
+	Find   clientCommand[commands.FindVectors]   `cmd:"" help:"List or count the vectors that match a filter."`
 	Search clientCommand[commands.SearchVectors] `cmd:"" help:"Find the most similar vectors."`
 	List   clientCommand[commands.ListVectors]   `cmd:"" help:"List the collections of vectors."`
 }

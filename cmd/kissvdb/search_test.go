@@ -23,6 +23,7 @@ func TestSearchDocuments(t *testing.T) {
 		{args: []string{"old, lamp", "--in", "about"}, stdout: "desk\tS\tabout\t…room for an [old] [lamp].\n"},
 		{args: []string{"lamp", "--in", "name=0.1,about^50"}, stdout: desk + lamp},
 		{args: []string{"-hot", "lamp"}, stdout: desk},
+		{args: []string{"-hot", "--syntax", "plain"}, stdout: "lamp\tS\tabout\tGets [hot]\n"},
 		{args: []string{"-old lamp"}, stdout: lamp},
 		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  TITLE      FIELD  TEXT\nlamp  S  Desk lamp  name   Desk [lamp]\n1 of 1 match\n"},
 		{args: []string{"--", "-hot", "lamp"}, stdout: desk},
@@ -69,6 +70,17 @@ func TestSearchVectors(t *testing.T) {
 		{args: []string{"search", "map", "[0,0]", "-k1", "--include-vector"}, stdout: "near\t-5.000000\t{\"note\":\"river\"}\t[3,4]\n"},
 		{args: []string{"search", "map", "[0,0]", "-k1", "--text", "rivering", "--language", "english", "--in", "name"}, stdout: "far\t0.032522\t{\"name\":\"river\"}\n"},
 		{args: []string{"search", "map", "[0,0]", "--in", "name"}, code: exitUsage, stderr: "kissvdb: --language, --in: need --text"},
+		{args: []string{"search", "map", "[0,0]", "--text-weight", "0"}, code: exitUsage, stderr: "kissvdb: --syntax, --text-weight: need --text"},
+		{args: []string{"search", "map", "[0,0]", "--text", "river", "--text-weight", "NaN"}, code: exitUsage, stderr: "kissvdb: --text-weight: "},
+		{args: []string{"search", "map", "[0,0]", "-k1", "--text", "-river", "--syntax", "plain", "--in", "name"}, stdout: "far\t0.032522\t{\"name\":\"river\"}\n"},
+		{args: []string{"search", "map", "[0,0]", "-k1", "--text", "river", "--in", "name", "--text-weight", "0", "-otable"},
+			stdout: "ID    SCORE     VECTOR_SCORE  TEXT_SCORE  META\nnear  0.032787  -5.000000                 {\"note\":\"river\"}\n"},
+		{args: []string{"create", "map", "--dim", "2", "--metric", "euclidean", "--exist-ok"}, stdout: "map: ready\n"},
+		{args: []string{"create", "map", "--dim", "2", "--exist-ok"}, code: exitConflict, stderr: "kissvdb: already_exists: collection map exists with dim 2 and metric euclidean"},
+		{args: []string{"find", "map", "--count"}, stdout: "2\n"},
+		{args: []string{"find", "map", "--limit", "1", "--include-vector"}, stdout: "far\t{\"name\":\"river\"}\t[6,8]\n"},
+		{args: []string{"find", "map", `{"note":"river"}`, "-ojsonl"}, stdout: `{"id":"near","meta":{"note":"river"}}` + "\n"},
+		{args: []string{"find", "none"}, code: exitNotFound, stderr: "kissvdb: not_found: "},
 	} {
 		c.args = append([]string{"vector"}, c.args...)
 		c.check(t, port)

@@ -21,6 +21,7 @@ type Ranking struct {
 	In       []string `placeholder:"FIELD[=WEIGHT]" help:"Fields to search, such as title=3,body. Without it, all."`
 	Prefix   bool     `help:"The last word may be unfinished."`
 	Match    string   `placeholder:"any|all" help:"Which of the words must match. Without it, any."`
+	Syntax   string   `placeholder:"plain" help:"With plain, quotes, minus signs and stars in the text have no meaning."`
 }
 
 // weighted matches a field with a weight, also as other search engines write it: title^3, title:3.
@@ -76,7 +77,7 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	search := client.TextSearch{
 		Text: string(text), Language: c.Language, Prefix: c.Prefix, Match: client.Match(c.Match),
-		Sort: c.Sort, Fields: c.Fields, Facets: c.Facets,
+		Syntax: client.Syntax(c.Syntax), Sort: c.Sort, Fields: c.Fields, Facets: c.Facets,
 		Limit: int(c.Limit), Offset: int(c.Offset), Highlight: true,
 	}
 	if search.In, err = c.weights(); err != nil {
@@ -198,6 +199,7 @@ type SearchVectors struct {
 	Filter     string `placeholder:"JSON" help:"Only search vectors whose metadata matches."`
 	Text       string `placeholder:"WORDS" help:"Also search the metadata for these words, and combine both rankings."`
 	Ranking
+	TextWeight    *float64 `placeholder:"WEIGHT" help:"Share of the text ranking in the score, from 0 to 1. Without it, 0.5."`
 	MinScore      *float64 `placeholder:"SCORE" help:"Leave out what is less similar."`
 	Exact         bool     `help:"Compare all vectors, which is slower, instead of using the index."`
 	IncludeVector bool     `help:"Also print the numbers of each vector."`
@@ -216,26 +218,21 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	vectors := s.Vectors(c.Collection)
 	search := client.Search{
 		Text: c.Text, Language: c.Language, Prefix: c.Prefix, Match: client.Match(c.Match),
+		Syntax: client.Syntax(c.Syntax), TextWeight: c.TextWeight,
 		K: int(c.K), Exact: c.Exact, MinScore: c.MinScore,
 		WithMeta: true, WithVector: c.IncludeVector,
 	}
-	switch {
-	case (c.Vector == "") == (c.Like == ""):
-		return &ArgumentError{"<vector>, --like", "give one of them"}
-	case c.Text == "" && (c.Language != "" || c.In != nil):
-		return &ArgumentError{"--language, --in", "need --text"}
-	case c.Text == "" && (c.Prefix || c.Match != ""):
-		return &ArgumentError{"--prefix, --match", "need --text"}
-	case c.Like != "":
+	if err := c.checkFlags(); err != nil {
+		return err
+	}
+	if c.Like != "" {
 		like, err := vectors.Get(ctx, c.Like)
 		if err != nil {
 			return err
 		}
 		search.Vector = like.Vector
-	default:
-		if err := s.vector("<vector>", c.Vector, &search.Vector); err != nil {
-			return err
-		}
+	} else if err := s.vector("<vector>", c.Vector, &search.Vector); err != nil {
+		return err
 	}
 	var err error
 	if search.In, err = c.weights(); err != nil {
@@ -248,17 +245,62 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	columns := []string{"ID", "SCORE", "META"}
+	return c.print(s.Out, hits)
+}
+
+func (c *SearchVectors) checkFlags() error {
+	validWeight := c.TextWeight == nil || *c.TextWeight >= 0 && *c.TextWeight <= 1
+	switch {
+	case (c.Vector == "") == (c.Like == ""):
+		return &ArgumentError{"<vector>, --like", "give one of them"}
+	case !validWeight:
+		return &ArgumentError{"--text-weight", "must be from 0 to 1"}
+	case c.Text != "":
+		return nil
+	case c.Language != "" || c.In != nil:
+		return &ArgumentError{"--language, --in", "need --text"}
+	case c.Prefix || c.Match != "":
+		return &ArgumentError{"--prefix, --match", "need --text"}
+	case c.Syntax != "" || c.TextWeight != nil:
+		return &ArgumentError{"--syntax, --text-weight", "need --text"}
+	}
+	return nil
+}
+
+// print prints a row for each hit. Only a table has columns for the scores of the two rankings,
+// because programs count the columns of the other formats.
+func (c *SearchVectors) print(out *results.Printer, hits []client.Hit) error {
+	columns := []string{"ID", "SCORE"}
+	bothScores := c.Text != "" && out.Tabular()
+	if bothScores {
+		columns = append(columns, "VECTOR_SCORE", "TEXT_SCORE")
+	}
+	columns = append(columns, "META")
 	if c.IncludeVector {
 		columns = append(columns, "VECTOR")
 	}
-	rows := s.Out.Rows(columns...)
+	rows := out.Rows(columns...)
 	for _, hit := range hits {
-		vector, _ := json.Marshal(hit.Vector) // it was JSON
-		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 6, 64), formatMeta(hit.Meta), string(vector)}
+		cells := []string{hit.ID, formatScore(&hit.Score)}
+		if bothScores {
+			cells = append(cells, formatScore(hit.VectorScore), formatScore(hit.TextScore))
+		}
+		cells = append(cells, formatMeta(hit.Meta), formatVector(hit.Vector))
 		if err := rows.Add(hit, cells[:len(columns)]...); err != nil {
 			return err
 		}
 	}
 	return rows.Close()
+}
+
+func formatScore(score *float64) string {
+	if score == nil {
+		return ""
+	}
+	return strconv.FormatFloat(*score, 'f', 6, 64)
+}
+
+func formatVector(vector []float32) string {
+	text, _ := json.Marshal(vector) // The numbers were decoded from JSON, so they are finite.
+	return string(text)
 }

@@ -15,6 +15,7 @@ type CreateVectors struct {
 	Collection string `arg:"" help:"Name of the collection."`
 	Dim        int64  `required:"" min:"1" max:"65536" placeholder:"N" help:"How many numbers each vector has."`
 	Metric     string `enum:"cosine,dot,euclidean" default:"cosine" help:"How vectors are compared: cosine, dot or euclidean."`
+	ExistOK    bool   `name:"exist-ok" help:"Succeed if the collection exists with the same dimension and metric."`
 }
 
 // Help returns the long text of --help.
@@ -22,11 +23,16 @@ func (*CreateVectors) Help() string { return "Example:\n\n  kissvdb vector creat
 
 // Run creates the collection.
 func (c *CreateVectors) Run(ctx context.Context, s *Session) error {
-	if err := s.Vectors(c.Collection).Create(ctx, int(c.Dim), client.Metric(c.Metric)); err != nil {
+	vectors := s.Vectors(c.Collection)
+	create, state := vectors.Create, "created"
+	if c.ExistOK {
+		create, state = vectors.Ensure, "ready"
+	}
+	if err := create(ctx, int(c.Dim), client.Metric(c.Metric)); err != nil {
 		return err
 	}
 	created := map[string]any{"collection": c.Collection, "dim": c.Dim, "metric": c.Metric}
-	return s.Out.Note(created, "%s: created", c.Collection)
+	return s.Out.Note(created, "%s: %s", c.Collection, state)
 }
 
 // ListVectors prints the collections of vectors.
@@ -159,16 +165,74 @@ func (c *GetVector) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	object, err := json.Marshal(struct {
-		ID      string    `json:"id"`
-		Vector  []float32 `json:"vector"`
-		Meta    any       `json:"meta"`
-		Expires *int64    `json:"expires_at_ms,omitempty"`
-	}{point.ID, point.Vector, point.Meta, millis(point.Expires)})
+	object, err := json.Marshal(pointJSON(point))
 	if err != nil {
 		return err
 	}
 	return s.Out.Value(json.RawMessage(object), object)
+}
+
+// pointJSON returns the JSON output for a point, in the form of the API.
+func pointJSON(point client.Point) any {
+	return struct {
+		ID      string    `json:"id"`
+		Vector  []float32 `json:"vector,omitzero"`
+		Meta    any       `json:"meta"`
+		Expires *int64    `json:"expires_at_ms,omitempty"`
+	}{point.ID, point.Vector, point.Meta, millis(point.Expires)}
+}
+
+// FindVectors prints the vectors whose metadata matches a filter.
+type FindVectors struct {
+	Collection    string `arg:"" help:"Name of the collection."`
+	Filter        string `arg:"" optional:"" help:"What the metadata must be, in JSON. Without it, all vectors match."`
+	Limit         int64  `min:"0" max:"1000000000" default:"0" help:"How many vectors to print; 0 = all."`
+	Count         bool   `help:"Only print how many match."`
+	IncludeVector bool   `help:"Also print the numbers of each vector."`
+	Reading
+}
+
+// Help returns the long text of --help.
+func (*FindVectors) Help() string {
+	return "The vectors are printed in the order of their ids. Examples:\n\n" +
+		`  kissvdb vector find books '{"lang":"es"}' --limit 10` + "\n" +
+		`  kissvdb vector find books '{"year":{"$lt":1970}}' --count`
+}
+
+// Run finds the vectors.
+func (c *FindVectors) Run(ctx context.Context, s *Session) error {
+	filter, err := s.filter("<filter>", c.Filter)
+	if err != nil {
+		return err
+	}
+	vectors := s.Vectors(c.Collection)
+	if c.Count {
+		count, err := vectors.Count(ctx, filter)
+		if err != nil {
+			return err
+		}
+		return s.Out.Note(map[string]int{"count": count}, "%d", count)
+	}
+	var options []client.FindOption
+	if c.Limit > 0 {
+		options = append(options, client.Limit(int(c.Limit)))
+	}
+	columns := []string{"ID", "META"}
+	if c.IncludeVector {
+		columns, options = append(columns, "VECTOR"), append(options, client.WithVectors())
+	}
+	rows := s.Out.Rows(columns...)
+	for point, err := range vectors.Find(ctx, filter, options...) {
+		if err != nil {
+			return err
+		}
+		meta, _ := point.Meta.(json.RawMessage)
+		cells := []string{point.ID, formatMeta(meta), formatVector(point.Vector)}
+		if err := rows.Add(pointJSON(point), cells[:len(columns)]...); err != nil {
+			return err
+		}
+	}
+	return rows.Close()
 }
 
 // DeleteVectors deletes one or more vectors.
