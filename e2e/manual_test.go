@@ -140,9 +140,15 @@ func portOf(address string) string {
 	return port
 }
 
+// exampleScript matches a link to a program that the reader copies into the working directory.
+var exampleScript = regexp.MustCompile(`\]\(examples/(\w+\.py)\)`)
+
 // follow runs the examples of a page.
 func (w *walkthrough) follow(page string) {
 	w.t.Helper()
+	for _, script := range exampleScript.FindAllStringSubmatch(page, -1) {
+		w.save(script[1], w.addresses.Replace(readPage(w.t, "docs/examples/"+script[1])))
+	}
 	var interpreter, program, output string
 	for _, block := range manualBlock.FindAllStringSubmatch(page, -1) {
 		switch language, code, want := block[1], block[2], block[3]; language {
