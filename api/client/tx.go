@@ -160,11 +160,16 @@ func (tx *Tx) UpsertVector(collection string, p Point) {
 	}, nil)
 }
 
-// UpsertVectors writes several vectors as one operation. If a point is refused, the whole
-// transaction is refused.
+// UpsertVectors writes up to 10,000 vectors as one operation. If a point is refused, the
+// whole transaction is refused.
 func (tx *Tx) UpsertVectors(collection string, points []Point) {
-	items := append([]Point{}, points...) // A nil slice would be encoded as null.
-	tx.add(map[string]any{"op": "vector.upsert_batch", "collection": collection, "items": items}, nil)
+	if len(points) == 0 {
+		// Nodes refuse an empty batch. No id is empty, so this operation has no effect, and
+		// later operations keep their indexes.
+		tx.DeleteVectors(collection, Filter{"$id": ""})
+		return
+	}
+	tx.add(map[string]any{"op": "vector.upsert_batch", "collection": collection, "items": slices.Clone(points)}, nil)
 }
 
 // UpdateVector changes the vector or the metadata of a point, as [Vectors.Update] does.

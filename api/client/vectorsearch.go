@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"slices"
 )
 
@@ -88,7 +89,7 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 		body["include_vector"] = false
 	}
 	var out struct{ Results []struct{ Hits []Hit } }
-	if err := v.client.post(ctx, read, body, &out, "vector", v.name, "search_batch"); err != nil {
+	if err := v.sendSearches(ctx, body, &out); err != nil {
 		return nil, err
 	}
 	found := make([][]Hit, len(out.Results))
@@ -96,4 +97,24 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 		found[i] = out.Results[i].Hits
 	}
 	return found, nil
+}
+
+// sendSearches sends a batch of searches. Within a batch, an older node ignores the options
+// that it does not know, so its hits would answer a different search.
+func (v Vectors) sendSearches(ctx context.Context, body, into any) (err error) {
+	r := &request{kind: read, method: http.MethodPost}
+	if r.path, err = path("vector", v.name, "search_batch"); err != nil {
+		return err
+	}
+	if r.body, err = encode(body); err != nil {
+		return err
+	}
+	res, err := v.client.send(ctx, r)
+	if err != nil {
+		return err
+	}
+	if ignored := res.header.Get("Kiss-Ignored"); ignored != "" {
+		return newError(ErrInvalidArgument, "the node does not support %s before an upgrade", ignored)
+	}
+	return res.decode(r, into)
 }

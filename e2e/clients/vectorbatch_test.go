@@ -64,20 +64,24 @@ func TestPartialVectorBatch(t *testing.T) {
 	}
 }
 
-// TestFindVectorsOnOldNode checks that no client reports a missing route as a missing collection.
-func TestFindVectorsOnOldNode(t *testing.T) {
+// TestVectorsOnOldNode checks that no client reports a missing route as a missing collection, or
+// returns the hits of a search whose options were ignored.
+func TestVectorsOnOldNode(t *testing.T) {
 	t.Parallel()
 	nodes := startGateways(t, 1)
-	hideFind := func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+	oldNode := func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
 		r.URL.Path = strings.Replace(r.URL.Path, "/find", "/unknown", 1)
+		w.Header().Set("Kiss-Ignored", "syntax")
 		gateway.ServeHTTP(w, r)
 	}
 	for _, d := range drivers {
 		t.Run(d.name, func(t *testing.T) {
-			nodes.locked(func() { nodes.intercept = hideFind })
+			nodes.locked(func() { nodes.intercept = oldNode })
 			s := &suite{t: t, nodes: nodes}
 			s.start(d)
 			s.run(t, []step{
+				{Call: "vector.create", Args: map[string]any{"collection": "v", "dim": 1, "metric": "dot", "exist_ok": true}},
+				{Call: "vector.search_batch", Args: map[string]any{"collection": "v", "vector": []int{1}, "k": 1, "text": "a", "syntax": "plain"}, Error: "any"},
 				{Call: "vector.find", Args: map[string]any{"collection": "v"}, Error: "method_not_allowed"},
 				{Call: "vector.count", Args: map[string]any{"collection": "v"}, Error: "method_not_allowed"},
 			})

@@ -885,6 +885,10 @@ export type Call = {
      */
     onOffset?: ((offset: number) => void) | undefined;
     /**
+     * receives the names of the members that the node has ignored
+     */
+    onIgnored?: ((names: string) => void) | undefined;
+    /**
      * the caller has a fallback, so `overloaded` is final
      */
     tentative?: boolean | undefined;

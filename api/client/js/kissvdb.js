@@ -973,6 +973,7 @@ const INCONCLUSIVE = [
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
+ * @property {(names: string) => void} [onIgnored] receives the names of the members that the node has ignored
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
@@ -1042,6 +1043,7 @@ class Caller {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
+      call.onIgnored?.(response.headers.get('Kiss-Ignored') ?? '');
       return parse(await response.text());
     });
   }
@@ -3182,7 +3184,12 @@ export class Vectors {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
     // Nodes of version 0.2 ignore these options within a batch, but refuse `include_vector` beside it.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);
-    const { results } = await this.#post('search_batch', { searches, ...(guarded && { include_vector: false }) }, true);
+    const body = { searches, ...(guarded && { include_vector: false }) };
+    // Later nodes name the options that they ignore. Their hits would answer a different search.
+    let ignored = '';
+    const call = { body, reads: true, onIgnored: (/** @type {string} */ names) => { ignored = names; } };
+    const { results } = await this.db.call('POST', path`/v1/vector/${this.name}/search_batch`, call);
+    if (ignored) throw invalid(`the node does not support ${ignored} before an upgrade`);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
   }
 }
@@ -3511,9 +3518,15 @@ export class KissVDB {
     operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    // Nodes refuse an empty batch. No id is empty, so its substitute has no effect, and the indexes stay the same.
+    const empty = operations.flatMap(({ items }, i) => (items?.length === 0 ? [i] : []));
+    for (const i of empty) {
+      body.operations[i] = { op: 'vector.delete_matching', collection: operations[i].collection, filter: { $id: '' } };
+    }
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
     const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
     const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
+    for (const i of empty) results[i] = { results: [] };
     // Nodes of version 0.2 return objects here, and no `columns`.
     return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
       exact[i] && result.columns ? decodeRows(result) : result

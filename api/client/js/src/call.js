@@ -72,6 +72,7 @@ const INCONCLUSIVE = [
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
+ * @property {(names: string) => void} [onIgnored] receives the names of the members that the node has ignored
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
@@ -141,6 +142,7 @@ export class Caller {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
     return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
+      call.onIgnored?.(response.headers.get('Kiss-Ignored') ?? '');
       return parse(await response.text());
     });
   }

@@ -282,9 +282,15 @@ export class KissVDB {
     operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    // Nodes refuse an empty batch. No id is empty, so its substitute has no effect, and the indexes stay the same.
+    const empty = operations.flatMap(({ items }, i) => (items?.length === 0 ? [i] : []));
+    for (const i of empty) {
+      body.operations[i] = { op: 'vector.delete_matching', collection: operations[i].collection, filter: { $id: '' } };
+    }
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
     const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
     const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
+    for (const i of empty) results[i] = { results: [] };
     // Nodes of version 0.2 return objects here, and no `columns`.
     return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
       exact[i] && result.columns ? decodeRows(result) : result

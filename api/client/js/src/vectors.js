@@ -3,7 +3,7 @@
 import { writeBatch } from './batch.js';
 import { path } from './call.js';
 import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
-import { orUndefined } from './error.js';
+import { invalid, orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
@@ -145,7 +145,12 @@ export class Vectors {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
     // Nodes of version 0.2 ignore these options within a batch, but refuse `include_vector` beside it.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);
-    const { results } = await this.#post('search_batch', { searches, ...(guarded && { include_vector: false }) }, true);
+    const body = { searches, ...(guarded && { include_vector: false }) };
+    // Later nodes name the options that they ignore. Their hits would answer a different search.
+    let ignored = '';
+    const call = { body, reads: true, onIgnored: (/** @type {string} */ names) => { ignored = names; } };
+    const { results } = await this.db.call('POST', path`/v1/vector/${this.name}/search_batch`, call);
+    if (ignored) throw invalid(`the node does not support ${ignored} before an upgrade`);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
   }
 }

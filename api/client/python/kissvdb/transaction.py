@@ -205,8 +205,13 @@ class Transaction:
         self._add("vector.upsert", lambda r: None, collection=collection, **point(p))
 
     def upsert_vectors(self, collection: str, points: Iterable[Point]) -> None:
-        """Write several vectors as one operation. A refused point fails the whole transaction."""
+        """Write up to 10,000 vectors as one operation. A refused point fails the transaction."""
         items = [point(p) for p in points]
+        if not items:
+            # Nodes refuse an empty batch. No id is empty, so this operation has no effect, and
+            # later operations keep their indexes.
+            self.delete_vectors(collection, {"$id": ""})
+            return
         self._add("vector.upsert_batch", lambda r: None, collection=collection, items=items)
 
     def update_vector(
