@@ -74,6 +74,9 @@ func (v Vectors) Find(ctx context.Context, filter Filter, options ...FindOption)
 }
 
 func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, pageInfo, error) {
+	if filter, _ := query["filter"].(Filter); len(filter) == 0 {
+		delete(query, "filter") // An empty filter would skip the points without metadata.
+	}
 	var page struct {
 		pageInfo
 		Points []Point

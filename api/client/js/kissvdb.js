@@ -3162,9 +3162,11 @@ export class Vectors {
    *  @type {(filter?: Filter) => Promise<number>} */
   async count(filter = {}) { return (await this.#findPage({ filter, count: true, limit: 1 })).count; }
 
-  /** @type {(body: object) => Promise<any>} */
+  /** @type {(body: {filter?: Filter, count?: boolean, limit?: number}) => Promise<any>} */
   #findPage(body) {
-    return this.#post('find', body, true).catch(error => {
+    // An empty filter would skip the points without metadata.
+    const filter = stringify(checkValues(body).filter) === '{}' ? undefined : body.filter;
+    return this.#post('find', { ...body, filter }, true).catch(error => {
       // A node of version 0.4 lacks the route, which callers would take for a missing collection.
       if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
         error.code = 'method_not_allowed';

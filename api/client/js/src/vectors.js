@@ -5,6 +5,7 @@ import { path } from './call.js';
 import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
 import { invalid, orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
+import { stringify } from './json.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @typedef {import('./error.js').Outcome} Outcome */
@@ -123,9 +124,11 @@ export class Vectors {
    *  @type {(filter?: Filter) => Promise<number>} */
   async count(filter = {}) { return (await this.#findPage({ filter, count: true, limit: 1 })).count; }
 
-  /** @type {(body: object) => Promise<any>} */
+  /** @type {(body: {filter?: Filter, count?: boolean, limit?: number}) => Promise<any>} */
   #findPage(body) {
-    return this.#post('find', body, true).catch(error => {
+    // An empty filter would skip the points without metadata.
+    const filter = stringify(checkValues(body).filter) === '{}' ? undefined : body.filter;
+    return this.#post('find', { ...body, filter }, true).catch(error => {
       // A node of version 0.4 lacks the route, which callers would take for a missing collection.
       if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
         error.code = 'method_not_allowed';

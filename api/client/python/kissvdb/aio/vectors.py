@@ -151,7 +151,7 @@ class AsyncVectors(AsyncCaller):
         result is not a snapshot.
         """
         at = path("vector", self._name, "find")
-        query = omit_none(filter=filter, include_vector=with_vector or None)
+        query = omit_none(filter=_unless_empty(filter), include_vector=with_vector or None)
         pages = find_pages(self._core, self._options, at, "points", query, limit)
         async for page in self._each(pages):
             for data in page:
@@ -160,7 +160,7 @@ class AsyncVectors(AsyncCaller):
     async def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of points whose metadata matches a filter."""
         at = path("vector", self._name, "find")
-        return await self._run(count_matching(self._core, self._options, at, filter))
+        return await self._run(count_matching(self._core, self._options, at, _unless_empty(filter)))
 
     async def search(
         self,
@@ -231,3 +231,8 @@ class AsyncVectors(AsyncCaller):
         body = encode(omit_none(searches=searches, include_vector=with_vector or None))
         response = await self._do(read_request(path("vector", self._name, "search_batch"), body))
         return [read_hits(result) for result in response["results"]]
+
+
+def _unless_empty(filter: Optional[Filter]) -> Optional[Filter]:
+    """Return None for an empty filter, which would skip the points without metadata."""
+    return None if filter == {} else filter

@@ -152,7 +152,7 @@ class Vectors(Caller):
         result is not a snapshot.
         """
         at = path("vector", self._name, "find")
-        query = omit_none(filter=filter, include_vector=with_vector or None)
+        query = omit_none(filter=_unless_empty(filter), include_vector=with_vector or None)
         pages = find_pages(self._core, self._options, at, "points", query, limit)
         for page in self._each(pages):
             for data in page:
@@ -161,7 +161,7 @@ class Vectors(Caller):
     def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of points whose metadata matches a filter."""
         at = path("vector", self._name, "find")
-        return self._run(count_matching(self._core, self._options, at, filter))
+        return self._run(count_matching(self._core, self._options, at, _unless_empty(filter)))
 
     def search(
         self,
@@ -232,3 +232,8 @@ class Vectors(Caller):
         body = encode(omit_none(searches=searches, include_vector=with_vector or None))
         response = self._do(read_request(path("vector", self._name, "search_batch"), body))
         return [read_hits(result) for result in response["results"]]
+
+
+def _unless_empty(filter: Optional[Filter]) -> Optional[Filter]:
+    """Return None for an empty filter, which would skip the points without metadata."""
+    return None if filter == {} else filter
