@@ -1,6 +1,11 @@
 package e2e
 
-import "testing"
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
 
 // TestConsoleFilters checks that the console lists and deletes only what matches the filter that it shows.
 func TestConsoleFilters(t *testing.T) {
@@ -11,54 +16,180 @@ func TestConsoleFilters(t *testing.T) {
 	p.write(consoleKey)
 	p.press("Enter")
 	p.wait(".role", "leader")
-	for _, metric := range []string{"cosine", "dot", "euclidean"} {
-		p.filterVectors(metric)
-	}
-
-	const rowsVisibility = "getComputedStyle(document.querySelector('.rows')).visibility"
-	p.put("doc:notes:1", `{"tenant":"b"}`)
-	p.open("documents")
-	p.expect(names, "1")
-	p.fill(".filter .code", `{tenant: "a"}`)
-	p.press("Enter")
-	p.expect(rowsVisibility, "hidden")
-	p.fill(".filter .code", `{"tenant": "b"}`)
-	p.press("Enter")
-	p.expect(rowsVisibility, "visible")
+	p.filterVectors()
+	p.hybridSearch()
+	p.filterDocuments()
+	p.facetsThroughArrays()
+	p.conditionsThroughArrays()
+	p.check(c.nodes)
 }
 
-func (p console) filterVectors(metric string) {
+// change replaces the text of a field, and leaves the field.
+func (p console) change(selector, text string) {
 	p.t.Helper()
-	p.post("/v1/vector/"+metric, map[string]any{"dim": 2, "metric": metric})
-	for i, id := range []string{"a1", "a2", "b1", "c1"} {
-		point := map[string]any{"id": id, "vector": []int{1, i}, "meta": map[string]any{"tenant": id[:1]}}
-		p.post("/v1/vector/"+metric+"/upsert", point)
+	p.fill(selector, text)
+	p.eval("document.activeElement.blur()")
+}
+
+// tick clicks a checkbox.
+func (p console) tick(selector string) {
+	p.t.Helper()
+	p.eval(fmt.Sprintf("document.querySelector(%q).click()", selector))
+}
+
+// putDocuments stores documents with the ids 0, 1 and so on.
+func (p console) putDocuments(collection string, docs ...string) {
+	p.t.Helper()
+	var puts []any
+	for i, doc := range docs {
+		puts = append(puts, map[string]any{"key": fmt.Sprint("doc:", collection, ":", i), "value": json.RawMessage(doc)})
 	}
-	p.open("vectors?collection=" + metric)
+	p.post("/v1/state/batch_put", map[string]any{"operations": puts})
+}
+
+// refusesFilters checks that malformed filters list nothing.
+func (p console) refusesFilters(selector string) {
+	p.t.Helper()
+	for _, filter := range []string{"null", "7", "[]", `{tenant: "a"}`} {
+		p.change(selector, filter)
+		p.wait(".rows .error", "The filter")
+		p.expect(names, "")
+	}
+}
+
+// filterVectors clears a search, and deletes the two pages of vectors that its filter matches.
+func (p console) filterVectors() {
+	p.t.Helper()
+	p.post("/v1/vector/chunks", map[string]any{"dim": 2, "metric": "cosine"})
+	items := []any{
+		map[string]any{"id": "near", "vector": []int{1, 0}, "meta": map[string]any{"tenant": "b", "text": "pumps"}},
+		map[string]any{"id": "far", "vector": []int{0, 1}, "meta": map[string]any{"tenant": "b", "text": "error -4711"}},
+	}
+	for i := range 120 {
+		items = append(items, map[string]any{"id": fmt.Sprint("a", i), "vector": []int{1, i}, "meta": map[string]any{"tenant": "a"}})
+	}
+	p.post("/v1/vector/chunks/upsert_batch", map[string]any{"items": items})
+	p.open("vectors?collection=chunks")
+	p.wait(".count", "Vectors: 122")
 	p.fill("[name=what]", "a1")
-	p.fill("[name=filter]", `{"tenant":"a"}`)
-	p.click("Search")
-	p.wait(".hits .facts", "2 of the 2 best")
+	p.change("[name=filter]", `{"tenant":"a"}`)
+	p.wait(".hits .facts", "10 of the 10 best")
 	p.fill("[name=what]", "")
-	p.wait(".browse:not(.hits)", "")
-	p.expect(names, "a1,a2")
-	p.eval("document.querySelector('.rows thead input').click()")
+	p.wait(".count", "Matches: 120")
+	p.eval("document.querySelector('.rows .end')?.scrollIntoView()")
+	p.wait(".rows tr:nth-child(120) .name", "a99")
+	p.tick(".rows thead input")
 	p.click("Delete selected")
 	p.click("Delete")
 	p.wait(".rows", "Nothing found")
+	p.refusesFilters("[name=filter]")
+	p.change("[name=filter]", "")
+	p.expect(names, "far,near")
+}
 
-	// A filter applies when the focus leaves it, and one that is malformed lists nothing.
-	filter := func(text string) {
-		p.fill("[name=filter]", text)
-		p.eval("document.activeElement.blur()")
+// hybridSearch changes the syntax and the weight of a search, without submitting the form.
+func (p console) hybridSearch() {
+	p.t.Helper()
+	const inTextRanking = "[...document.querySelectorAll('td.text-score')].map(cell => cell.textContent > 0).join()"
+	p.change("[name=what]", "near")
+	p.expect(names, "near,far")
+	p.change("[name=text]", "error -4711")
+	p.expect(inTextRanking, "false,false")
+	p.tick("[name=syntax]")
+	p.expect(names, "far,near")
+	p.expect(inTextRanking, "true,false")
+	p.wait(".hybrid tr:nth-child(2) .vector-score", "1.0000")
+	p.change("[name=text_weight]", "")
+	p.wait(".rows .error", "from 0 to 1")
+	p.change("[name=text_weight]", "0.01")
+	p.expect(names, "near,far")
+	p.reload()
+	p.expect(inTextRanking, "false,true")
+	p.change("[name=what]", "")
+	p.expect(names, "far")
+}
+
+// filterDocuments checks that the rows and the exports follow the form.
+func (p console) filterDocuments() {
+	p.t.Helper()
+	p.putDocuments("notes", `{"tenant":"a","n":1}`, `{"tenant":"a","n":2}`, `{"tenant":"b","n":2,"text":"error -4711"}`)
+	p.open("documents?collection=notes&text=error+-4711")
+	p.wait(".count", "Matches: 0")
+	p.tick("[name=syntax]")
+	p.expect(names, "2")
+
+	p.open("documents?collection=notes")
+	p.refusesFilters(".filter .code")
+	p.click("Export")
+	p.wait("#notices .error", "The filter")
+
+	// A condition narrows the JSON, and new JSON replaces the condition.
+	p.change(".filter .code", `{"tenant":"a"}`)
+	p.click("Add a condition")
+	p.change(".conditions input", "n")
+	p.change(".conditions input:nth-of-type(2)", "2")
+	p.expect(names, "1")
+	p.change(".filter .code", `{"tenant":"a"}`)
+	p.expect(names, "0,1")
+	p.wait(".conditions:empty", "")
+
+	// A document that an edit takes out of the filter leaves the table.
+	p.click("1")
+	p.wait(".editor .facts", "Revision 1")
+	p.fill(".editor textarea", `{"tenant":"b"}`)
+	p.click("Save")
+	p.expect(names, "0")
+
+	// The selection is exported as it is shown.
+	p.tick(".rows thead input")
+	p.putDocuments("notes", `{"tenant":"b"}`)
+	p.do("", "Browser.setDownloadBehavior", map[string]any{"behavior": "deny"}, nil)
+	p.click("Export selected")
+	p.wait("#notices", "Exported: 1")
+}
+
+// facetsThroughArrays checks that a click on any value of a facet finds as many documents as the facet has counted.
+func (p console) facetsThroughArrays() {
+	p.t.Helper()
+	p.putDocuments("shapes",
+		`{"a":{"b":{"c":"Ann"}}}`,
+		`{"a":[{"b":{"c":"Ann"}},{"b":{"c":"Bob"}}]}`,
+		`{"a":{"b":[{"c":["Ann",7]}]}}`,
+		`{"a":[{"b":[{"c":null},{"c":[["Ann",7],{"$x":1}]}]}]}`,
+		`{"a":[{"b.c":"Bob"},3],"at":{"$date":"today"}}`,
+		strings.Repeat(`{"d":[`, 9)+"1"+strings.Repeat("]}", 9))
+	for _, facet := range []struct{ path, button, want string }{
+		{"a.b.c", "Ann3", "0,1,2"},
+		{"a.b.c", "Bob2", "1,4"},
+		{"a.b.c", "null1", "3"},
+		{"a.b.c", `["Ann",7]1`, "3"},
+		{"a.b.c", `{"$x":1}1`, "3"},
+		{"at.$date", "today1", "4"},
+		{"$id", "21", "2"},
+		{"d.d.d.d.d.d.d.d.d", "11", "5"},
+	} {
+		p.open("documents?collection=shapes&facets=" + facet.path)
+		p.click(facet.button)
+		p.expect(names, facet.want)
 	}
-	filter("")
-	p.expect(names, "b1,c1")
-	filter(`{"tenant":`)
-	p.wait(".rows .error", "")
-	p.expect(names, "")
-	p.fill("[name=k]", "1")
-	filter(`{"tenant":{"$ne":"a"}}`)
-	p.wait(".count", "There may be more")
-	p.expect(names, "b1")
+}
+
+// conditionsThroughArrays applies each comparison to the documents of facetsThroughArrays.
+func (p console) conditionsThroughArrays() {
+	p.t.Helper()
+	p.open("documents?collection=shapes")
+	p.click("Add a condition")
+	p.change(".conditions input", "a.b.c")
+	for _, condition := range []struct{ operator, value, want string }{
+		{"$eq", "Bob", "1,4"},
+		{"$ne", "Ann", "3,4,5"},
+		{"$gt", "6", "2"},
+		{"$exists", "false", "5"},
+		{"$in", "7", "2"},
+		{"$text", "bob", "1,4"},
+	} {
+		p.eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
+		p.change(".conditions input:nth-of-type(2)", condition.value)
+		p.expect(names, condition.want)
+	}
 }

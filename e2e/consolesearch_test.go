@@ -78,6 +78,7 @@ func (p console) typeAndSort() {
 	p.fill(".search [name=text]", "lam")
 	change(".filter .code", `{"rooms":"attic"}`)
 	p.wait(".rows .empty", `{"rooms":{"$contains":"attic"}}`)
+	change(".filter .code", "")
 	p.click("Add a condition")
 	change(".conditions input", "rooms")
 	change(".conditions input:nth-of-type(2)", "attic")

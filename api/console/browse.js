@@ -73,16 +73,19 @@ export function browse(page, { param, table: columns, caption, items, row, empty
     const names = table.selection;
     const shown = names.slice(0, 5);
     let deleted = 0;
+    /** @type {Promise<any> | undefined} */ let request;
     await ask({ title: t('Delete the selection?'), action: t('Delete'), danger: true,
       body: [h('ul', { class: 'names' }, ...shown.map(name => h('li', {}, h('bdi', {}, name)))),
         names.length > shown.length && h('p', {}, t('{count} more', { count: names.length - shown.length }))],
       run: async (_, signal) => {
         for (; deleted < names.length && !signal.aborted; deleted = Math.min(deleted + BATCH_SIZE, names.length)) {
-          await remove(names.slice(deleted, deleted + BATCH_SIZE));
+          request = remove(names.slice(deleted, deleted + BATCH_SIZE));
+          await request;
         }
       } });
-    if (!deleted) return;
-    notify(t('Deleted: {count}', { count: deleted }));
+    if (!request) return;
+    await request.catch(() => {}); // A request may delete rows although it fails or the dialog is closed.
+    if (deleted) notify(t('Deleted: {count}', { count: deleted }));
     refresh();
   }
 

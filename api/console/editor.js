@@ -142,13 +142,19 @@ export class Editor {
       if ((now?.expires_at_ms ?? 0) !== (this.#stored?.expires_at_ms ?? 0)) this.#owner.changed(now);
       this.#rebase(now);
     } else if (!this.#edited) {
-      this.#accept(now);
-      this.#owner.changed(now);
+      this.#adopt(now);
       this.#facts.animate({ opacity: [0.2, 1] }, 600);
     } else {
       this.#conflict.hidden = false;
       this.#update();
     }
+  }
+
+  /** Shows a version that somebody else may have written, in the editor and in its table.
+   *  @param {Stored | undefined} now */
+  #adopt(now) {
+    this.#accept(now);
+    this.#owner.changed(now);
   }
 
   /** Replaces the fields with a version.
@@ -231,13 +237,13 @@ export class Editor {
     const answer = await ask({ title, body: [body], wide: 'wide',
       action: t('Keep mine'), other: t('Take the stored one') });
     if (!answer) return;
-    if (answer.other) return this.#accept(theirs);
+    if (answer.other) return this.#adopt(theirs);
     this.#rebase(theirs);
     this.element.requestSubmit();
   }
 
   async #revert() {
-    if (await confirmDiscard(this.#entry.name)) this.#accept(await this.#entry.read(session.db));
+    if (await confirmDiscard(this.#entry.name)) this.#adopt(await this.#entry.read(session.db));
   }
 
   async #remove() {

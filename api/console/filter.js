@@ -1,8 +1,7 @@
+import { allOf, comparison, parseFilter } from './conditions.js';
 import { h, input, show } from './dom.js';
 import { parse } from './json.js';
 import { t } from './i18n.js';
-
-/** @typedef {[field: string, operator: string, value: string]} Condition */
 
 /** The API's operators and their labels.
  *  @type {[string, string][]} */
@@ -15,71 +14,51 @@ const OPERATORS = [['$eq', '='], ['$ne', '≠'], ['$gt', '>'], ['$gte', '≥'], 
  * @param {string} text
  * @returns {any}
  */
-export function operand(operator, text) {
+function operand(operator, text) {
   if (operator === '$text') return text;
-  if (operator === '$exists') return text !== 'false';
+  if (operator === '$exists' && !text) return true;
   try {
-    return parse(text);
+    const value = parse(text);
+    return operator === '$in' ? [value].flat() : value;
   } catch {
     return operator === '$in' ? text.split(',').map(part => operand('$eq', part.trim())) : text;
   }
 }
 
 /**
- * Returns what a field must be. In a field of arrays, a value is compared with the elements.
- * @type {(operator: string, value: any, holdsArrays: boolean) => any}
+ * Returns the filter for a row of the form, or undefined if the row is blank.
+ * @param {Element} row
  */
-function requirement(operator, value, holdsArrays) {
-  const scalar = Object(value) !== value;
-  if (operator === '$eq' && scalar) return holdsArrays ? { $contains: value } : value;
-  if (operator === '$ne' && scalar && holdsArrays) return { $not: { $contains: value } };
-  if (operator === '$in' && holdsArrays) return { $elemMatch: { $in: value } };
-  return { [operator]: value };
+function rowFilter(row) {
+  const [field, operator, text] = [...row.querySelectorAll('input, select')]
+    .map((/** @type {any} */ control) => control.value);
+  if (field) return comparison(field, operator, operand(operator, text));
+  if (!text) return undefined;
+  if (operator !== '$text') throw new Error(t('A condition has no field.'));
+  return { $text: text };
 }
 
 /**
- * Returns the API filter for a conjunction of conditions.
- * @param {Condition[]} conditions
- * @param {Set<string>} arrays the fields that hold arrays
+ * Creates a filter builder, which also shows the filter as editable JSON. Conditions narrow the JSON that the user has
+ * written, and an edit of the JSON replaces them. `current` returns the filter, and throws if it is malformed.
+ * @param {string} written the initial JSON
+ * @param {(json: string) => void} changed
  */
-function toFilter(conditions, arrays) {
-  const parts = conditions.filter(([field, operator]) => field || operator === '$text')
-    .map(([field, operator, text]) => {
-      const value = operand(operator, text);
-      return field ? { [field]: requirement(operator, value, arrays.has(field)) } : { [operator]: value };
-    });
-  const fields = parts.flatMap(Object.keys);
-  return new Set(fields).size === fields.length ? Object.assign({}, ...parts) : { $and: parts };
-}
-
-/**
- * Creates a filter builder. It also shows the filter as editable JSON.
- * @param {any} filter the initial filter
- * @param {import('./sample.js').Sample} sample
- * @param {(filter: any) => void} changed
- */
-export function filterForm(filter, sample, changed) {
+export function filterForm(written, changed) {
   const rows = h('div', { class: 'conditions' });
   const json = h('input', { class: 'code', 'aria-label': t('Filter in JSON'), spellcheck: 'false', autocomplete: 'off',
-    placeholder: '{"age":{"$gte":18}}', value: Object.keys(filter).length ? JSON.stringify(filter) : '',
-    onchange: () => read() });
-  const read = () => {
+    placeholder: '{"age":{"$gte":18}}', value: written, onchange: () => {
+      written = json.value;
+      show(rows);
+      changed(written);
+    } });
+  const current = () => allOf([parseFilter(written), ...[...rows.children].map(rowFilter)]);
+  const build = () => {
     try {
-      changed(parse(json.value || '{}'));
-      json.setCustomValidity('');
-    } catch (/** @type {any} */ error) {
-      json.setCustomValidity(error.message);
-      json.reportValidity();
+      json.value = JSON.stringify(current()) ?? '';
+    } catch { // The table shows the error when it calls `current`.
     }
-  };
-  const build = async () => {
-    const arrays = await sample.arrays();
-    const conditions = [...rows.children].map(row => (
-      /** @type {Condition} */ ([...row.querySelectorAll('input, select')]
-        .map((/** @type {any} */ field) => field.value))
-    ));
-    json.value = conditions.length ? JSON.stringify(toFilter(conditions, arrays)) : '';
-    read();
+    changed(json.value);
   };
   const add = () => {
     const row = h('div', {},
@@ -96,5 +75,5 @@ export function filterForm(filter, sample, changed) {
   };
   const form = h('form', { class: 'filter', onsubmit: (/** @type {Event} */ event) => event.preventDefault() });
   show(form, rows, h('button', { type: 'button', onclick: add }, t('Add a condition')), json);
-  return form;
+  return { form, current };
 }

@@ -29,12 +29,6 @@ export class Sample {
     return ranked.sort((a, b) => a.variety - b.variety).map(({ field }) => field);
   }
 
-  /** Returns the fields that have only arrays. */
-  async arrays() {
-    const fields = [...await this.#read()].filter(([, values]) => values.every(Array.isArray));
-    return new Set(fields.map(([field]) => field));
-  }
-
   #read() { return this.#values ??= valuesByField(this.#collection); }
 }
 

@@ -1,9 +1,11 @@
+import { allOf, facetFilter } from './conditions.js';
 import { h, input, show } from './dom.js';
 import { brief, parse } from './json.js';
 import { session } from './session.js';
 import { language, number, t } from './i18n.js';
 
 /** @typedef {import('../client.js').DocumentHit} DocumentHit */
+/** @typedef {import('./conditions.js').Filter} Filter */
 /** @typedef {[field: string, value: any]} Choice a value of a facet */
 
 /** The languages of a search, with their ISO 639 codes. */
@@ -17,6 +19,19 @@ const PAGE_SIZE = 100;
 /** How many facets are suggested, and how many values of each are shown at first. */
 const FACETS = 3;
 const FACET_VALUES = 6;
+
+/**
+ * Creates the checkbox that turns off the operators in the text of a search. `value` returns the `syntax` to send.
+ * @param {import('./console.js').Page} page
+ * @param {() => void} [onchange]
+ */
+export function syntaxCheckbox(page, onchange) {
+  const checked = page.params.get('syntax') === 'plain';
+  const box = h('input', { name: 'syntax', type: 'checkbox', checked, onchange });
+  const title = t('Quotes, minus signs and stars have no meaning.');
+  /** @type {() => 'plain' | undefined} */ const value = () => (box.checked ? 'plain' : undefined);
+  return { label: h('label', { class: 'check', title }, box, t('Plain text')), value };
+}
 
 /**
  * Creates the search box of a collection of documents, and its facets. Their state is in the URL.
@@ -34,6 +49,7 @@ export function searchBox(page, collection, sample, count, changed) {
     clearTimeout(timer);
     page.set({
       text: text.value,
+      syntax: syntax.value() ?? null,
       language: select.value,
       facets: fields.value,
       chosen: chosen.length ? JSON.stringify(chosen) : null,
@@ -45,6 +61,7 @@ export function searchBox(page, collection, sample, count, changed) {
       clearTimeout(timer);
       timer = setTimeout(update, DEBOUNCE);
     } });
+  const syntax = syntaxCheckbox(page, update);
   const fields = input(t('Facets: brand, tags'), {
     name: 'facets', value: page.params.get('facets') ?? '', onchange: update,
   });
@@ -67,7 +84,7 @@ export function searchBox(page, collection, sample, count, changed) {
 
   /**
    * Returns the hits, which are fetched in pages, and shows their facets. It returns undefined if the box is empty.
-   * @param {Record<string, any>} filter
+   * @param {() => Filter | undefined} filter may throw
    * @param {string[]} [sort] of hits that it orders alike, the best come first
    */
   function search(filter, sort) {
@@ -78,18 +95,15 @@ export function searchBox(page, collection, sample, count, changed) {
   }
 
   /**
-   * @type {(filter: Record<string, any>, sort: string[] | undefined, current: () => boolean) =>
+   * @type {(filter: () => Filter | undefined, sort: string[] | undefined, current: () => boolean) =>
    *   AsyncGenerator<DocumentHit, void>}
    */
   async function* hits(filter, sort, current) {
-    const conditions = chosen.map(([field, value]) =>
-      ({ $or: [{ [field]: { $eq: value } }, { [field]: { $contains: value } }] }));
-    if (Object.keys(filter).length) conditions.push(/** @type {any} */ (filter));
-    const query = { text: text.value, prefix: true, language: select.value || undefined, sort,
-      filter: conditions.length ? { $and: conditions } : undefined };
     const documents = session.db.documents(collection);
     const seen = new Set();
     try {
+      const query = { text: text.value, syntax: syntax.value(), prefix: true, language: select.value || undefined, sort,
+        filter: allOf([filter(), ...chosen.map(choice => facetFilter(...choice))]) };
       const named = fields.value.split(',').map(field => field.trim()).filter(Boolean);
       const counted = new Set([
         ...named.length ? named : (await sample.categories()).slice(0, FACETS), ...chosen.map(([field]) => field),
@@ -117,7 +131,7 @@ export function searchBox(page, collection, sample, count, changed) {
   }
 
   const onsubmit = (/** @type {Event} */ event) => event.preventDefault();
-  const form = h('form', { class: 'filter search', role: 'search', onsubmit }, text, select, fields);
+  const form = h('form', { class: 'filter search', role: 'search', onsubmit }, text, syntax.label, select, fields);
   return { form, facets, active, search, hasText: () => !!text.value.trim() };
 }
 

@@ -24,7 +24,7 @@ export function newID() {
 /**
  * Saves documents as JSON Lines, in the format of `kissvdb export`.
  * @param {string} collection
- * @param {AsyncIterable<Document>} documents
+ * @param {AsyncIterable<Document> | Document[]} documents
  */
 export async function exportDocuments(collection, documents) {
   const lines = [];

@@ -25,6 +25,7 @@ export function access(page) {
   const key = h('input', { type: 'password', autocomplete: 'off', placeholder: t('the API key') });
   const oninput = () => {
     values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+    show(token); // The form no longer describes the token.
     show(same, h('p', {}, t('The same on the command line:')), copyable(command()));
   };
   const onsubmit = async (/** @type {Event} */ event) => {

@@ -3,9 +3,10 @@ import { ask, firstStep, report } from '../dialog.js';
 import { field, h, input, show } from '../dom.js';
 import { keyEntry } from '../editor.js';
 import { filterForm } from '../filter.js';
+import { find } from '../find.js';
 import { COLLECTION } from '../grants.js';
 import { summary } from '../hit.js';
-import { isObject, parse } from '../json.js';
+import { isObject } from '../json.js';
 import { Sample } from '../sample.js';
 import { searchBox } from '../search.js';
 import { session } from '../session.js';
@@ -15,8 +16,6 @@ import { t } from '../i18n.js';
 
 /** @typedef {import('../console.js').Page} Page */
 /** @typedef {import('../transfer.js').Document} Document */
-
-const PAGE_SIZE = 100;
 
 /** @param {Page} page */
 export async function documents(page) {
@@ -34,22 +33,27 @@ export async function documents(page) {
   });
   const sample = new Sample(name);
   const box = searchBox(page, name, sample, count, () => refresh());
-  let filter = parse(page.params.get('filter') ?? '{}');
-  const filtered = () => Object.keys(filter).length > 0;
+  const filter = filterForm(page.params.get('filter') ?? '', json => {
+    page.set({ filter: json });
+    refresh();
+  });
+  const narrowed = () => page.params.has('filter') || box.active();
   const sortFields = () => (sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined);
-  const matches = () =>
-    box.search(filter, sortFields()) ?? find(name, filtered() ? filter : undefined, sortFields(), count);
+  const matches = () => box.search(filter.current, sortFields()) ?? list(name, filter.current, sortFields(), count);
   const order = (/** @type {string} */ fields) => {
     page.set({ sort: sort.value = fields });
     refresh();
   };
-  const exporter = (/** @type {string} */ label, /** @type {() => AsyncIterable<Document>} */ source) =>
+  /** @type {(label: string, source: () => AsyncIterable<Document> | Document[]) => HTMLElement} */
+  const exporter = (label, source) =>
     h('button', { onclick: async (/** @type {any} */ { target }) => {
       target.disabled = true;
       await exportDocuments(name, source()).catch(report);
       target.disabled = false;
     } }, label);
-  const selected = /** @returns {AsyncIterable<Document>} */ () => among(matches(), new Set(table.selection));
+  /** The documents of the table's rows, by id.
+   *  @type {Map<string, Document>} */ const listed = new Map();
+  const selected = /** @returns {Document[]} */ () => table.selection.flatMap(id => listed.get(id) ?? []);
   const { view, table, refresh, start } = browse(page, {
     param: 'id',
     table: {
@@ -62,37 +66,35 @@ export async function documents(page) {
       view.classList.toggle('hits', box.hasText());
       table.showOrder(sortFields()?.[0] ?? '');
       show(count);
+      listed.clear();
       return matches();
     },
-    row: (/** @type {any} */ hit) => ({
-      name: hit.id, cells: [box.hasText() && summary(hit)], fields: fieldsOf(hit.doc),
-    }),
-    empty: () => (filtered() || box.active() ? noMatch(name, filter) : introduction(page, name)),
+    row: (/** @type {any} */ hit) => {
+      listed.set(hit.id, hit);
+      return { name: hit.id, cells: [box.hasText() && summary(hit)], fields: fieldsOf(hit.doc) };
+    },
+    empty: () => (narrowed() ? noMatch(name, filter.current()) : introduction(page, name)),
     entry: id => documentEntry(name, id),
-    edited: (id, { value }) => ({ id, doc: value }),
+    edited: (id, { value, expires_at_ms }) =>
+      !narrowed() && !sortFields() && { id, doc: value, expires_at_ms: expires_at_ms ?? undefined },
     remove: grants.may('delete', `doc/${name}`) &&
       (ids => session.db.commit(ids.map(id => ({ op: 'doc.delete', collection: name, id })))),
     actions: exporter(t('Export selected'), selected),
   });
-  const conditions = filterForm(filter, sample, changed => {
-    filter = changed;
-    page.set({ filter: filtered() ? JSON.stringify(filter) : null });
-    refresh();
-  });
-  conditions.append(sort);
+  filter.form.append(sort);
   show(page.tools, collectionMenu(page, names, name),
     grants.may('write', `doc/${name}`) && dropButton(page, session.db.documents(name)),
     exporter(t('Export'), matches), ...creators(page, name));
-  show(page.root, box.form, conditions, box.facets, view);
+  show(page.root, box.form, filter.form, box.facets, view);
   start();
 }
 
 /**
  * Says that nothing matches, and which equalities of the filter fail because their field holds arrays.
  * @param {string} collection
- * @param {Record<string, any>} filter
+ * @param {Record<string, any>} [filter]
  */
-function noMatch(collection, filter) {
+function noMatch(collection, filter = {}) {
   const message = h('p', { class: 'empty' }, t('No documents match'));
   for (const [field, condition] of Object.entries(filter)) {
     const value = isObject(condition) ? condition.$eq : condition;
@@ -148,30 +150,16 @@ const documentEntry = (collection, id) => ({
 /**
  * Yields the documents that match, and shows their number. Without a filter, they include those that are not objects.
  * @param {string} collection
- * @param {any} filter
+ * @param {() => import('../conditions.js').Filter | undefined} currentFilter may throw
  * @param {string[] | undefined} sort
  * @param {HTMLElement} count
  * @returns {AsyncGenerator<Document, void>}
  */
-async function* find(collection, filter, sort, count) {
+async function* list(collection, currentFilter, sort, count) {
+  const filter = currentFilter();
   const label = h('span');
-  show(count, label); // a later find detaches it
-  let after;
-  do {
-    /** @type {{documents: Document[], next?: string, count: number}} */
-    const found = await session.db.call('POST', `/v1/doc/${encodeURIComponent(collection)}/find`,
-      { body: { filter, sort, limit: PAGE_SIZE, after, count: !after || undefined }, reads: true });
-    if (!after) label.textContent = t(filter ? 'Matches: {count}' : 'Documents: {count}', { count: found.count });
-    yield* found.documents;
-    after = found.next;
-  } while (after);
-}
-
-/** Yields the documents with these ids.
- *  @type {(documents: AsyncIterable<Document>, ids: Set<string>) => AsyncGenerator<Document, void>} */
-async function* among(documents, ids) {
-  for await (const document of documents) {
-    if (ids.delete(document.id)) yield document;
-    if (!ids.size) return;
-  }
+  show(count, label); // A later listing detaches the label.
+  yield* find('doc', collection, { filter, sort }, total => {
+    label.textContent = t(filter ? 'Matches: {count}' : 'Documents: {count}', { count: total });
+  });
 }

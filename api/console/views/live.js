@@ -1,8 +1,9 @@
 import { highlight, inline } from '../code.js';
+import { parseFilter } from '../conditions.js';
 import { copyable, firstStep } from '../dialog.js';
 import { h, input, show } from '../dom.js';
 import { arrowNavigation } from '../list.js';
-import { parse, pretty } from '../json.js';
+import { pretty } from '../json.js';
 import { session } from '../session.js';
 import { number, t, time } from '../i18n.js';
 
@@ -82,8 +83,8 @@ export function live(page) {
     [waiting, total] = [[], 0];
     try {
       const { filter, types, tables } = selection;
-      const options = { ...selection, ...(filter && { filter: parse(filter) }), ...(types && { types: [types] }),
-        ...(tables && { tables: tables.split(',') }),
+      const options = { ...selection, ...(filter && { filter: parseFilter(filter) }), ...(types && { types: [types] }),
+        ...(tables && { tables: tables.split(',').map(name => name.trim()) }),
         since: since === 'last' ? Math.max(0, await head() - 100) : since };
       session.record({ method: 'GET', path: '/v1/stream', call: { query: options } });
       const db = session.background.with({ signal, retry_ms: 60_000 });

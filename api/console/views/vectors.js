@@ -1,17 +1,18 @@
 import { KissVDBError } from '../../client.js';
 import { browse, collectionMenu, dropButton } from '../browse.js';
+import { parseFilter } from '../conditions.js';
 import { ask, copyable, firstStep } from '../dialog.js';
-import { field, h, input, show } from '../dom.js';
+import { field, h, show } from '../dom.js';
+import { find } from '../find.js';
 import { COLLECTION } from '../grants.js';
-import { isObject, parse, toNumber } from '../json.js';
-import { plot } from '../plot.js';
+import { isObject } from '../json.js';
 import { session } from '../session.js';
 import { fieldsOf } from '../table.js';
+import { search, searchForm } from '../vectorsearch.js';
 import { t } from '../i18n.js';
 
 /** @typedef {import('../console.js').Page} Page */
-/** @typedef {{id: string, meta: any, score?: HTMLElement}} Point */
-/** @typedef {Record<'by' | 'what' | 'filter' | 'k', string>} Search the fields of the form */
+/** @typedef {import('../vectorsearch.js').Point} Point */
 
 /** @type {Record<string, string>} */
 const METRICS = { cosine: t('cosine'), dot: t('inner product'), euclidean: t('Euclidean distance') };
@@ -39,7 +40,7 @@ export async function vectors(page) {
   const caption = h('p', { class: 'facts count', role: 'status' });
   const picture = h('aside', { class: 'neighbors' });
   const { form, current, like } = searchForm(page, () => refresh());
-  const listsAll = () => !current().what && !current().filter;
+  const listsAll = () => !current().target && !current().text && !current().filter;
   const add = () => grants.may('create', `vector/${name}`) && h('button', { class: 'primary', onclick: async () => {
     const answer = await ask({
       title: t('New vector'), action: t('Continue'), body: [field(t('Id'), { name: 'id', required: true })],
@@ -48,18 +49,24 @@ export async function vectors(page) {
   } }, t('New vector'));
   const { view, refresh, open, start } = browse(page, {
     param: 'id',
-    table: { heading: t('Id'), columns: { score: t('Score'), action: '' } },
+    table: {
+      heading: t('Id'),
+      columns: { score: t('Score'), 'vector-score': t('Vector score'), 'text-score': t('Text score'), action: '' },
+    },
     caption,
     items: signal => {
-      view.classList.toggle('hits', !!current().what);
+      const query = current();
+      const ranked = !!(query.target || query.text);
+      view.classList.toggle('hits', ranked);
+      view.classList.toggle('by-text', !!query.text);
+      view.classList.toggle('hybrid', !!(query.target && query.text));
       show(picture);
       show(caption);
-      if (listsAll()) return list(name, caption, signal);
-      return (current().what ? search : matching)(about, current(), { caption, picture, signal });
+      return ranked ? search(about, query, { caption, picture, signal }) : list(name, query.filter, caption, signal);
     },
-    row: (/** @type {Point} */ { id, meta, score }) => ({
+    row: (/** @type {Point} */ { id, meta, score, vector_score, text_score }) => ({
       name: id,
-      cells: [score, h('button', { onclick: () => like(id) }, t('Similar'))],
+      cells: [score, vector_score, text_score, h('button', { onclick: () => like(id) }, t('Similar'))],
       fields: meta === null ? [] : fieldsOf(meta),
     }),
     empty: () =>
@@ -145,106 +152,16 @@ function vectorEntry(collection, id) {
 }
 
 /**
- * Creates the form for searches. `current` returns the search that was last submitted, which is in the URL.
- * @param {Page} page
- * @param {() => void} changed
+ * Yields the vectors that match a filter, shows their number, and describes their collection.
+ * @type {(name: string, filterText: string, caption: HTMLElement, signal: AbortSignal) => AsyncGenerator<Point, void>}
  */
-function searchForm(page, changed) {
-  const current = () => /** @type {Search} */ ({
-    by: 'id', what: '', filter: '', k: '10', ...Object.fromEntries(page.params),
-  });
-  const submit = () => {
-    page.set(/** @type {Search} */ (Object.fromEntries(new FormData(form))));
-    changed();
-  };
-  const by = h('select', { name: 'by', 'aria-label': t('Search by') },
-    h('option', { value: 'id' }, t('Similar to the id')),
-    h('option', { value: 'vector' }, t('Similar to the vector')), h('option', { value: 'words' }, t('With the words')));
-  by.value = current().by;
-  const what = input(t('What to search for'), {
-    name: 'what',
-    type: 'search',
-    value: current().what,
-    oninput: () => { if (!what.value) submit(); },
-  });
-  const onsubmit = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    submit();
-  };
-  const form = h('form', { class: 'filter search', role: 'search', onsubmit }, by, what,
-    input(t('Filter, such as {example}', { example: '{"lang":"es"}' }), {
-      name: 'filter', value: current().filter, onchange: submit,
-    }),
-    h('label', { class: 'check' }, t('Hits'),
-      h('input', { name: 'k', type: 'number', min: 1, required: true, value: current().k })),
-    h('button', {}, t('Search')));
-  const like = (/** @type {string} */ id) => {
-    [by.value, what.value] = ['id', id];
-    submit();
-  };
-  return { form, current, like };
-}
-
-/** Yields all vectors, and describes their collection.
- *  @type {(name: string, caption: HTMLElement, signal: AbortSignal) => AsyncGenerator<Point, void>} */
-async function* list(name, caption, signal) {
-  const { count, dim, metric, unindexed } = await session.background.vectors(name).describe();
+async function* list(name, filterText, caption, signal) {
+  const filter = parseFilter(filterText);
+  const { dim, metric, unindexed } = await session.background.vectors(name).describe();
   if (signal.aborted) return;
-  show(caption, [t('Vectors: {count}', { count }), t('Dimensions: {dim}', { dim }), METRICS[metric],
-    unindexed && t('not indexed yet: {count}', { count: unindexed })].filter(Boolean).join(' · '));
-  yield* session.db.vectors(name).list();
-}
-
-/**
- * Yields up to `k` vectors that match a filter. Only a search takes a filter, so it searches for the zero vector.
- * @param {{collection: string, dim: number}} about
- * @param {Search} fields
- * @param {{caption: HTMLElement, signal: AbortSignal}} output
- * @returns {AsyncGenerator<Point, void>}
- */
-async function* matching({ collection, dim }, { filter, k }, { caption, signal }) {
-  const hits = await session.db.vectors(collection).search({
-    vector: Array(dim).fill(0), k: Number(k), filter: parse(filter), exact: true, include_meta: true,
+  yield* find('vector', name, { filter }, count => {
+    const facts = [t(filter ? 'Matches: {count}' : 'Vectors: {count}', { count }), t('Dimensions: {dim}', { dim }),
+      METRICS[metric], unindexed && t('not indexed yet: {count}', { count: unindexed })];
+    if (!signal.aborted) show(caption, facts.filter(Boolean).join(' · '));
   });
-  if (signal.aborted) return;
-  show(caption, t('Matches: {count}', { count: hits.length }),
-    hits.length === Number(k) && ` · ${t('There may be more: raise the number of hits')}`);
-  yield* hits.map(({ id, meta }) => ({ id, meta }));
-}
-
-/**
- * Yields the hits of a search, and shows the recall of the index and a plot.
- * @param {{collection: string, dim: number, metric: string}} about
- * @param {Search} fields
- * @param {{caption: HTMLElement, picture: HTMLElement, signal: AbortSignal}} output
- * @returns {AsyncGenerator<Point, void>}
- */
-async function* search({ collection, dim, metric }, { by, what, filter, k }, { caption, picture, signal }) {
-  const vector = by === 'words' ? Array(dim).fill(0)
-    : by === 'vector' ? parse(what.trim().startsWith('[') ? what : `[${what}]`)
-      : (await session.db.vectors(collection).get(what))?.vector;
-  if (!vector) throw new Error(t('There is no vector with the id {id}', { id: what }));
-  // A search needs a vector. No score of the zero vector reaches min_score, so only the words rank.
-  const options = {
-    vector,
-    ...(by === 'words' && { text: what, min_score: 1 }),
-    k: Number(k),
-    filter: filter ? parse(filter) : undefined,
-  };
-  const hits = await session.db.vectors(collection).search({ ...options, include_meta: true, include_vector: true });
-  const exact = by === 'words'
-    ? undefined
-    : await session.background.vectors(collection).search({ ...options, exact: true });
-  if (signal.aborted) return;
-  const found = exact?.filter(({ id }) => hits.some(hit => hit.id === id)).length ?? 0;
-  const scores = hits.map(({ score }) => toNumber(score));
-  show(caption, t('Matches: {count}', { count: hits.length }),
-    exact && ` · ${t('The index found {found} of the {all} best', { found, all: exact.length })}`);
-  show(picture, hits.length > 2 && plot(/** @type {any[]} */ (hits.slice(0, 50)), vector, metric));
-  // Negative distances have no lower bound, so the meter ends a little beyond the last hit.
-  const [min, max] = !exact ? [0, scores[0]]
-    : metric === 'euclidean' ? [1.25 * scores[hits.length - 1] || -1, 0] : [0, Math.max(1, scores[0])];
-  yield* hits.map(({ id, meta }, i) => ({
-    id, meta, score: h('span', {}, h('meter', { min, max, value: scores[i] }), scores[i].toFixed(4)),
-  }));
 }

@@ -1,0 +1,74 @@
+// Builds the filters of the API from what the user types and clicks.
+
+import { isObject, parse } from './json.js';
+import { t } from './i18n.js';
+
+/** @typedef {Record<string, any>} Filter */
+
+/** The maximum number of names in a path. Each name doubles the conditions, and a filter may have 1,024. */
+const MAX_NAMES = 9;
+
+/**
+ * Parses the text of a filter. It returns undefined if the text has no condition, and throws if it is not an object.
+ * @param {string} text
+ * @returns {Filter | undefined}
+ */
+export function parseFilter(text) {
+  let filter;
+  try {
+    filter = parse(text.trim() || '{}');
+  } catch (/** @type {any} */ error) {
+    throw new Error(t('The filter is not valid JSON: {reason}', { reason: error.message }));
+  }
+  if (!isObject(filter)) throw new Error(t('The filter must be a JSON object.'));
+  return Object.keys(filter).length ? filter : undefined;
+}
+
+/**
+ * Returns the conjunction of the filters that are defined, or undefined if there are none.
+ * @param {(Filter | undefined)[]} filters
+ */
+export function allOf(filters) {
+  const parts = filters.filter(Boolean);
+  return parts.length > 1 ? { $and: parts } : parts[0];
+}
+
+/**
+ * Returns the filter for the documents that a facet counts for a value. A facet counts an array only where that array
+ * is an element of another.
+ * @type {(path: string, value: any) => Filter}
+ */
+export const facetFilter = (path, value) => comparison(path, Array.isArray(value) ? '$contains' : '$eq', value);
+
+/**
+ * Returns a filter that compares the values at a path, which passes through arrays as the path of a facet does.
+ * One matching value is enough, but a negation must hold for all values.
+ * @type {(path: string, operator: string, value: any) => Filter}
+ */
+export function comparison(path, operator, value) {
+  const condition = { [operator]: value };
+  if (path.startsWith('$')) return { [path]: condition };
+  if (operator === '$ne') return { $not: comparison(path, '$eq', value) };
+  if (operator === '$exists' && value === false) return { $not: comparison(path, operator, true) };
+  const names = path.split('.');
+  if (names.length > MAX_NAMES) {
+    throw new Error(t('{path} has more than {count} levels. Write its filter in JSON.', { path, count: MAX_NAMES }));
+  }
+  if (['$contains', '$exists', '$text'].includes(operator)) return throughArrays(names, condition);
+  const inElements = operator === '$eq' ? { $contains: value } : { $elemMatch: condition };
+  return throughArrays(names, { $or: [condition, inElements] });
+}
+
+/**
+ * Applies a condition to a path. The paths of the API's filters stop at an array, and each document may have its arrays
+ * at other levels, so the filter has an alternative for each level.
+ * @type {(names: string[], condition: Filter) => Filter}
+ */
+function throughArrays(names, condition) {
+  const alternatives = [{ [names.join('.')]: condition }];
+  for (let i = 1; i < names.length; i++) {
+    if (names[i].startsWith('$')) continue; // The API would take this name for an operator.
+    alternatives.push({ [names.slice(0, i).join('.')]: { $elemMatch: throughArrays(names.slice(i), condition) } });
+  }
+  return alternatives.length > 1 ? { $or: alternatives } : alternatives[0];
+}
