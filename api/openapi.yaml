@@ -3934,7 +3934,7 @@ components:
             occurs nowhere finds those one typo away, from five letters on; two from nine. Without a word, all documents match, by id.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
+        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished. It may also have one typo if it has five or more letters and begins no known word.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
         filter: {type: object, description: Only documents that match., nullable: true}
@@ -4222,7 +4222,7 @@ components:
             first. The score is then the sum of 1 / (60 + rank) over the rankings. A text without a word has no effect.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished.}
+        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished. It may also have one typo if it has five or more letters and begins no known word.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
         text_weight:

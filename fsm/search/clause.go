@@ -23,6 +23,8 @@ type clause struct {
 	letters  letters            // of the word
 	maxTypos int                // if it occurs nowhere
 	variants map[string]float64 // the terms of other words that it matches, with their shares
+	// completesTypo is set if the clause matches the words whose beginning is one typo away.
+	completesTypo bool
 
 	sorted []variant // variants, once they are complete
 	runs   []run     // its postings, by window
@@ -42,6 +44,7 @@ func newClauses(q *Query) []clause {
 		c.stems, c.letters = q.language.stems(w.term), lettersOf(w.term)
 		if w.loose {
 			c.maxTypos = c.letters.maxTypos()
+			c.completesTypo = w.unfinished && c.maxTypos > 0
 		}
 	}
 	return clauses
@@ -103,6 +106,9 @@ func (c *clause) variantShare(v *candidate, by relation) float64 {
 		if typos := Distance(c.folded, word); typos > 0 && typos <= c.maxTypos {
 			return c.typoShare() / float64(typos)
 		}
+	}
+	if by == byTypo && c.completesTypo && c.letters.mayBegin(v.letters) && beginsWithTypo(v.term, c.folded) {
+		return c.typoShare() * prefixShare
 	}
 	return 0
 }

@@ -43,7 +43,7 @@ func (p *parser) parse(input string) (rest string) {
 			p.addPhrase(bare, false, true)
 			excluded = false
 		case p.prefix && strings.HasSuffix(input, bare) && quoted == "" && rest == "":
-			p.addWords(bare + "*")
+			p.addUnfinished(bare)
 		default:
 			p.addWords(bare)
 		}
@@ -64,7 +64,7 @@ func (p *parser) parsePlain(input string) (rest string) {
 		}
 	}
 	if p.prefix {
-		p.addWords(input + "*")
+		p.addUnfinished(input)
 	} else {
 		p.addWords(input)
 	}
@@ -117,15 +117,27 @@ func (p *parser) patterns(input string, literal bool, keep func(*text.Token) boo
 	}
 }
 
-func (p *parser) addWords(input string) {
-	p.patterns(input, false, (*text.Token).InQuery, func(w pattern) {
-		p.addTyped(w)
-		if !w.prefix && p.query.language.isStopWord(w.term) {
-			p.addStopWord(w)
-		} else {
-			p.addLoose(w, 1)
-		}
+func (p *parser) addWords(input string) { p.patterns(input, false, (*text.Token).InQuery, p.addWord) }
+
+// addUnfinished adds the end of a text whose last word is still being typed.
+func (p *parser) addUnfinished(input string) {
+	var last pattern
+	p.patterns(input+"*", false, (*text.Token).InQuery, func(w pattern) {
+		p.addWord(w)
+		last = w
 	})
+	if last.prefix {
+		p.query.words[p.index[last]].unfinished = true
+	}
+}
+
+func (p *parser) addWord(w pattern) {
+	p.addTyped(w)
+	if !w.prefix && p.query.language.isStopWord(w.term) {
+		p.addStopWord(w)
+	} else {
+		p.addLoose(w, 1)
+	}
 }
 
 func (p *parser) addStopWord(w pattern) {

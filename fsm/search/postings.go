@@ -33,12 +33,13 @@ func (q *Query) variantsOf(c *clause) (variants []variant) {
 }
 
 // occurs reports whether a live row has the word of a clause as a whole, or one of its variants.
-func (s *Search) occurs(c *clause) bool {
-	whole, variants := pattern{folded: c.folded}, s.query.variantsOf(c)
+// With asPrefix, a longer word that begins with it counts, too.
+func (s *Search) occurs(c *clause, asPrefix bool) bool {
+	typed, variants := pattern{folded: c.folded, prefix: asPrefix}, s.query.variantsOf(c)
 	for i := range s.windows {
 		w := &s.windows[i]
 		var rows text.Set
-		for _, r := range whole.appendRuns(nil, w, variants) {
+		for _, r := range typed.appendRuns(nil, w, variants) {
 			r.block.AddTo(&rows, int(r.from), int(r.to))
 		}
 		bitmap(&rows).And(w.live)

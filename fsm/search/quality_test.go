@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/kissvdb/kissvdb/e2e/corpus"
 )
@@ -116,6 +117,37 @@ func TestTitles(t *testing.T) {
 		share := float64(found) / float64(len(ids))
 		if t.Logf("%s: %.4f of %d are among the first %d", test.name, share, len(ids), test.first); share < test.floor {
 			t.Errorf("%s: that is below %v", test.name, test.floor)
+		}
+	}
+}
+
+// TestUnfinishedTitles types the one-word titles of nine or more letters without their last two
+// letters, and with a typo at each position.
+func TestUnfinishedTitles(t *testing.T) {
+	t.Parallel()
+	c, ids := readTitled(t)
+	for name, mistype := range map[string]func(r []rune, at int) []rune{
+		"added":    func(r []rune, at int) []rune { return slices.Insert(r, at, 'e') },
+		"omitted":  func(r []rune, at int) []rune { return slices.Delete(r, at, at+1) },
+		"replaced": func(r []rune, at int) []rune { return slices.Replace(r, at, at+1, 'x') },
+		"swapped":  func(r []rune, at int) []rune { return slices.Replace(r, at, at+2, r[at+1], r[at]) },
+	} {
+		found, typed := 0, 0
+		for title, id := range ids {
+			letters := []rune(title)
+			if len(letters) < 9 || strings.ContainsFunc(title, func(r rune) bool { return !unicode.IsLetter(r) }) {
+				continue
+			}
+			for at := range len(letters) - 3 {
+				q := parseWith(t, string(mistype(slices.Clone(letters[:len(letters)-2]), at)), Options{Prefix: true})
+				if typed++; slices.Contains(c.search(t, q, nil, 10).ids, id) {
+					found++
+				}
+			}
+		}
+		share := float64(found) / float64(typed)
+		if t.Logf("a letter %s: %.4f of %d are among the first 10", name, share, typed); share < 0.9 {
+			t.Errorf("a letter %s: that is below 0.9", name)
 		}
 	}
 }

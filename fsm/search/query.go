@@ -58,6 +58,9 @@ type word struct {
 	count     int       // how often it counts towards a score
 	loose     bool      // it occurs outside of phrases and exclusions
 	positions positions // where it counts
+	// unfinished is set for the last word under Options.Prefix. Only this word can be completed
+	// despite a typo, because that takes a pass over the vocabulary.
+	unfinished bool
 }
 
 // positions is a set of indexes of Query.typed.

@@ -81,12 +81,15 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 }
 
 // findVariants finds the other terms that stand for the clauses. A word has typos only if it
-// occurs in no form.
+// occurs in no form, and is completed despite a typo only if it also begins no word.
 func (s *Search) findVariants(ctx context.Context) error {
 	for _, by := range []relation{byStem, byTypo} {
 		var related []*clause
 		for i := 0; i < len(s.clauses) && ctx.Err() == nil; i++ {
-			if c := &s.clauses[i]; c.has(by) && (by == byStem || !s.occurs(c)) {
+			if c := &s.clauses[i]; c.has(by) && (by == byStem || !s.occurs(c, false)) {
+				if by == byTypo && c.completesTypo {
+					c.completesTypo = !s.occurs(c, true)
+				}
 				related = append(related, c)
 			}
 		}

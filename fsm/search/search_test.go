@@ -148,6 +148,19 @@ func TestQueries(t *testing.T) {
 	}
 }
 
+func TestPlainSyntax(t *testing.T) {
+	t.Parallel()
+	docs := newCollection(`"error -4711"`, `"red wine"`, `"winery"`)
+	for input, want := range map[string]string{
+		"-4711?": "0", `"wine red"`: "1", `-"red wine"`: "1", "win* ": "", "win*red": "1", "-err": "0",
+	} {
+		a := docs.search(t, parseWith(t, input, Options{Plain: true, Prefix: true}), nil, 10)
+		if got := strings.Join(a.ids, " "); got != want {
+			t.Errorf("%q finds %q, want %q", input, got, want)
+		}
+	}
+}
+
 // TestTyping has the hits for what people type into a search box, with Options.Prefix.
 func TestTyping(t *testing.T) {
 	t.Parallel()
@@ -163,6 +176,7 @@ func TestTyping(t *testing.T) {
 		`{"plot":"wine of red grapes`+long+`"}`,
 		`{"plot":"grapes of wine, red wine`+long+long+`"}`,
 		`{"title":"Running"}`,
+		`{"title":"Somewhere"}`,
 	)
 	for _, c := range []struct {
 		input string
@@ -176,6 +190,8 @@ func TestTyping(t *testing.T) {
 		{"spiderman", false, "2"}, {"spiderma", false, "2"}, {"covid19", false, "6"}, {"seahorse", false, ""},
 		{"ghost busters", true, "3"}, {"ghost bus", true, "3"}, {"ghost b", true, ""}, {`"ghost busters"`, false, ""},
 		{"red grapes", false, "7 8"}, {"grapes in wine", false, "8 7"},
+		{"ghostbs", false, "3"}, {"hgostb", false, "3"}, {"xgodf", false, "6"}, {"odfat", false, "6"}, {"gudfa", false, "6"},
+		{"gudf", false, ""}, {"gudfe", false, ""}, {"gudfa ", false, ""}, {"somet", false, "0"}, {"somez", false, "10 0"}, {"somew", false, "10"},
 		{"runs", false, "9"}, {"runs* ", false, "9"}, {"runnign* ", false, "9"},
 	} {
 		a := docs.search(t, parseWith(t, c.input, Options{Language: "english", Prefix: true, All: c.all}), nil, 10)
@@ -327,7 +343,7 @@ func FuzzSearch(f *testing.F) {
 		if len(input) > maxTextBytes || !utf8.ValidString(input) || !utf8.ValidString(content) {
 			return
 		}
-		options := Options{Language: languages[int(language)%len(languages)].name, Prefix: language&32 != 0, All: language&64 != 0}
+		options := Options{Language: languages[int(language)%len(languages)].name, Prefix: language&32 != 0, All: language&64 != 0, Plain: language&128 != 0}
 		q, docs := parseWith(t, input, options), quoted(content, input)
 		a, uncached := newCollection(docs...).search(t, q, nil, 2), newCollection(docs...)
 		uncached.cache = cache.New()

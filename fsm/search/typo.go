@@ -2,6 +2,8 @@ package search
 
 import (
 	"math/bits"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
@@ -44,6 +46,34 @@ func (l letters) near(o letters, typos int) bool {
 	longer := int(l.count - o.count)
 	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos &&
 		bits.OnesCount64(o.bag&^l.bag)+max(longer, 0) <= typos
+}
+
+// mayBegin reports whether a word may be within one typo of the beginning of another word.
+func (l letters) mayBegin(o letters) bool {
+	return bits.OnesCount64(l.bag&^o.bag) <= 1 && o.count >= l.count-1
+}
+
+// beginsWithTypo reports whether some beginning of a term is at most one typo away from typed.
+func beginsWithTypo(term, typed string) bool {
+	word, _ := text.SplitTerm(term)
+	for typed != "" {
+		t, typedRest := cutLetter(typed)
+		w, wordRest := cutLetter(word)
+		if t != w {
+			next, tail := cutLetter(typedRest)
+			return strings.HasPrefix(word, typedRest) || // a letter was added,
+				strings.HasPrefix(wordRest, typed) || // omitted,
+				strings.HasPrefix(wordRest, typedRest) || // replaced,
+				next == w && strings.HasPrefix(wordRest, t+tail) // or swapped
+		}
+		typed, word = typedRest, wordRest
+	}
+	return true
+}
+
+func cutLetter(word string) (first, rest string) {
+	_, size := utf8.DecodeRuneInString(word)
+	return word[:size], word[size:]
 }
 
 // typoIndex finds the words that may be within two typos of another, by the pigeonhole principle:

@@ -30,6 +30,7 @@ type contents struct {
 	tag     *byte // text.Block.Tag of the blocks that it includes
 	known   map[string]struct{}
 	terms   []string
+	letters []letters // of each term
 	typos   typoIndex
 	stemmed map[*language]stemIndex
 	bytes   int64
@@ -43,7 +44,7 @@ type stemIndex struct {
 
 // The approximate memory for a term besides its text, in a lexicon and in a stemIndex.
 const (
-	termBytes = 136
+	termBytes = 152
 	stemBytes = 96
 )
 
@@ -108,11 +109,23 @@ func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block
 				c.consider(&candidate{term: l.terms[j], letters: of}, x.by)
 			})
 		}
+		if x.by == byTypo && c.completesTypo {
+			l.complete(c)
+		}
 	}
 	for j := index.terms; x.by == byStem && j < len(l.terms) && ctx.Err() == nil; j++ {
 		x.consider(l.terms[j])
 	}
 	return slices.DeleteFunc(blocks, l.includes)
+}
+
+// complete adds the terms whose beginning is one typo away from a clause to its variants.
+func (x *contents) complete(c *clause) {
+	for i, of := range x.letters {
+		if c.letters.mayBegin(of) {
+			c.consider(&candidate{term: x.terms[i], letters: of}, byTypo)
+		}
+	}
 }
 
 func (x *contents) includes(b *text.Block) bool { return b.Tag.Load() == x.tag }
@@ -168,6 +181,7 @@ func (x *contents) add(b *text.Block) {
 		term := strings.Clone(b.Term(i))
 		x.typos.add(len(x.terms), term)
 		x.known[term], x.terms = struct{}{}, append(x.terms, term)
+		x.letters = append(x.letters, lettersOf(term))
 		x.bytes += termBytes + int64(len(term))
 	}
 	b.Tag.Store(x.tag)
