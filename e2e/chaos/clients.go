@@ -124,11 +124,8 @@ func (d *httpClient) lastNodeOffset(ctx context.Context) (uint64, error) {
 
 func (d *httpClient) write(ctx context.Context, writes []check.Write) (uint64, bool, error) {
 	if len(writes) > 1 {
-		var operations []map[string]any
-		for _, w := range writes {
-			operations = append(operations, operation(w))
-		}
-		offset, err := d.node().Do(ctx, http.MethodPost, "/v1/tx", map[string]any{"operations": operations}, nil)
+		body := map[string]any{"operations": txOperations(writes)}
+		offset, err := d.node().Do(ctx, http.MethodPost, "/v1/tx", body, nil)
 		return offset, true, err
 	}
 	w := &writes[0]
@@ -246,18 +243,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		}
 		return offset, err
 	case model == "vector":
-		var out struct {
-			Hits []struct {
-				ID   string
-				Meta json.RawMessage
-			}
-		}
-		body := map[string]any{"vector": []int{1, 2, 3, 4}, "k": 256, "include_meta": true, "exact": true}
-		offset, err := c.Do(ctx, http.MethodPost, "/v1/vector/"+points+"/search?"+query.Encode(), body, &out)
-		for _, hit := range out.Hits {
-			r.Saw[check.VectorName(points, hit.ID)] = check.Item{Value: string(hit.Meta)}
-		}
-		return offset, err
+		return readPoints(ctx, c, r, query)
 	case r.Name != "":
 		item, offset, err := c.Get(ctx, r.Name, query.Encode())
 		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
@@ -415,6 +401,9 @@ func (d goClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		r.Saw[check.SQLRows] = check.Item{Value: strconv.Itoa(counted[0].N)}
 	case model == "vector":
 		search := client.Search{Vector: []float32{1, 2, 3, 4}, K: 256, WithMeta: true, Exact: true}
+		if r.Contains != "" {
+			search.Filter = group(r.Contains)
+		}
 		hits, err := c.Vectors(points).Search(ctx, search)
 		if err != nil {
 			return 0, err

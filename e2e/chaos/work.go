@@ -151,13 +151,22 @@ func (w *worker) documents(n int) (writes []check.Write) {
 	return writes
 }
 
+// points generates writes of one or two different vectors.
+func (w *worker) points() []check.Write {
+	first, second := w.change(3), w.change(3)
+	if first.Name == second.Name {
+		return []check.Write{first}
+	}
+	return []check.Write{first, second}
+}
+
 func (w *worker) write(ctx context.Context) error {
 	var writes []check.Write
 	switch pick := w.random.IntN(10); {
 	case pick < 6:
 		writes = []check.Write{w.change(w.random.IntN(5))}
 	case pick < 8: // a transaction over all models; what may refuse it comes last, when there is something to undo
-		writes = slices.Concat(w.documents(3), []check.Write{w.change(3), w.change(4), w.change(1)})
+		writes = slices.Concat(w.documents(3), w.points(), []check.Write{w.change(4), w.change(1)})
 	case pick < 9:
 		ttl := time.Duration(100+w.random.IntN(2000)) * time.Millisecond
 		writes = []check.Write{{Name: fmt.Sprintf("ttl%d", w.random.IntN(keys)), Value: w.value(), TTL: ttl}}
@@ -233,6 +242,9 @@ func (w *worker) read(ctx context.Context) error {
 		r.Name = check.SQLRows
 	case 1:
 		r.Prefix = check.VectorName(points, "")
+		if w.random.IntN(2) == 0 {
+			r.Contains = w.group()
+		}
 	case 2:
 		r.Prefix, r.Contains = docName, w.group()
 	case 3:
