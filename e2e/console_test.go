@@ -324,6 +324,7 @@ func (p console) useToken() {
 	p.click("Make a token")
 	p.wait(".token code", "eyJ")
 	p.unlock(p.eval("document.querySelector('.token code').textContent"))
+	p.reload() // The page forgets what it has learned with the API key.
 
 	p.expect("import('./console/session.js').then(({session}) => JSON.stringify(session.grants.claims.rules))",
 		`[{"resource":"doc/shop","allow":["read","update"],"where":{"tags":"wood"}},{"resource":"vector/colors","allow":["read"]}]`)

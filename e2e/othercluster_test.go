@@ -138,7 +138,7 @@ func startSwitch(t *testing.T, to *Process) *nodeSwitch {
 		switch res.Request.URL.Path {
 		case "/v1/stream":
 			s.streams.Add(1)
-		case "/v1/cluster":
+		case "/v1/cluster", "/": // Both name the members.
 			view, err := io.ReadAll(res.Body)
 			res.Body.Close()
 			view = bytes.ReplaceAll(view, []byte(res.Request.URL.Host), []byte(s.Listener.Addr().String()))

@@ -16,18 +16,6 @@ export const HOME = new URL('..', import.meta.url).href.slice(0, -1);
 export const MEMBERS = JSON.parse(dataset.members ?? '[]');
 
 /**
- * Makes a client, and those derived from it, discover MEMBERS instead of asking a node, which a token may not allow.
- * @type {(db: KissVDB) => KissVDB}
- */
-function confine(db) {
-  const derive = db.with.bind(db);
-  return Object.assign(db, {
-    with: (/** @type {Options} */ options) => confine(derive(options)),
-    cluster: async () => ({ cluster: dataset.cluster, members: MEMBERS }),
-  });
-}
-
-/**
  * Makes a client report its requests.
  * @param {KissVDB} db
  * @param {(request: Request) => (error?: string) => void} record
@@ -67,8 +55,10 @@ function observe(db, record) {
  * Dispatches `request` when the last request changes, and `denied` when the key is missing or wrong.
  */
 class Session extends EventTarget {
-  /** All clients derive from this one, so they fail over together. */
-  #root = confine(new KissVDB(undefined, { parse, retry_ms: 5_000 }));
+  /** All clients derive from this one, so they fail over together. A token may not allow it to ask for MEMBERS. */
+  #root = new KissVDB(undefined, {
+    parse, retry_ms: 5_000, membership: { cluster: dataset.cluster ?? '', members: MEMBERS },
+  });
   #key = sessionStorage.getItem('key') ?? '';
   /** @type {Options['consistency']} */ #consistency;
   /** Whether `last` is a write that no read may replace. */

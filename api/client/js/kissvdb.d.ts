@@ -850,6 +850,18 @@ export type Options = {
      */
     learn?: boolean | undefined;
     /**
+     * a result of
+     * `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
+     */
+    membership?: {
+        cluster: string;
+        members: {
+            id: string;
+            url?: string;
+            urls?: string[];
+        }[];
+    } | undefined;
+    /**
      * let concurrent gets, puts and deletes share requests; true by default
      */
     combine?: boolean | undefined;

@@ -696,7 +696,7 @@ class Patience {
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -957,6 +957,8 @@ const INCONCLUSIVE = [
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
+ *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
  * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
  *   by default
@@ -1145,11 +1147,14 @@ class Caller {
     this.nodes.skew = date - Date.now();
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
     if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
-    if (this.options.learn !== false && this.nodes.refreshDue()) {
-      const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
-      background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
-    }
+    if (this.options.learn !== false && this.nodes.refreshDue()) this.#learn().catch(() => {});
     return response;
+  }
+
+  /** Updates the known nodes. It fails if the token may not read the cluster. */
+  async #learn() {
+    const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
+    this.nodes.update(this.options.membership ?? await background.call('GET', '/v1/cluster'));
   }
 
   /**

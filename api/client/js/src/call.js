@@ -56,6 +56,8 @@ const INCONCLUSIVE = [
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
+ *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
  * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
  *   by default
@@ -244,11 +246,14 @@ export class Caller {
     this.nodes.skew = date - Date.now();
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
     if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
-    if (this.options.learn !== false && this.nodes.refreshDue()) {
-      const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
-      background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
-    }
+    if (this.options.learn !== false && this.nodes.refreshDue()) this.#learn().catch(() => {});
     return response;
+  }
+
+  /** Updates the known nodes. It fails if the token may not read the cluster. */
+  async #learn() {
+    const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
+    this.nodes.update(this.options.membership ?? await background.call('GET', '/v1/cluster'));
   }
 
   /**

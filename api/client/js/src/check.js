@@ -6,7 +6,7 @@ import { Literal } from './json.js';
 /** Valid option names, for the objects whose members the nodes do not check. */
 export const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
