@@ -102,6 +102,9 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 		return true, fmt.Errorf("build: %w", err)
 	}
 	d.change(func(old index) index { return old.with(p, g) })
+	if r.partlyOnDisk() {
+		defer k.addGarbage(p.bytes(r))
+	}
 	k.s.log.Info("graph built",
 		"collection", c.name, "nodes", g.Len(), "added", len(p.rows), "seconds", time.Since(start).Seconds())
 	k.wake() // to remove codes that are no longer needed

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
@@ -22,6 +23,8 @@ type maintainer struct {
 
 	maintain    chan struct{} // capacity 1: there may be quick work
 	buildGraphs chan struct{} // capacity 1: there may be a graph to build
+
+	garbage atomic.Int64 // bytes that builds have left behind; see addGarbage
 
 	mu    sync.Mutex
 	trash []*directory // to remove
@@ -130,6 +133,8 @@ func (k *maintainer) requestVacuum(c *collection) {
 
 // quickRound does the quick work.
 func (k *maintainer) quickRound() (again bool) {
+	// The round first removes the codes that the finished builds have made unnecessary.
+	defer k.releaseGarbage(k.garbage.Load())
 	k.emptyTrash()
 	all := k.collections()
 	k.shareMemory(all)

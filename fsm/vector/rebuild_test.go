@@ -68,3 +68,15 @@ func TestRebuildAndMemory(t *testing.T) {
 		})
 	}
 }
+
+// TestBuildReleasesMemory checks that the garbage of a build is released if vectors are on disk.
+func TestBuildReleasesMemory(t *testing.T) {
+	t.Parallel()
+	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1})
+	garbage := &b.s.maintainer.garbage
+	garbage.Store(minGarbage - 1)
+	b.create("c", 16, record.Cosine)
+	b.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, 300, 16)...)
+	b.build("c")
+	b.eventually("released memory", func() bool { return garbage.Load() < minGarbage-1 })
+}

@@ -2,6 +2,7 @@ package vector
 
 import (
 	"cmp"
+	"runtime/debug"
 	"slices"
 	"unsafe"
 )
@@ -57,6 +58,28 @@ func (t *table) vectorBytes(rows uint32) int64 { return 4 * int64(rows) * int64(
 // isResident reports whether the vectors of a chunk stay in memory.
 func (t *table) isResident(c *chunk) bool {
 	return t.vectorBytes(c.first) < t.file.residentBytes.Load()
+}
+
+// partlyOnDisk reports whether the vectors exceed their memory budget.
+func (t *table) partlyOnDisk() bool { return t.vectorBytes(t.rows) > t.file.residentBytes.Load() }
+
+// minGarbage is the number of bytes that are worth a forced garbage collection.
+const minGarbage = 32 << 20
+
+// addGarbage records that a build has replaced a graph and codes of about this size, in a collection
+// that is partly on disk. Searches need that memory as page cache, but they allocate too little for
+// the runtime to return it soon.
+func (k *maintainer) addGarbage(bytes int64) {
+	k.garbage.Add(bytes)
+	k.wake()
+}
+
+// releaseGarbage returns unused memory to the operating system if bytes is at least minGarbage.
+func (k *maintainer) releaseGarbage(bytes int64) {
+	if bytes >= minGarbage {
+		debug.FreeOSMemory()
+		k.garbage.Add(-bytes)
+	}
 }
 
 // shareMemory divides the budget for vectors equally among the collections. What small ones do
