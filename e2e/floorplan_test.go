@@ -64,7 +64,7 @@ var floorPlan = map[string][]string{
 	"e2e/compose":  {"api/client"},
 	"e2e/corpus":   {},
 	"e2e/disk":     {},
-	"e2e/large":    {"api/client", "e2e", "fsm/vector/kernel"},
+	"e2e/large":    {"api/client", "e2e", "fsm/vector/kernel", "internal/durable"},
 	"e2e/mutation": {},
 	"e2e/requests": {
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",

@@ -18,6 +18,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -80,24 +81,7 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 	if err := vectors.Create(ctx, p.dim, client.Cosine); err != nil {
 		return err
 	}
-	set := newSet(p.dim, p.queries, p.k)
-	steps := []struct {
-		name string
-		do   func() (string, error)
-	}{
-		{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }},
-		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
-		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
-		{"restart", func() (string, error) { return "", n.restart(ctx) }},
-		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
-		// by the same vectors, so that the searches have the same answers
-		{"replace", func() (string, error) {
-			return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100)
-		}},
-		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
-		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
-	}
-	for _, step := range steps {
+	for _, step := range p.steps(ctx, n, vectors) {
 		n.peak.Store(0)
 		start, used := time.Now(), n.cpuTime()
 		result, err := step.do()
@@ -112,4 +96,32 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 			n.memory()>>20, n.peak.Load()>>20, n.disk()>>20, result)
 	}
 	return nil
+}
+
+// vectorStep is a part of a run. Its function returns a description of the result.
+type vectorStep struct {
+	name string
+	do   func() (string, error)
+}
+
+// steps loads the vectors and then replaces some of them. After each of the two, it measures
+// searches before and after a restart.
+func (p *plan) steps(ctx context.Context, n *node, vectors client.Vectors) []vectorStep {
+	set := newSet(p.dim, p.queries, p.k)
+	load := []vectorStep{{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }}}
+	// The new vectors equal the old vectors, so that the searches have the same answers.
+	replace := []vectorStep{{"replace", func() (string, error) {
+		return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100)
+	}}}
+	restart := []vectorStep{
+		{"restart", func() (string, error) { return "", n.restart(ctx) }},
+		{"uncache", func() (string, error) { return "", n.uncache() }},
+	}
+	search := []vectorStep{
+		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
+		// During the warm-up, the node saves its index, takes a snapshot and fills the page cache.
+		{"warm up", func() (string, error) { return p.search(ctx, n, vectors, set, 3*p.duration) }},
+		{"search", func() (string, error) { return p.search(ctx, n, vectors, set, p.duration) }},
+	}
+	return slices.Concat(load, search, restart, search, replace, search, restart, search)
 }

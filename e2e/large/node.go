@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // node is a node in a container.
@@ -98,6 +102,25 @@ func (n *node) restart(ctx context.Context) error {
 	return n.ready(ctx)
 }
 
+// uncache removes the node's files from the page cache. Pages that were cached before a restart do
+// not count against the limit of the new container, which would give the node additional memory.
+func (n *node) uncache() error {
+	return filepath.WalkDir(n.data, func(path string, _ fs.DirEntry, err error) error {
+		var f *os.File
+		if err == nil {
+			f, err = os.Open(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // The node has removed the file.
+		}
+		if err != nil {
+			return err
+		}
+		durable.Uncache(f)
+		return f.Close()
+	})
+}
+
 // withLog adds the end of the log to an error.
 func (n *node) withLog(err error) error {
 	state, _ := docker("inspect", "--format", "killed for its memory: {{.State.OOMKilled}}", n.container)
@@ -127,6 +150,15 @@ func (n *node) memory() int64 {
 	line, _, _ := bytes.Cut(rest, []byte("kB"))
 	size, _ := strconv.ParseInt(string(bytes.TrimSpace(line)), 10, 64)
 	return size << 10
+}
+
+// bytesRead returns how many bytes the node has read from the disk, not from the page cache.
+func (n *node) bytesRead() int64 {
+	counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", n.pid.Load()))
+	_, rest, _ := strings.Cut(string(counters), "read_bytes: ")
+	line, _, _ := strings.Cut(rest, "\n")
+	size, _ := strconv.ParseInt(line, 10, 64)
+	return size
 }
 
 // cpuTime returns the processor time that the node has used.

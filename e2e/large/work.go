@@ -154,7 +154,7 @@ func waitIndexed(ctx context.Context, of client.Vectors) (string, error) {
 }
 
 // search measures the recall, and then the speed.
-func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (string, error) {
+func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set, duration time.Duration) (string, error) {
 	right := 0
 	for q, query := range s.queries {
 		hits, err := in.Search(ctx, client.Search{Vector: query, K: p.k})
@@ -168,9 +168,9 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (
 		}
 	}
 	recall := float64(right) / float64(p.k*len(s.queries))
-	ctx, cancel := context.WithTimeout(ctx, p.duration)
+	ctx, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
-	used, start := n.cpuTime(), time.Now()
+	used, read, start := n.cpuTime(), n.bytesRead(), time.Now()
 	var count atomic.Int64
 	var failed atomic.Pointer[error]
 	var clients sync.WaitGroup
@@ -198,7 +198,8 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (
 		return "", *err
 	}
 	searches, elapsed := count.Load(), time.Since(start)
-	return fmt.Sprintf("recall %.3f, %.0f searches/s, %.2f ms of processor time each", recall,
+	return fmt.Sprintf("recall %.3f, %.0f searches/s, %.2f ms of processor time and %d KiB from disk each", recall,
 		float64(searches)/elapsed.Seconds(),
-		float64((n.cpuTime()-used).Microseconds())/1000/float64(max(searches, 1))), nil
+		float64((n.cpuTime()-used).Microseconds())/1000/float64(max(searches, 1)),
+		(n.bytesRead()-read)>>10/max(searches, 1)), nil
 }
