@@ -57,6 +57,9 @@ func readPointFind(r *request, l *limits) (q *vector.FindQuery, err error) {
 			return nil, err
 		}
 	}
+	if string(where) == "{}" { // As a filter, it would omit the points that have no metadata.
+		return q, nil
+	}
 	q.Filter, err = where.parse("filter", l)
 	return q, err
 }

@@ -26,6 +26,7 @@ func TestVectorFind(t *testing.T) {
 	f.post(path, `{"limit":2,"count":true}`).want(t, 200, `{"points":[{"id":"a","meta":{"n":1}},{"id":"b","meta":null}],"next":"b","count":3}`)
 	f.post(path, `{"filter":{"n":1},"limit":1,"after":"a","count":true,"include_vector":true}`).
 		want(t, 200, `{"points":[{"id":"c","vector":[3,0,0],"meta":{"n":1}}],"count":2}`)
+	f.post(path, `{"filter":{ },"count":true}`).contains(t, `"count":3`)
 	f.post("/v1/vector/none/find", `{}`).want(t, 404, "not_found")
 	for member, value := range map[string]string{"limit": "0", "filter": "[]", "after": "1", "count": "1", "include_vector": `"yes"`} {
 		if a := f.post(path, fmt.Sprintf(`{%q:%s}`, member, value)); a.status/100 != 4 || !strings.Contains(a.body, member) {
