@@ -73,6 +73,36 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 	})
 }
 
+// TestPlanForeseesBatches replaces the chunks of many files in one transaction. Apply would exceed
+// its budget if each delete had to examine the points of all earlier batches.
+func TestPlanForeseesBatches(t *testing.T) {
+	t.Parallel()
+	n := open(t, func(s *settings) { s.Vectors.NoIndex, s.Events.SegmentBytes = true, 64<<20 })
+	fillCollections(t, n, 1, 1)
+	const files, chunks = 80, 20
+	meta := func(file int) []byte { return fmt.Appendf(nil, `{"file":%d}`, file) }
+	deleteFile := func(file int) Operation {
+		return &record.VectorDeleteMatching{Collection: []byte("c"), Filter: meta(file)}
+	}
+	var operations []Operation
+	for file := range files {
+		batch := &record.VectorPutAll{Collection: []byte("c")}
+		for i := range chunks {
+			batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, file, i), Meta: meta(file), Vector: values(1)})
+		}
+		// The last write of an id counts, so the first chunk no longer belongs to the file.
+		batch.Items = append(batch.Items, record.VectorPut{ID: batch.Items[0].ID, Vector: values(1)})
+		operations = append(operations, deleteFile(file), batch)
+	}
+	res, err := n.Transact(timeout(t), append(operations, deleteFile(0)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if deleted := res.Batch[len(operations)].Count; deleted != chunks-1 {
+		t.Errorf("the last operation deleted %d points, want %d", deleted, chunks-1)
+	}
+}
+
 // scanCounter is a Meter that counts scans, or refuses them.
 type scanCounter struct {
 	refusal      error

@@ -59,6 +59,9 @@ func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
 
 // apply foresees the writes of a step that later steps depend on, and returns its part of the plan.
 func (f *forecast) apply(st *step, later []step) record.PlanStep {
+	if batch, ok := st.op.(*record.VectorPutAll); ok {
+		return f.applyToBatch(batch, later)
+	}
 	if st.query == nil {
 		return f.applyToItem(st.op, later)
 	}
@@ -101,6 +104,30 @@ func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
 		planned.Writes = 1
 	}
 	return planned
+}
+
+// applyToBatch is apply for a batch of points. It foresees either all of the points or none, because
+// a later item may overwrite an earlier item.
+func (f *forecast) applyToBatch(batch *record.VectorPutAll, later []step) record.PlanStep {
+	collection := record.Ref{Model: record.Vectors, Collection: string(batch.Collection)}
+	if len(queriesOf(later, collection)) == 0 {
+		return record.PlanStep{}
+	}
+	bytes := f.bytes
+	for i := range batch.Items {
+		bytes += len(batch.Items[i].Meta)
+	}
+	if bytes > maxForecastBytes {
+		return record.PlanStep{Collection: collection}
+	}
+	o, ids := f.of(collection), make([]string, len(batch.Items))
+	for i := range batch.Items {
+		ids[i] = string(batch.Items[i].ID)
+		f.put(o, ids[i], batch.Items[i].Meta)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return record.PlanStep{Collection: collection, IDs: ids, Writes: len(ids)}
 }
 
 // writeOf returns the item of a put or a patch of a document, or of a put of a point, and what is

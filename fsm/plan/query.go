@@ -126,7 +126,7 @@ type Items interface {
 // idSet is a set of ids.
 type idSet map[string]bool
 
-// addDifference adds the ids that are in only one of two lists, each of which has an id at most once.
+// addDifference adds the ids that are in only one of two lists. Only the first list may repeat an id.
 func (s idSet) addDifference(a, b []string) {
 	inA := make(idSet, len(a))
 	for _, id := range a {
