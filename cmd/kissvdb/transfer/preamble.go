@@ -39,7 +39,7 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 	width, isTable := 0, false // These describe the records above the candidate.
 	for i := 1; i < min(len(sample), maxPreamble+1) && !o.namesKnownColumns(sample[i-1]); i++ {
 		width = max(width, sample[i-1].width())
-		isTable = isTable || (i == 1 || sample[i-2].filled() == 0) && startsNumericTable(sample[i-1:])
+		isTable = isTable || (i-1 == header || sample[i-2].filled() == 0) && startsTable(sample[i-1:])
 		candidate, rows := sample[i], sample[i+1:]
 		if !mayBeHeader(candidate, rows) {
 			continue
@@ -145,22 +145,41 @@ func differsFromRows(r record, rows []record) bool {
 
 func isWord(cell string) bool { return cell != "" && !missing[cell] && !dataSyntax.MatchString(cell) }
 
-// startsNumericTable reports whether the records up to the next empty line have a named column
-// of at least two numbers, which a preamble is unlikely to have.
-func startsNumericTable(block []record) bool {
+// startsTable reports whether the records up to the next empty line are a table rather than a
+// preamble. A table has several rows, and either more than two columns or a column of numbers.
+func startsTable(block []record) bool {
 	if end := slices.IndexFunc(block, func(r record) bool { return r.filled() == 0 }); end >= 0 {
 		block = block[:end]
 	}
-	for i := 0; len(block) > 2 && i < len(block[0].cells); i++ {
-		if isWord(block[0].text(i)) && !slices.ContainsFunc(block[1:], func(r record) bool {
-			_, point := parseNumber(r.text(i), decimalPoint)
-			_, comma := parseNumber(r.text(i), decimalComma)
-			return !point && !comma
-		}) {
+	if len(block) <= 2 {
+		return false
+	}
+	header, rows := block[0], block[1:]
+	if header.filled() > 2 && most(rows, func(r record) bool { return r.width() > 2 && r.width() <= header.width() }) {
+		return true
+	}
+	for i, c := range header.cells {
+		if isWord(c.text()) && holdsNumbers(rows, i) {
 			return true
 		}
 	}
 	return false
+}
+
+// holdsNumbers reports whether a column has at least two numbers, and otherwise only missing values.
+func holdsNumbers(rows []record, column int) bool {
+	numbers := 0
+	for _, r := range rows {
+		text := r.text(column)
+		_, point := parseNumber(text, decimalPoint)
+		_, comma := parseNumber(text, decimalComma)
+		if point || comma {
+			numbers++
+		} else if text != "" && !missing[text] {
+			return false
+		}
+	}
+	return numbers > 1
 }
 
 // most reports whether more than half of the rows that have values satisfy a condition.

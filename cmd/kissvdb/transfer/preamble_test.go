@@ -10,6 +10,7 @@ func TestPreambles(t *testing.T) {
 	t.Parallel()
 	const (
 		years    = "Lake,2020,2021\nComo,4,5\nGarda,6,7\n"
+		wider    = "River,2020,2021,2022\nPo,1,2,3\nArno,4,5,6\n"
 		firstRow = `{"Lake":"Como","2020":4,"2021":5}`
 		doubt    = "looks like a header too"
 	)
@@ -23,6 +24,10 @@ func TestPreambles(t *testing.T) {
 		{"ids", "ID,b\nx,y\n\n" + years, `{"ID":"x","b":"y"}`, "line 4: has 3 cells"},
 		{"only ids", "id\nx\n\n" + years, `{"id":"x"}`, "line 4: has 3 cells"},
 		{"two tables", "a,b\nx,1\ny,2\n\n" + years, `{"a":"x","b":1}`, doubt},
+		{"a table with gaps", "a,b\nx,1\nw,\ny,2\n\n" + years, `{"a":"x","b":1}`, doubt},
+		{"two time series", years + "\n" + wider, firstRow, doubt},
+		{"a preamble and two tables", "By,Survey\n\n" + years + "Iseo,1,2\nOrta,3,4\n\n" + wider, firstRow, doubt},
+		{"a table of text", "a,b,c\nr,x,y\ns,z,w\n\n" + wider, `{"a":"r","b":"x","c":"y"}`, doubt},
 		{"row names", "a,b\nr,x,y\ns,z,w\n", "", "line 2: has 3 cells"},
 		{"an unnamed column", "a,b,\n\nr,x,y\ns,z,w\n", `{"a":"r","b":"x","column 3":"y"}`, doubt},
 		{"unnamed years", "a,b,,\n\nr,x,2020,2021\ns,z,1999,2004\n", `{"a":"r","b":"x","column 3":2020,"column 4":2021}`, ""},
