@@ -60,6 +60,8 @@ def ask(db: Client, tenant: str, question: str) -> None:
 
 
 def sync(db: Client, tenant: str, folder: str) -> None:
+    if "/" in tenant:  # Its ids would be in the range of another tenant.
+        sys.exit("the name of a tenant must not contain a slash")
     current = read_current(db)
     if current.value.get("switching"):
         sys.exit("the model is being switched: sync again when answers.py model has finished")
@@ -68,11 +70,18 @@ def sync(db: Client, tenant: str, folder: str) -> None:
     first_passages = db.vectors(current.value["collection"]).find({"tenant": tenant, "n": 0})
     stored = {point.meta["file"]: point.meta["digest"] for point in first_passages}
     for name in sorted(files.keys() | stored.keys()):
-        text = files[name].read_text("utf-8-sig", "replace").strip() if name in files else ""
+        text = read_text(files[name]) if name in files else ""
         if stored.get(name, digest("")) != digest(text):
             replace_file(db, current, tenant, name, text)
             print(f"{name}: {'written' if text else 'removed'}")
     print(f"{tenant} is up to date")
+
+
+def read_text(file: Path) -> str:
+    try:
+        return file.read_text("utf-8-sig").strip()
+    except UnicodeDecodeError:
+        sys.exit(f"{file.name}: the file is not UTF-8")
 
 
 def digest(text: str) -> str:
@@ -103,13 +112,14 @@ def choose_model(db: Client, model: str) -> None:
     if model not in MODELS:
         sys.exit(f"unknown model {model}: choose {' or '.join(MODELS)}")
     current = read_current(db, required=False)
-    if current.value.get("model") != model or current.value.get("switching"):
+    if current.value.get("model") != model:
         current = switch(db, current, model)
+    elif current.value.pop("switching", False):  # Choosing the old model cancels a switch.
+        current = db.put(CURRENT, current.value, if_revision=current.revision)
     # A collection with a higher number belongs to a switch that has begun in the meantime.
-    number = int(current.value["collection"].removeprefix("passages-"))
     for collection in db.vector_collections():
         match = re.fullmatch(r"passages-(\d+)", collection.name)
-        if match and int(match[1]) < number:
+        if match and int(match[1]) < current.revision and match[0] != current.value["collection"]:
             db.vectors(collection.name).drop()
     print(f"the model is {model}")
 
@@ -122,7 +132,8 @@ def switch(db: Client, old: Item, model: str) -> Item:
     db.vectors(collection).create(dim=len(embed("any text")))
     if "collection" in old.value:
         passages = db.vectors(old.value["collection"]).find()
-        points = (Point(p.id, embed(p.meta["text"]), p.meta) for p in passages)
+        # A tenant can write a point without a text, which must not stop the switch for all tenants.
+        points = (Point(p.id, embed(str(p.meta.get("text", ""))), p.meta) for p in passages)
         for error in db.vectors(collection).upsert_many(points):
             if error:
                 raise error
