@@ -198,12 +198,17 @@ func (m *Memory) exceeds(bytes uint64, percent int) bool {
 }
 
 // Headroom returns how much more data there may be outside of Go's heap while writes are accepted.
+// The result is positive unless memory is low: until then, the heap may contain caches and running
+// requests, which are no reason to drop a vector index.
 func (m *Memory) Headroom() int64 {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
 	if limit == 0 {
 		return math.MaxInt64
 	}
-	return limit - offHeap - (int64(m.live.Load())-offHeap)/memoryResume*100
+	if m.low.Load() {
+		return 0
+	}
+	return max(limit-offHeap-(int64(m.live.Load())-offHeap)/memoryResume*100, 1)
 }
 
 // reserve returns how much memory is kept free.

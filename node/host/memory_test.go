@@ -166,3 +166,16 @@ func collect[T any](n int64, item func(i int64) T) (all []T) {
 	}
 	return all
 }
+
+// Without headroom, a vector collection drops its index and is slow until the index is rebuilt.
+func TestHeadroomLastsUntilMemoryIsLow(t *testing.T) {
+	for used, want := range map[uint64]bool{memoryResume + 1: true, memoryCeiling + 1: false} {
+		m := NewMemory(func() (live, limit uint64) { return used << 20, 100 << 20 })
+		m.Measure(Held{})
+		m.SetStored(Stored{Bytes: int64(used << 20)})
+		m.UpdateLow()
+		if got := m.Headroom(); (got > 0) != want {
+			t.Errorf("with %d %% in use, the headroom is %d; want it to be positive: %t", used, got, want)
+		}
+	}
+}
