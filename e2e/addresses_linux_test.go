@@ -20,7 +20,7 @@ func TestLimitedAddressSpace(t *testing.T) {
 	tooFew := withAddressLimit(2_500_000, p.args)
 	out, err := exec.CommandContext(requestContext(t), tooFew[0], tooFew[1:]...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "ulimit -v") || strings.Contains(string(out), "goroutine") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("got %v: %s; want a failure that names ulimit -v, without a stack trace", err, out)
 	}
 
 	p.args = withAddressLimit(4_000_000, p.args)
@@ -28,7 +28,8 @@ func TestLimitedAddressSpace(t *testing.T) {
 	if _, err := p.exec(t, "CREATE TABLE t AS SELECT value AS a FROM generate_series(1, 50000)"); err != nil {
 		t.Fatal(err)
 	}
-	concurrently(t, 64, func(int) error { // each query that runs reserves addresses
+	// Each running query reserves address space.
+	concurrently(t, 64, func(int) error {
 		_, err := p.Do(requestContext(t), http.MethodPost, "/v1/sql/query", map[string]any{"sql": "SELECT sum(a) FROM t"}, nil)
 		return err
 	})

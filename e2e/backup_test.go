@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// megabytes makes a measurement of TestIncrementalBackup:
+// megabytes sets the amount of test data. A large value turns TestIncrementalBackup into a benchmark:
 //
 //	go test ./e2e -run IncrementalBackup -v -timeout 2h -megabytes 1000
 var megabytes = flag.Int("megabytes", 4, "how much of each kind of data is in a backup")
 
 const (
-	backupText = 500 // bytes of a document, and of a row
+	backupText = 500 // the bytes of text in each document and row
 	backupDim  = 384
 )
 
@@ -36,7 +36,7 @@ type backupData struct {
 	rng  *rand.Rand
 }
 
-// run runs a command about the node and returns its output.
+// run runs a kissvdb command against the node and returns its output.
 func (d *backupData) run(args ...string) string {
 	d.t.Helper()
 	bin, err := build()
@@ -53,7 +53,7 @@ func (d *backupData) run(args ...string) string {
 	return string(out)
 }
 
-// load imports a file that fill writes.
+// load creates a file with the content that fill writes, and imports it into the node.
 func (d *backupData) load(into, name string, fill func(w io.Writer)) {
 	d.t.Helper()
 	path := filepath.Join(d.dir, name)
@@ -91,7 +91,7 @@ func (d *backupData) vector() []float32 {
 	return v
 }
 
-// change writes each document, key, row and vector whose number is one of each every.
+// change writes a fraction 1/every of the documents, keys, rows and vectors.
 func (d *backupData) change(every int) {
 	d.t.Helper()
 	texts := *megabytes * 1e6 / backupText
@@ -111,19 +111,21 @@ func (d *backupData) change(every int) {
 	d.insertRows(texts, every, backupText)
 }
 
-// loadVectors writes one of each every vectors.
+// loadVectors imports a fraction 1/every of the given number of vectors.
 func (d *backupData) loadVectors(vectors, every int) {
 	d.t.Helper()
 	d.load("vector/faces", "vectors.npy", func(w io.Writer) {
 		header := fmt.Sprintf("{'descr': '<f4', 'fortran_order': False, 'shape': (%d, %d), }", (vectors+every-1)/every, backupDim)
 		fmt.Fprintf(w, "\x93NUMPY\x01\x00\x76\x00%-117s\n", header)
 		for i := 0; i < vectors; i += every {
-			_ = binary.Write(w, binary.LittleEndian, d.vector()) // the writer remembers an error
+			// The buffered writer reports any error when it is flushed.
+			_ = binary.Write(w, binary.LittleEndian, d.vector())
 		}
 	})
 }
 
-// insertRows writes one of each every rows of some bytes. The first time, it makes their table.
+// insertRows writes each row whose id is below rows and a multiple of every, with a text of the given size
+// in bytes. The first call creates the table.
 func (d *backupData) insertRows(rows, every, bytes int) {
 	d.t.Helper()
 	exec := func(statement string) {
@@ -133,15 +135,17 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 		}
 	}
 	exec("CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text TEXT)")
-	const step = 5000 // rows of a statement, which has a time limit
+	// step limits the rows per statement, because statements have a time limit.
+	const step = 5000
 	for first := 0; first < rows; first += step {
 		exec(fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT %d UNION ALL SELECT i+1 FROM n WHERE i+1 < %d)
 			INSERT OR REPLACE INTO notes SELECT i, hex(randomblob(%d)) FROM n WHERE i %% %d = 0`, first, min(first+step, rows), bytes/2, every))
 	}
 }
 
-// TestIncrementalBackup: after changes of 1 % that are scattered over all data, the next backup
-// usually stores at most 5 %. In a few megabytes, what each backup stores anyway takes some percent more.
+// TestIncrementalBackup changes 1% of the data, scattered over all of it, and checks that the next backup
+// typically stores at most 5% of the full size. It allows another megabyte for the fixed overhead of a
+// backup.
 func TestIncrementalBackup(t *testing.T) {
 	t.Parallel()
 	node := StartProcesses(t, 1, "--sqlite-enabled").nodes[0]
@@ -150,14 +154,16 @@ func TestIncrementalBackup(t *testing.T) {
 	backups := filepath.Join(d.dir, "backups")
 	first := d.backup(backups)
 	var next []int64
-	for range 3 { // a change may move the boundaries of some chunks
+	// Take the median of three backups, because a change may move the boundaries of some chunks.
+	for range 3 {
 		d.change(100)
 		next = append(next, d.backup(backups))
 	}
 	if slices.Sort(next); next[1] > first/20+1e6 {
 		t.Errorf("the next backups store %d of %d bytes", next, first)
 	}
-	node.Kill() // comparing it with itself would take long
+	// Killing the node skips the slow comparison at the end of the test.
+	node.Kill()
 	began := time.Now()
 	d.run("restore", backups, "--data-dir", filepath.Join(d.dir, "restored"))
 	t.Logf("restored in %s", time.Since(began).Round(time.Millisecond))
@@ -197,7 +203,8 @@ func (d *backupData) backup(to string) int64 {
 
 // dirSize returns the size of all files below dir.
 func dirSize(dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(_ string, entry os.DirEntry, err error) error { // it may not exist
+	// The error is ignored because dir may not exist.
+	_ = filepath.WalkDir(dir, func(_ string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			if info, err := entry.Info(); err == nil {
 				bytes += info.Size()

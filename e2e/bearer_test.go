@@ -27,17 +27,19 @@ var (
 
 const (
 	smallMemory = 256 << 20
-	// seedTime is how long the bearer stays with one seed.
+	// seedTime is how long requests are generated from each seed.
 	seedTime = 10 * time.Second
-	// bearerPatience is how long the bearer waits for a response before it sends the next request beside it.
+	// bearerPatience is how long the token's bearer waits for a response before it sends the next request
+	// concurrently.
 	bearerPatience = 300 * time.Millisecond
-	// retryPause is far less than Retry-After asks for.
+	// retryPause is the delay before a rate-limited request is retried. It is much shorter than the
+	// Retry-After header asks for.
 	retryPause = 50 * time.Millisecond
 )
 
-// TestOneBearer has one token with a rule and a rate send generated requests to all nodes of a small
-// cluster. Meanwhile a second user's puts succeed, unless stored data has filled a node, and its
-// stream has all of them.
+// TestOneBearer sends generated requests to all nodes of a small cluster, using one token that has a rule
+// and a rate limit. Meanwhile a second user's puts must succeed, unless stored data has filled a node, and
+// all of them must appear in that user's stream.
 func TestOneBearer(t *testing.T) {
 	if *bearerTime == 0 {
 		t.Skip("needs -bearer DURATION")
@@ -52,7 +54,8 @@ func TestOneBearer(t *testing.T) {
 		p.environ = append(p.environ, "RUSTKISS_API_KEY="+p.Key, fmt.Sprint("GOMEMLIMIT=", smallMemory))
 	}
 	c.start()
-	defer c.end() // the streams are too long to compare
+	// Skip the final comparison of the nodes, because their streams are too long.
+	defer c.end()
 	admin := c.nodes[0].Client
 	user := startSecondUser(t, c.Followers()[0])
 	defer user.finish()
@@ -61,7 +64,8 @@ func TestOneBearer(t *testing.T) {
 	}
 	b := newBearer(t)
 	for seed, start := *bearerSeed, time.Now(); time.Since(start) < *bearerTime && !t.Failed(); seed++ {
-		if seed > *bearerSeed && user.refused.Load() { // the first seed meets the nodes of -bearer-fill
+		// No room is made for the first seed, so that with -bearer-fill it runs against full nodes.
+		if seed > *bearerSeed && user.refused.Load() {
 			t.Logf("making room before seed %d", seed)
 			makeRoom(t, admin)
 			user.refused.Store(false)
@@ -78,7 +82,7 @@ func TestOneBearer(t *testing.T) {
 	}
 }
 
-// bearer sends generated requests with the token of ann.
+// bearer is a client that sends generated requests with the token of the user "ann".
 type bearer struct {
 	t        *testing.T
 	token    string
@@ -97,7 +101,8 @@ func newBearer(t *testing.T) *bearer {
 	return &bearer{t: t, token: token, statuses: map[int]int{}}
 }
 
-// runSeed creates the collections and tables of a seed, and sends its scenes to all nodes at once.
+// runSeed creates the collections and tables that g needs, and sends the request sequences that g generates
+// to all nodes concurrently.
 func (b *bearer) runSeed(nodes []*Process, g *grammar.Generator) {
 	ctx, cancel := context.WithTimeout(b.t.Context(), seedTime)
 	defer cancel()
@@ -137,7 +142,7 @@ func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps [
 	}
 }
 
-// insist sends a request until the rate lets it pass, and returns the body of the response.
+// insist retries a request until the rate limit admits it, and returns the body of the response.
 func (b *bearer) insist(ctx context.Context, p *Process, token string, r *grammar.Request) []byte {
 	for {
 		status, body := b.send(ctx, p, token, r)
@@ -173,7 +178,7 @@ func (b *bearer) send(ctx context.Context, p *Process, token string, r *grammar.
 	return res.StatusCode, body
 }
 
-// fillNodes stores documents until that is refused.
+// fillNodes stores documents until the cluster refuses to store more.
 func fillNodes(t *testing.T, admin *Client) {
 	doc := map[string]string{"text": strings.Repeat("x", 200_000)}
 	for i := range 2 * smallMemory / len(doc["text"]) {
@@ -217,7 +222,7 @@ func makeRoom(t *testing.T, admin *Client) {
 	})
 }
 
-// dropTables drops what it can, so that the next seed has a schema of its own.
+// dropTables drops as many tables and views as it can, so that the next seed starts with a fresh schema.
 func dropTables(t *testing.T, admin *Client) {
 	const drops = `SELECT printf('PRAGMA foreign_keys=OFF; DROP %s "%w"', type, name) AS sql FROM sqlite_schema
 		WHERE type IN ('table', 'view') ORDER BY rootpage`

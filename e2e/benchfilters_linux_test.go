@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// The loads of BenchmarkBeside whose filters take much work.
+// This file contains the workloads of BenchmarkBeside that use expensive filters.
 
-// heavyFilter has a hundred conditions that each search the array of putArray.
+// heavyFilter returns a filter with 100 conditions, each of which searches the array that putArray writes.
 func heavyFilter() string {
 	conditions := make([]string, 100)
 	for i := range conditions {
@@ -31,7 +31,8 @@ func (s *slowRequests) putArray() {
 	}
 }
 
-// buildIndex sends an update often enough to get an index, another one in each run.
+// buildIndex repeats an update by filter, which makes the nodes build an index for it. Each run sorts by a
+// different field, and therefore needs a new index.
 func (s *slowRequests) buildIndex(collection string) {
 	update := map[string]any{"filter": map[string]any{"n": 7}, "unset": "digit", "sort": fmt.Sprint("f", s.puts.Load())}
 	for range 2 {
@@ -39,7 +40,7 @@ func (s *slowRequests) buildIndex(collection string) {
 	}
 }
 
-// manyUpdates sends the largest transaction of updates that each scan a collection.
+// manyUpdates sends a transaction with the maximum number of updates, each of which scans a collection.
 func (s *slowRequests) manyUpdates() {
 	operations := make([]map[string]any, record.MaxTx)
 	for i := range operations {
@@ -49,7 +50,7 @@ func (s *slowRequests) manyUpdates() {
 	s.post("/v1/tx", map[string]any{"operations": operations}, nil)
 }
 
-// heavyUpdate sends an update whose filter exceeds the limit of work.
+// heavyUpdate sends an update whose filter exceeds the work limit.
 func (s *slowRequests) heavyUpdate() {
 	update := map[string]any{"filter": json.RawMessage(heavyFilter()), "unset": "a"}
 	_, err := s.leader.Do(s.b.Context(), http.MethodPost, "/v1/doc/arrays/update", update, nil)
@@ -58,7 +59,8 @@ func (s *slowRequests) heavyUpdate() {
 	}
 }
 
-// openHeavyStreams opens four streams with the heavy filter, and has puts wait for their event in a fifth.
+// openHeavyStreams opens four streams with heavyFilter. It also opens a fifth stream, and makes each put to
+// the leader wait until its event arrives there.
 func (s *slowRequests) openHeavyStreams() {
 	since := fmt.Sprint(s.put(s.leader) + s.puts.Load())
 	for range 4 {
@@ -75,7 +77,7 @@ func (s *slowRequests) openHeavyStreams() {
 	}
 }
 
-// stream opens a stream on the leader until the end of the run.
+// stream opens a stream on the leader, which stays open until the benchmark run ends.
 func (s *slowRequests) stream(query url.Values) io.Reader {
 	req, err := http.NewRequestWithContext(s.b.Context(), http.MethodGet, s.leader.URL+"/v1/stream?"+query.Encode(), nil)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // depends on -duration and -keys, not on b.N: use -benchtime 1x.
 var duration = flag.Duration("duration", 2*time.Second, "how long a benchmark applies a load")
 
-// benchConfig returns the configuration of a load on the leader.
+// benchConfig returns the configuration of a workload that is sent to the leader.
 func benchConfig(op string, clients int, urls ...string) bench.Config {
 	return bench.Config{
 		Endpoints: urls, Op: op, To: bench.ToLeader, Clients: clients,
@@ -29,7 +29,7 @@ func benchConfig(op string, clients int, urls ...string) bench.Config {
 	}
 }
 
-// runBench runs a load in which nothing may fail.
+// runBench runs a workload, and fails b if any request fails.
 func runBench(b *testing.B, cfg bench.Config) *bench.Report {
 	b.Helper()
 	r, err := bench.Run(b.Context(), cfg)
@@ -139,7 +139,8 @@ func BenchmarkMemory(b *testing.B) {
 		b.Run(kind.name, func(b *testing.B) {
 			c := Start(b, 1)
 			m := c.Leader()
-			defer m.Stop() // so that its stream is not read at the end
+			// Stop the node, so that the final comparison does not read its stream.
+			defer m.Stop()
 			m.post("/v1/vector/c", map[string]any{"dim": backupDim, "metric": "dot"})
 			var resident [2]int64
 			for half := range resident {
@@ -157,7 +158,8 @@ func BenchmarkMemory(b *testing.B) {
 					return nil
 				})
 				debug.FreeOSMemory()
-				debug.FreeOSMemory() // the second collection empties the pools
+				// It takes a second garbage collection to empty the sync.Pools.
+				debug.FreeOSMemory()
 				resident[half] = procCounter(os.Getpid(), "status", "RssAnon") << 10
 			}
 			b.ReportMetric(0, "ns/op")
@@ -166,7 +168,7 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// embedding returns a random vector that varies in few directions, as those of texts do.
+// embedding returns a random vector that varies in only a few directions, as text embeddings do.
 func embedding() []float32 {
 	const directions = 16
 	v := make([]float32, backupDim)
@@ -197,7 +199,7 @@ func BenchmarkRecovery(b *testing.B) {
 
 	backups, restored := filepath.Join(d.dir, "backups"), filepath.Join(d.dir, "restored")
 	replica := c.addReplica("n2")
-	// step measures do, after reset.
+	// step runs a sub-benchmark that calls reset and then times do.
 	step := func(name string, reset func() error, do func(), bytes func() int64) {
 		b.Run(name, func(b *testing.B) {
 			if err := reset(); err != nil {

@@ -27,13 +27,14 @@ func benchClient(b *testing.B, nodes *Processes, key string) *client.Client {
 		b.Fatal(err)
 	}
 	b.Cleanup(c.Close)
-	before := debug.SetGCPercent(1000) // the client shares the processors with the nodes
+	// Collect garbage rarely, because the client shares the CPUs with the nodes.
+	before := debug.SetGCPercent(1000)
 	b.Cleanup(func() { debug.SetGCPercent(before) })
 	return c
 }
 
-// benchRate runs workers for -duration after a warm-up, and reports as a metric how often per
-// second they call done. A worker returns the error of its context.
+// benchRate runs work in the given number of goroutines for -duration after a warm-up, and reports how
+// often per second they call done. When its context is canceled, work must return the context's error.
 func benchRate(b *testing.B, metric string, workers int, work func(ctx context.Context, done func()) error) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var count atomic.Int64
@@ -54,7 +55,8 @@ func benchRate(b *testing.B, metric string, workers int, work func(ctx context.C
 	running.Wait()
 }
 
-// benchCalls is benchRate for workers that repeat a call, as a sub-benchmark.
+// benchCalls runs a sub-benchmark in which the workers invoke call repeatedly, and reports the calls per
+// second.
 func benchCalls[T any](b *testing.B, name string, workers int, call func(context.Context) (T, error)) {
 	b.Run(name, func(b *testing.B) {
 		benchRate(b, "done/s", workers, func(ctx context.Context, done func()) error {
@@ -68,7 +70,7 @@ func benchCalls[T any](b *testing.B, name string, workers int, call func(context
 	})
 }
 
-// commitEach calls add for the numbers below n, and commits its operations in batches.
+// commitEach calls add for each i from 0 to n-1, and commits the added operations in batches.
 func commitEach(ctx context.Context, c *client.Client, n int, add func(tx *client.Tx, i int)) error {
 	const batch = 250
 	for first := 0; first < n; first += batch {
@@ -94,19 +96,22 @@ func BenchmarkContention(b *testing.B) {
 	b.Run("wake", func(b *testing.B) { benchWake(b, c) })
 	short, long := max(*keys/100, 500), max(*keys, 500)
 	b.Run("alone", func(b *testing.B) { benchQueue(b, c, "short", short, value) })
-	b.Run("both", func(b *testing.B) { // by turns, on nodes that hold the same data
+	// Measure the two queues alternately, so that the nodes hold the same data for both.
+	b.Run("both", func(b *testing.B) {
 		benchQueue(b, c, "long", long, value)
 		benchQueue(b, c, "short", short, value)
 	})
 }
 
-// benchQueue measures 32 workers while a producer keeps a number of jobs waiting.
+// benchQueue measures the throughput of 32 workers while a producer keeps the given number of jobs waiting
+// in the queue.
 func benchQueue(b *testing.B, c *client.Client, name string, waiting int, payload string) {
 	const refill = 100
 	push := func(n int) error {
 		return commitEach(b.Context(), c, n, func(tx *client.Tx, _ int) { tx.Push(name, payload, 0) })
 	}
-	left, err := c.Documents(name).Count(b.Context(), nil) // by the last run
+	// Count the jobs that the previous run has left.
+	left, err := c.Documents(name).Count(b.Context(), nil)
 	if err := errors.Join(err, push(waiting-left)); err != nil {
 		b.Fatal(err)
 	}
@@ -141,7 +146,8 @@ func benchWake(b *testing.B, c *client.Client) {
 	})
 	var waits []time.Duration
 	for end := time.Now().Add(*duration); time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond) // the worker waits again
+		// Give the worker time to start waiting again.
+		time.Sleep(10 * time.Millisecond)
 		start := time.Now()
 		if _, err := queue.Push(ctx, 1, 0); err != nil {
 			b.Fatal(err)
@@ -154,8 +160,8 @@ func benchWake(b *testing.B, c *client.Client) {
 	b.ReportMetric(waits[len(waits)*99/100].Seconds()*1000, "p99-ms")
 }
 
-// BenchmarkLeases renews a tenth of -keys leases every second, each by a request of its own,
-// and kills the leader meanwhile.
+// BenchmarkLeases holds one lease for every ten keys of the -keys flag. It renews each lease every second
+// with a separate request, and kills the leader meanwhile.
 func BenchmarkLeases(b *testing.B) {
 	const ttl, clients, beforeKill = 5 * time.Second, 250, 2 * time.Second
 	nodes := startForBenchmark(b, 3)
@@ -197,8 +203,8 @@ func BenchmarkLeases(b *testing.B) {
 	b.ReportMetric(float64(lost), "lost")
 }
 
-// BenchmarkRules sends the same reads, which have the same results, with a token for a whole
-// collection and with one whose rule selects a tenth of it.
+// BenchmarkRules measures the cost of access rules. It sends the same reads with two tokens: one may read
+// the whole collection, and the other has a rule that selects a tenth of it. Both get the same results.
 func BenchmarkRules(b *testing.B) {
 	const key, owners = "0123456789abcdef0123456789abcdef", 10
 	nodes := startKeyed(b, key)
@@ -225,7 +231,8 @@ func BenchmarkRules(b *testing.B) {
 		questions[i] = texts.Question(i)
 	}
 	compare := func(name string, read func(context.Context, client.Documents) (any, error)) {
-		for range 2 * len(nodes.nodes) { // each node builds its indexes
+		// Warm up, so that each node builds its indexes.
+		for range 2 * len(nodes.nodes) {
 			if _, err := read(b.Context(), whole); err != nil {
 				b.Fatal(err)
 			}

@@ -29,25 +29,26 @@ var (
 
 // texts is a collection to search in.
 type texts struct {
-	count    int
-	text     func(i int) string
-	language string // empty = whole words
+	count int
+	text  func(i int) string
+	// language selects the stemmer. If it is empty, words are matched whole.
+	language string
 }
 
 // A ranker returns the numbers of the 10 best texts for each question, and the time it took.
 type ranker func(b *testing.B, questions []string) (rankings [][]int, took time.Duration)
 
-// generatedTexts returns ten texts for each of -keys.
+// generatedTexts returns a generated collection whose size is ten times the -keys flag.
 func generatedTexts(g *corpus.Generator) texts { return texts{count: 10 * *keys, text: g.Text} }
 
-// BenchmarkTextCache builds the peers' indexes for BenchmarkText, unless they exist.
+// BenchmarkTextCache builds the indexes of the other search engines for BenchmarkText, unless they exist.
 func BenchmarkTextCache(b *testing.B) {
 	t := generatedTexts(corpus.NewGenerator())
 	t.peer(b, "xapian", textCache(b))
 	t.peer(b, "fts5", textCache(b))
 }
 
-// textCache returns the directory in which the peers' indexes are kept from run to run.
+// textCache returns the directory in which the indexes of the other search engines are kept between runs.
 func textCache(b *testing.B) string {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -58,11 +59,11 @@ func textCache(b *testing.B) string {
 
 // BenchmarkText measures ranked search among generated texts.
 func BenchmarkText(b *testing.B) {
-	const perRun = 300 // questions
+	const perRun = 300 // the number of questions per run
 	g := corpus.NewGenerator()
 	t := generatedTexts(g)
 	reference := map[string][]int{} // the first engine's rankings, by question
-	// measure gives each run questions of its own, so that no cache knows them.
+	// measure runs a sub-benchmark. Each run uses new questions, so that no results are cached.
 	measure := func(name string, rank ranker, n int) {
 		first := 0
 		b.Run(name, func(b *testing.B) {
@@ -125,7 +126,8 @@ func (t texts) restart(b *testing.B, p *Process, question string) {
 			return err
 		}
 		if poll(ctx, func() error { return put(0) }) != nil {
-			return // the answer came first
+			// The measurement ended before the first write succeeded.
+			return
 		}
 		for i := 1; ctx.Err() == nil; i++ {
 			start := time.Now()
@@ -178,7 +180,7 @@ func BenchmarkRanking(b *testing.B) {
 	}
 }
 
-// textID returns ids that sort like the numbers, so that all engines break ties alike.
+// textID returns the id of text i. The ids sort in numerical order, so that all engines break ties alike.
 func textID(i int) string { return fmt.Sprintf("%08d", i) }
 
 // node starts a node and imports the texts.
@@ -225,8 +227,8 @@ func (t texts) awaitAnswer(p *Process, question string) {
 	})
 }
 
-// ranker asks a node, one question at a time. If the node uses more than one core, its processor
-// time counts instead of the elapsed time.
+// ranker returns a ranker that sends the questions to p one at a time. If the node uses more than one core,
+// its CPU time is reported instead of the elapsed time.
 func (t texts) ranker(p *Process) ranker {
 	return func(b *testing.B, questions []string) (rankings [][]int, _ time.Duration) {
 		start, used := time.Now(), p.cpuTime()
@@ -248,7 +250,8 @@ func (t texts) forms() string {
 	return t.language
 }
 
-// peer returns an engine of e2e/textpeers. It builds its index in dir, unless it is there.
+// peer returns a ranker for one of the search engines in e2e/textpeers. It builds the engine's index in dir
+// if the index does not exist yet.
 func (t texts) peer(b *testing.B, engine, dir string) ranker {
 	if *textPeers == "" {
 		b.Skip("-textpeers is not set")
@@ -280,7 +283,8 @@ func (t texts) peer(b *testing.B, engine, dir string) ranker {
 	}
 }
 
-// buildIndex creates a peer's index. It exists only once it is complete.
+// buildIndex builds the index of another search engine. The directory index appears only when the build is
+// complete.
 func (t texts) buildIndex(ctx context.Context, engine, index string) error {
 	draft := index + ".draft"
 	if err := errors.Join(os.RemoveAll(draft), os.MkdirAll(draft, 0o755)); err != nil {

@@ -12,18 +12,21 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// slowRequests sends requests to the leader of a cluster, and measures puts beside them.
+// slowRequests sends slow requests to the leader of a cluster, and measures the latency of concurrent puts.
 type slowRequests struct {
 	b       *testing.B
 	nodes   []*Process
 	leader  *Process
-	filling time.Duration       // how long the slowest fill took
-	puts    atomic.Uint64       // by longestPut
-	foreign atomic.Uint64       // the offset of its last put, without the events of its puts
-	await   func(offset uint64) // unless nil, a put to the leader lasts until this returns
+	filling time.Duration // the duration of the slowest call of fill
+	puts    atomic.Uint64 // the number of calls of put
+	// foreign is the number of events, as of the last call of put, that other writes have caused.
+	foreign atomic.Uint64
+	// await, if not nil, is called after each put to the leader, and its duration counts toward the put's
+	// latency.
+	await func(offset uint64)
 }
 
-// BenchmarkBeside reports the longest wait of a put while a slow request runs.
+// BenchmarkBeside reports the highest latency of a put while a slow request runs.
 func BenchmarkBeside(b *testing.B) {
 	c := startForBenchmark(b, 3)
 	s := &slowRequests{b: b, nodes: c.nodes, leader: c.Leader()}
@@ -92,18 +95,21 @@ func BenchmarkBeside(b *testing.B) {
 	run("large-index", fillLarge, func() { s.buildIndex("large") })
 }
 
-// longestPut returns the longest wait of a client that puts to all nodes by turns during load.
+// longestPut runs load while a client sends puts to each node in turn, and returns the highest latency of
+// these puts.
 func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 	var (
 		done   atomic.Bool
 		client sync.WaitGroup
 	)
 	for _, p := range s.nodes {
-		s.put(p) // it has caught up, and is connected
+		// Make sure that the node has caught up and that a connection is open.
+		s.put(p)
 	}
 	client.Go(func() {
 		for last := false; !last && !s.b.Failed(); {
-			last = done.Load() // followers may still be busy
+			// Run one more round after load has returned, because the followers may still be busy.
+			last = done.Load()
 			for _, p := range s.nodes {
 				start := time.Now()
 				s.put(p)
@@ -111,7 +117,8 @@ func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 			}
 		}
 	})
-	defer client.Wait() // also if load fails
+	// Stop the client even if load fails the benchmark.
+	defer client.Wait()
 	defer done.Store(true)
 	load()
 	done.Store(true)
@@ -145,7 +152,7 @@ func (s *slowRequests) begin() (id string) {
 	return begun.Transaction
 }
 
-// runaway runs a statement that only the limit of steps ends.
+// runaway runs an endless SQL statement, which the node must abort.
 func (s *slowRequests) runaway() {
 	_, err := s.leader.exec(s.b, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t (value) SELECT max(i) FROM n")
 	if f := (*Failure)(nil); !errors.As(err, &f) || f.Code != "sqlite_error" {

@@ -18,8 +18,8 @@ import (
 
 const boardKey = "the-API-key-of-the-cluster-of-the-board"
 
-// TestBoard uses docs/examples/board as a team does while every node ends once. Ana has two
-// windows, of which one shows the file itself, and Ben has one.
+// TestBoard uses the task board in docs/examples/board as a team would, while each node goes down once. Ana
+// has two browser windows, one of which loads the page from a local file, and Ben has one window.
 func TestBoard(t *testing.T) {
 	t.Parallel()
 	t.Run("nodes are killed", func(t *testing.T) {
@@ -61,8 +61,9 @@ func testBoard(t *testing.T, c *Processes, urls []string, end func(*Process)) {
 	ana.add("Sand")
 	waitBoards(t, "todo: Paint, Call Núñez <i>mañana</i>, Sand; doing: ; done: ", ana)
 
-	// The browser itself reports refusals, nodes that are not ready, and requests that
-	// break off. It calls a 502 of nginx a breach of CORS, because that has no headers for it.
+	// The browser itself logs errors for refused requests, nodes that are not ready, and broken
+	// connections. It reports a 502 from nginx as a CORS violation, because that response has no CORS
+	// headers.
 	expected := regexp.MustCompile(`^error: (Failed to load resource: (the server responded with a status of (403|409|50\d)|net::ERR_)|.* blocked by CORS policy: )`)
 	for _, line := range slices.Concat(ana.lines(), copied.lines(), ben.lines()) {
 		if !expected.MatchString(line) {
@@ -73,18 +74,19 @@ func testBoard(t *testing.T, c *Processes, urls []string, end func(*Process)) {
 
 const anasTasks = "todo: Paint, Call Núñez <i>mañana</i>; doing: ; done: "
 
-// useBoard works in two windows of one user, and leaves anasTasks.
+// useBoard edits tasks in two windows of the same user. Afterwards the board shows anasTasks.
 func useBoard(t *testing.T, ana, copied board) {
 	t.Helper()
 	ana.add("Paint")
 	waitBoards(t, "todo: Paint; doing: ; done: ", ana)
-	ana.add("Call Núñez <i>mañana</i>") // a text, not HTML
+	// The title must be shown as text, not as HTML.
+	ana.add("Call Núñez <i>mañana</i>")
 	waitBoards(t, anasTasks, ana, copied)
 	copied.move("Paint", "ArrowRight")
 	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, copied)
 
-	// The network of one window is slow, so the other is first. It shows a notice, and Ana moves
-	// the task again.
+	// Delay the request of one window, so that the other window moves the task first. The delayed window
+	// shows a notice, and Ana moves the task again.
 	copied.eval(`window.send = fetch;
 		fetch = (url, init) => init.method === 'PATCH' ? new Promise(go => window.go = go).then(() => send(url, init)) : send(url, init); ''`)
 	copied.move("Paint", "ArrowRight")
@@ -113,11 +115,13 @@ func useBoard(t *testing.T, ana, copied board) {
 	waitBoards(t, anasTasks, ana, copied)
 }
 
-// shareBoard shows that Ben sees Ana's tasks, but changes only his own. It leaves anasTasks.
+// shareBoard checks that Ben sees Ana's tasks, but can change only his own. Afterwards the board shows
+// anasTasks.
 func shareBoard(t *testing.T, ana, ben board, node string) {
 	t.Helper()
 	ben.add("Sweep")
-	ben.move("Paint", "ArrowRight") // does nothing
+	// This has no effect, because the task belongs to Ana.
+	ben.move("Paint", "ArrowRight")
 	ben.move("Sweep", "ArrowRight")
 	waitBoards(t, "todo: Paint, Call Núñez <i>mañana</i>; doing: Sweep; done: ", ana, ben)
 	const owners = `[...document.querySelectorAll('article')].map(card => card.querySelector('small').textContent + ' ' + card.draggable).join()`
@@ -125,7 +129,7 @@ func shareBoard(t *testing.T, ana, ben board, node string) {
 		t.Errorf("Ben's board has the owners %q, want %q", got, want)
 	}
 
-	// Ben goes around the page, with his own token.
+	// Ben bypasses the page and calls the API directly with his own token.
 	for _, forged := range []string{
 		"patch(hers, { state: 'done' })",
 		"patch(hers, { owner: 'Ben' })",
@@ -140,7 +144,7 @@ func shareBoard(t *testing.T, ana, ben board, node string) {
 			return new KissVDB(undefined, { key: location.hash.slice(1), learn: false }).documents('tasks').` + forged + `;
 		}).then(() => 'accepted', error => error.status + ' ' + error.code)`)
 		if got != "403 forbidden" {
-			t.Errorf("%s: %s", forged, got)
+			t.Errorf("%s: got %s, want 403 forbidden", forged, got)
 		}
 	}
 	ben.eval("confirm = () => true; ''")
@@ -148,11 +152,11 @@ func shareBoard(t *testing.T, ana, ben board, node string) {
 	waitBoards(t, anasTasks, ana, ben)
 }
 
-// board is the page in a window.
+// board is the task board example, open in a browser window.
 type board struct{ *tab }
 
-// serveBoard copies the example for these nodes and starts its login. It returns the path
-// of the page and the URL of the login.
+// serveBoard makes a copy of the example that uses the given nodes, and starts its login server. It returns
+// the path of the page and the URL of the login server.
 func serveBoard(t *testing.T, nodes []string) (file, url string) {
 	t.Helper()
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
@@ -181,14 +185,15 @@ func serveBoard(t *testing.T, nodes []string) (file, url string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = login.Wait() }) // the context kills it
+	// The process is killed when the test's context ends.
+	t.Cleanup(func() { _ = login.Wait() })
 	if _, err := fmt.Fscanln(output, &url); err != nil {
 		t.Fatalf("the login has not started: %v", err)
 	}
 	return file, url
 }
 
-// signIn fills in the form of the login.
+// signIn fills in the login form.
 func signIn(b board, user, team string) board {
 	b.t.Helper()
 	b.waitFor("the login", "document.querySelector('dialog')?.open")

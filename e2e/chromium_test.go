@@ -16,19 +16,18 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// chromium is a browser without a window. It reads commands of the DevTools
-// protocol from one pipe and writes answers and events to another, each ended
-// by a zero byte.
+// chromium is a headless browser. It reads DevTools protocol commands from one pipe and writes responses
+// and events to another. Each message ends with a zero byte.
 type chromium struct {
 	t       *testing.T
 	mu      sync.Mutex
 	to      *os.File
 	last    int
 	waiting map[int]chan devtools
-	tabs    map[string]*tab // by session
+	tabs    map[string]*tab // the open tabs, by session id
 }
 
-// devtools is a command, an answer or an event.
+// devtools is a message of the DevTools protocol: a command, a response or an event.
 type devtools struct {
 	ID      int             `json:"id,omitempty"`
 	Session string          `json:"sessionId,omitempty"`
@@ -56,11 +55,12 @@ func startChromium(t *testing.T) *chromium {
 	}
 	cmd := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--log-level=3",
 		"--disable-background-networking", "--disable-component-update", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
-		// The browser's own window and its user interface take half of the CPU time.
+		// Disable the browser's startup window and user interface, which would take half of the CPU time.
 		"--no-startup-window", "--disable-extensions",
 		"--disable-features=InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
 		"--ignore-certificate-errors", "--remote-debugging-pipe", "--user-data-dir="+t.TempDir())
-	cmd.ExtraFiles = []*os.File{theirs, theirsToo} // 3 and 4, where it looks for them
+	// Chromium expects the pipes as file descriptors 3 and 4.
+	cmd.ExtraFiles = []*os.File{theirs, theirsToo}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	log := newTail(t)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -73,7 +73,8 @@ func startChromium(t *testing.T) *chromium {
 	go b.receive(from)
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		_ = cmd.Wait() // killed
+		// Wait returns an error because the process was killed.
+		_ = cmd.Wait()
 		to.Close()
 	})
 	return b
@@ -174,7 +175,7 @@ func (b *chromium) open(url string) *tab {
 	return page
 }
 
-// load calls a function that leaves the page, and waits until the next has loaded.
+// load calls leave, which must navigate away from the page, and waits until the next page has loaded.
 func (p *tab) load(leave func()) {
 	p.t.Helper()
 	loads := func() int {
@@ -216,13 +217,13 @@ func (p *tab) interrupted() bool {
 	return changed
 }
 
-// notice keeps what an event adds to the console, and accepts dialogs. Errors begin with
-// "error: ".
+// notice handles a DevTools event: it records console output and accepts dialogs. Recorded errors begin
+// with "error: ".
 func (p *tab) notice(m devtools) {
 	var event struct {
-		Type  string // of a call of the console
+		Type  string // the console method that the page called
 		Args  []struct{ Value any }
-		Entry struct{ Level, Text, URL string } // by the browser
+		Entry struct{ Level, Text, URL string } // a message that the browser itself logged
 	}
 	if err := json.Unmarshal(m.Params, &event); err != nil {
 		p.t.Errorf("chromium: %v in %s", err, m.Params)
@@ -243,9 +244,10 @@ func (p *tab) notice(m devtools) {
 	case "Page.loadEventFired":
 		p.loads++
 		return
-	case "Page.javascriptDialogOpening": // such as the question before a page is unloaded
+	// Accept every dialog, such as the confirmation before a page is unloaded.
+	case "Page.javascriptDialogOpening":
 		p.last++
-		// An error shows as a page that hangs.
+		// If this write fails, the page hangs and the test times out.
 		_, _ = fmt.Fprintf(p.to, `{"id":%d,"sessionId":%q,"method":"Page.handleJavaScriptDialog","params":{"accept":true}}`+"\x00", p.last, p.session)
 		return
 	default:
@@ -261,7 +263,8 @@ func (p *tab) lines() []string {
 	return append([]string(nil), p.console...)
 }
 
-// eval returns the value of an expression, a string, or of a promise of one.
+// eval evaluates a JavaScript expression, which must yield a string or a promise of a string, and returns
+// that string.
 func (p *tab) eval(expression string) string {
 	p.t.Helper()
 	var answer struct {
@@ -275,7 +278,7 @@ func (p *tab) eval(expression string) string {
 	return fmt.Sprint(answer.Result.Value)
 }
 
-// press presses a key, which goes to what has the focus.
+// press sends a key press to the focused element.
 func (p *tab) press(key string) {
 	p.t.Helper()
 	down := map[string]any{"type": "keyDown", "key": key}
@@ -286,7 +289,7 @@ func (p *tab) press(key string) {
 	p.do(p.session, "Input.dispatchKeyEvent", map[string]any{"type": "keyUp", "key": key}, nil)
 }
 
-// write enters text where the focus is.
+// write types text into the focused element.
 func (p *tab) write(text string) {
 	p.t.Helper()
 	p.do(p.session, "Input.insertText", map[string]any{"text": text}, nil)

@@ -17,12 +17,15 @@ import (
 
 // Client is a client of one node's HTTP API, for tests. It does not retry.
 type Client struct {
-	URL  string
-	Key  string // of the API; empty = none
+	URL string
+	// Key is the API key. If it is empty, requests are not authenticated.
+	Key  string
 	HTTP *http.Client
 
-	Header   http.Header  // added to the requests of Do
-	Received *http.Header // unless nil, Do stores the header of its response here
+	// Header is added to every request that Do sends.
+	Header http.Header
+	// Received, if not nil, is where Do stores the header of each response.
+	Received *http.Header
 }
 
 // NewClient returns a client of the node at url, with connections of its own.
@@ -39,14 +42,15 @@ type Failure struct {
 	Code    string `json:"error"`
 	Message string `json:"message"`
 	Leader  string `json:"leader"`
-	Offset  uint64 `json:"-"` // Kiss-Offset, 0 when there was none
+	// Offset is the value of the Kiss-Offset header, or 0 if the header is missing.
+	Offset uint64 `json:"-"`
 
 	SQLiteCode string `json:"sqlite_code"`
 }
 
 func (f *Failure) Error() string { return fmt.Sprintf("%d %s: %s", f.Status, f.Code, f.Message) }
 
-// Item is a key as the API shows it.
+// Item is a key with its value and metadata, as the API returns it.
 type Item struct {
 	Key       string          `json:"key"`
 	Value     json.RawMessage `json:"value"`
@@ -61,15 +65,16 @@ type Checksum struct {
 	Hash   string `json:"hash"`
 }
 
-// Put is the body of a state write.
+// Put is the body of a request that writes a key.
 type Put struct {
 	Value      json.RawMessage `json:"value"`
 	TTL        *uint64         `json:"ttl_ms,omitempty"`
 	IfRevision *uint64         `json:"if_revision,omitempty"`
 }
 
-// Do sends one request and decodes a 200 into out. It returns Kiss-Offset,
-// also beside a *Failure. Any other error leaves a write's outcome unknown.
+// Do sends one request and, if the status is 200, decodes the response into out. It returns the value of
+// the Kiss-Offset header, even if the error is a *Failure. After any other error, the outcome of a write is
+// unknown.
 func (c *Client) Do(ctx context.Context, method, path string, body, out any) (uint64, error) {
 	var reader io.Reader
 	if body != nil {
@@ -109,7 +114,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, out any) (ui
 	if resp.StatusCode != http.StatusOK {
 		f := &Failure{Status: resp.StatusCode, Offset: offset}
 		if err := json.Unmarshal(raw, f); err != nil {
-			return offset, fmt.Errorf("status %d with a body that is no error: %q", resp.StatusCode, raw)
+			return offset, fmt.Errorf("status %d with a body that is not a JSON error: %q", resp.StatusCode, raw)
 		}
 		return offset, f
 	}
@@ -139,7 +144,7 @@ func (c *Client) Set(ctx context.Context, key, value string) (Item, uint64, erro
 	return c.Put(ctx, key, Put{Value: json.RawMessage(strconv.Quote(value))})
 }
 
-// Get reads a key; query is such as "min_offset=3" or "consistency=linearizable".
+// Get reads a key. The query is a URL query string, such as "min_offset=3" or "consistency=linearizable".
 func (c *Client) Get(ctx context.Context, key, query string) (Item, uint64, error) {
 	var item Item
 	offset, err := c.Do(ctx, http.MethodGet, statePath(key)+"?"+query, nil, &item)
@@ -176,7 +181,7 @@ type Stream struct {
 	lines *bufio.Reader
 }
 
-// Stream opens /v1/stream after the event since. It ends with ctx.
+// Stream opens /v1/stream, starting after the offset since. The stream is closed when ctx is done.
 func (c *Client) Stream(ctx context.Context, since uint64) (*Stream, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"/v1/stream", nil)
 	if err != nil {
@@ -236,7 +241,7 @@ func (s *Stream) Next() (Event, error) {
 // Close ends the stream.
 func (s *Stream) Close() error { return s.body.Close() }
 
-// ClusterView is /v1/cluster.
+// ClusterView is the response of /v1/cluster.
 type ClusterView struct {
 	Cluster string  `json:"cluster"`
 	Node    string  `json:"node"`

@@ -20,16 +20,19 @@ const requestTimeout = time.Minute
 
 // Cluster is a clienttest.Cluster with access to the internals that our own tests check.
 type Cluster struct {
-	t       testing.TB
-	log     *tail
-	nodes   *clienttest.Cluster
-	members []*Member // in order of their ids; the removed ones too
+	t     testing.TB
+	log   *tail
+	nodes *clienttest.Cluster
+	// members lists all members in the order in which they were added, including removed members.
+	members []*Member
 }
 
 // Options changes the configuration of the members.
 type Options struct {
-	Node  func(*node.Config)             // called for each start of each member
-	Hooks func(id string, h *node.Hooks) // likewise
+	// Node adjusts the configuration of a member each time it starts.
+	Node func(*node.Config)
+	// Hooks adjusts the test hooks of the member with the given id each time it starts.
+	Hooks func(id string, h *node.Hooks)
 	API   func(*api.Config)
 }
 
@@ -37,10 +40,12 @@ type Options struct {
 type Member struct {
 	*clienttest.Member
 	*Client
-	URL string // of the API
+	URL string // the base URL of the API
 
 	cluster *Cluster
-	removed bool // no longer a member: not compared at the end
+	// removed is set once the member has been removed from the cluster, which excludes it from the final
+	// comparison.
+	removed bool
 }
 
 // Start bootstraps a cluster of n members and waits until it has a leader. At the end of t it
@@ -66,13 +71,15 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 		}
 	}
 	o.Hooks = func(id string, h *node.Hooks) {
-		h.Heartbeat = time.Second // the parallel tests would starve a leader with a shorter lease
+		// With a shorter lease, the load of the parallel tests would make leaders step down.
+		h.Heartbeat = time.Second
 		if own.Hooks != nil {
 			own.Hooks(id, h)
 		}
 	}
 	c.nodes = clienttest.Start(t, n, o)
-	t.Cleanup(c.finish) // runs before the nodes are stopped
+	// Cleanups run in reverse order, so finish runs before the nodes are stopped.
+	t.Cleanup(c.finish)
 	for _, m := range c.nodes.Members() {
 		c.add(m)
 	}
@@ -117,8 +124,8 @@ func (c *Cluster) Leader() *Member {
 	return c.members[slices.IndexFunc(c.members, func(m *Member) bool { return m.Member == leader })]
 }
 
-// Roles returns the leader and the other running members. Unlike the results of Leader and
-// Followers, between which an election may fall, they are always distinct.
+// Roles returns the leader and the other running members. The leader is never among the followers. Separate
+// calls of Leader and Followers cannot guarantee that, because an election may happen between them.
 func (c *Cluster) Roles() (leader *Member, followers []*Member) {
 	c.t.Helper()
 	leader = c.Leader()
@@ -145,7 +152,7 @@ func (c *Cluster) WaitApplied(offset uint64) {
 	}
 }
 
-// finish checks that the members are equal.
+// finish heals all partitions and, unless the test has failed, checks that the members have the same data.
 func (c *Cluster) finish() {
 	for _, m := range c.members {
 		c.Heal(m)

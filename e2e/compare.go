@@ -23,7 +23,7 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("no checksum of the state: %w", err)
+		return "", fmt.Errorf("cannot request a checksum of the state: %w", err)
 	}
 	streams := map[string]string{}
 	floors := map[string]uint64{}
@@ -33,7 +33,7 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 		}
 		var events string
 		var floor uint64
-		// A node that finds damage breaks the stream and is rebuilt.
+		// Retry, because a node that finds damaged data closes the stream and is then rebuilt.
 		err := poll(ctx, func() (err error) {
 			events, floor, err = readStream(ctx, c, asked.Offset)
 			return err
@@ -58,8 +58,8 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 	return stream, err
 }
 
-// poll calls check until it returns nil or errDiffer, or ctx ends. It pauses for longer as
-// time passes, which delays the result by a hundredth.
+// poll calls check until it returns nil or errDiffer, or ctx is done. The pause between calls is 5 ms plus
+// 1% of the elapsed time, and at most 105 ms.
 func poll(ctx context.Context, check func() error) error {
 	for start := time.Now(); ; {
 		err := check()
@@ -74,7 +74,7 @@ func poll(ctx context.Context, check func() error) error {
 	}
 }
 
-// compareNodes fails t unless nodes are equal.
+// compareNodes fails t unless all nodes have the same data.
 func compareNodes(t testing.TB, nodes map[string]*Client) {
 	t.Helper()
 	if _, err := Compare(requestContext(t), nodes); err != nil {
@@ -86,7 +86,8 @@ var errDiffer = errors.New("nodes differ")
 
 var errNotYet = errors.New("not yet")
 
-// checkChecksum returns errNotYet until the node has the checksum.
+// checkChecksum compares the node's checksum at want.Index with want. It returns errNotYet if the node has
+// not computed that checksum yet.
 func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
 	var sums []Checksum
 	if _, err := c.Do(ctx, http.MethodGet, "/v1/cluster/checksum", nil, &sums); err != nil {
@@ -104,7 +105,8 @@ func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
 	return errNotYet
 }
 
-// readStream reads all events a node retains up to offset, and the first of them.
+// readStream returns the text of all events that the node retains up to offset, and the offset of the first
+// retained event.
 func readStream(ctx context.Context, c *Client, offset uint64) (events string, floor uint64, err error) {
 	if offset == 0 {
 		return "", 1, nil
@@ -127,7 +129,7 @@ func readStream(ctx context.Context, c *Client, offset uint64) (events string, f
 			continue
 		}
 		if e.ID != next {
-			return "", 0, fmt.Errorf("%w: offset %d where %d was due", errDiffer, e.ID, next)
+			return "", 0, fmt.Errorf("%w: got offset %d, want %d", errDiffer, e.ID, next)
 		}
 		b.WriteString(e.Raw)
 		next++

@@ -15,12 +15,12 @@ import (
 
 const consoleKey = "the-API-key-of-the-cluster-of-the-console"
 
-// hostile is a name that would run if it became HTML, and that is partly written from
-// right to left.
+// hostile is a name that would run a script if it were rendered as HTML. It also contains right-to-left
+// text.
 const hostile = `<img src=x onerror=document.title='run'> שלום`
 
-// TestConsole uses the views of the console as an operator does, while the leader and
-// then the node of the page are killed. What users have stored remains text.
+// TestConsole uses the views of the console as an operator would, while first the leader and then the node
+// that served the page are killed. Stored data must never be rendered as HTML.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := startKeyed(t, consoleKey, "--sqlite-enabled", "--backup-to", filepath.Join(t.TempDir(), "backups"))
@@ -81,7 +81,7 @@ func TestConsole(t *testing.T) {
 	p.wait(".size dl > :first-child dd", "KiB")
 	p.useToken()
 
-	// The token may not list the members, and the page fails over nevertheless.
+	// The page must fail over even though the token is not allowed to list the members.
 	node.Kill()
 	p.put("after", "2")
 	p.wait(".editor .facts", "Revision 2")
@@ -97,8 +97,8 @@ func TestConsole(t *testing.T) {
 	p.check(c.nodes)
 }
 
-// TestConsoleWithoutMajority kills the node of the page and one more. The page continues on the
-// last node, which is not ready, and says why.
+// TestConsoleWithoutMajority kills the node that served the page and a second node. The page must switch to
+// the remaining node and show why that node is not ready.
 func TestConsoleWithoutMajority(t *testing.T) {
 	t.Parallel()
 	c := startKeyed(t, consoleKey)
@@ -141,10 +141,11 @@ func TestConsoleWithoutMajority(t *testing.T) {
 	p.check(c.nodes)
 }
 
-// console is the page at /.
+// console is the web console, open in a browser tab.
 type console struct {
 	*tab
-	other *Process // a node that somebody else uses
+	// other is the node through which the test acts as a second user.
+	other *Process
 }
 
 // conflict edits a document that somebody else changes meanwhile.
@@ -160,7 +161,8 @@ func (p console) conflict() {
 	p.click("Save")
 	p.wait(".editor .facts", "Revision 1")
 	p.fill(".editor textarea", `{"city": "Cusco"}`)
-	// The edit outlasts the view and the page, and the key is not asked for again.
+	// The unsaved edit survives a change of view and a reload, and the page does not ask for the API key
+	// again.
 	p.open("cluster")
 	p.expect("dispatchEvent(new Event('beforeunload', {cancelable: true}))", "false")
 	p.put("doc:people:"+hostile, `{"city":"Quito"}`)
@@ -198,7 +200,8 @@ func (p console) sql() {
 	p.click("Run")
 	p.wait(".result .error", "<i>none</i>")
 
-	// The editor gets back a text that has not run and a query, but no statement that writes.
+	// When the view is reopened, the editor restores a query or a text that has not run yet, but not a
+	// write statement that has run.
 	reopen := func(want string) {
 		p.t.Helper()
 		p.open("access")
@@ -226,7 +229,8 @@ func (p console) transactions() {
 		p.click("Run")
 		p.wait(selector, text)
 	}
-	// The write waits for the lock, for less time than the transaction may be idle.
+	// stored checks the table's contents with a write. The write fails if a transaction was left open,
+	// because its wait for the lock is shorter than a transaction's idle timeout.
 	stored := func(want string) {
 		p.t.Helper()
 		var res struct{ Rows []struct{ All string } }
@@ -288,7 +292,8 @@ func (p console) vectors() {
 	}})
 	p.open("backup")
 	p.click("Back up now")
-	p.wait(".panel tbody td", ":") // its time
+	// Wait until the time of the backup is shown.
+	p.wait(".panel tbody td", ":")
 	p.open("vectors")
 	p.fill("[name=what]", "pink")
 	p.click("Search")
@@ -306,7 +311,7 @@ func (p console) vectors() {
 	p.wait(".rows", "Nothing found")
 }
 
-// useToken makes a token, and continues with it in the editor of the key "after".
+// useToken creates a token, signs in with it, and leaves the page in the editor of the key "after".
 func (p console) useToken() {
 	p.t.Helper()
 	p.open("access")
@@ -324,7 +329,8 @@ func (p console) useToken() {
 	p.click("Make a token")
 	p.wait(".token code", "eyJ")
 	p.unlock(p.eval("document.querySelector('.token code').textContent"))
-	p.reload() // The page forgets what it has learned with the API key.
+	// Reload, so that the page forgets what it loaded with the API key.
+	p.reload()
 
 	p.expect("import('./console/session.js').then(({session}) => JSON.stringify(session.grants.claims.rules))",
 		`[{"resource":"doc/shop","allow":["read","update"],"where":{"tags":"wood"}},{"resource":"vector/colors","allow":["read"]}]`)
@@ -341,7 +347,7 @@ func (p console) useToken() {
 	p.expect(buttons, "New key,Delete,Save")
 }
 
-// put writes a key as somebody else.
+// put writes a key as a second user, outside the browser.
 func (p console) put(key, value string) {
 	p.t.Helper()
 	if _, _, err := p.other.Client.Put(requestContext(p.t), key, Put{Value: json.RawMessage(value)}); err != nil {
@@ -349,7 +355,7 @@ func (p console) put(key, value string) {
 	}
 }
 
-// post sends a request as somebody else, and waits until the page's reads reflect it.
+// post sends a request as a second user, and waits until the page's reads reflect it.
 func (p console) post(path string, body any) {
 	p.t.Helper()
 	if _, err := p.other.Client.Do(requestContext(p.t), "POST", path, body, nil); err != nil {
@@ -358,7 +364,7 @@ func (p console) post(path string, body any) {
 	p.eval(`import('./console/session.js').then(({session}) => session.background.with({consistency: 'linearizable', retry_ms: 60000}).get('none'))`)
 }
 
-// unlock changes the key of the page.
+// unlock enters a new API key or token in the page.
 func (p console) unlock(key string) {
 	p.t.Helper()
 	p.click("Key or token")
@@ -367,7 +373,7 @@ func (p console) unlock(key string) {
 	p.expect("document.querySelector('dialog')?.innerText ?? ''", "")
 }
 
-// open opens a view, which may have parameters, and returns when it has replaced the last.
+// open navigates to view, which may include parameters, and waits until it has replaced the previous view.
 func (p console) open(view string) {
 	p.t.Helper()
 	p.eval("document.querySelector('main').replaceChildren(); location.hash = '#/" + view + "'")
@@ -375,10 +381,10 @@ func (p console) open(view string) {
 	p.wait("main .view."+name, "")
 }
 
-// names is an expression for the names in the table of a view.
+// names is a JavaScript expression that lists the names in the table of the current view.
 const names = "[...document.querySelectorAll('.rows .name')].map(name => name.textContent).join()"
 
-// expect waits until an expression has a value.
+// expect waits until a JavaScript expression evaluates to want.
 func (p console) expect(expression, want string) {
 	p.t.Helper()
 	clienttest.WaitFor(p.t, expression+" to be "+want, func() error {
@@ -410,8 +416,8 @@ func (p console) fill(selector, text string) {
 	p.write(text)
 }
 
-// check checks that the page has only talked to the nodes, and that nothing has failed but
-// what had to.
+// check verifies that the page has contacted only the given nodes, and that it has logged no unexpected
+// errors.
 func (p console) check(nodes []*Process) {
 	p.t.Helper()
 	if title := p.eval("document.title"); !strings.HasSuffix(title, "KissVDB") {

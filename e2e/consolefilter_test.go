@@ -24,7 +24,7 @@ func TestConsoleFilters(t *testing.T) {
 	p.check(c.nodes)
 }
 
-// change replaces the text of a field, and leaves the field.
+// change replaces the text of an input field, and moves the focus away from it.
 func (p console) change(selector, text string) {
 	p.t.Helper()
 	p.fill(selector, text)
@@ -109,7 +109,7 @@ func (p console) hybridSearch() {
 	p.expect(names, "far")
 }
 
-// filterDocuments checks that the rows and the exports follow the form.
+// filterDocuments checks that the listed rows and the exports match the filter form.
 func (p console) filterDocuments() {
 	p.t.Helper()
 	p.putDocuments("notes", `{"tenant":"a","n":1}`, `{"tenant":"a","n":2}`, `{"tenant":"b","n":2,"text":"error -4711"}`)
@@ -123,7 +123,7 @@ func (p console) filterDocuments() {
 	p.click("Export")
 	p.wait("#notices .error", "The filter")
 
-	// A condition narrows the JSON, and new JSON replaces the condition.
+	// Adding a condition narrows the JSON filter, and entering a new JSON filter replaces the condition.
 	p.change(".filter .code", `{"tenant":"a"}`)
 	p.click("Add a condition")
 	p.change(".conditions input", "n")
@@ -133,14 +133,14 @@ func (p console) filterDocuments() {
 	p.expect(names, "0,1")
 	p.wait(".conditions:empty", "")
 
-	// A document that an edit takes out of the filter leaves the table.
+	// A document disappears from the table when it no longer matches the filter after an edit.
 	p.click("1")
 	p.wait(".editor .facts", "Revision 1")
 	p.fill(".editor textarea", `{"tenant":"b"}`)
 	p.click("Save")
 	p.expect(names, "0")
 
-	// The selection is exported as it is shown.
+	// The export contains the selected documents as they are displayed, even if they have changed since.
 	p.tick(".rows thead input")
 	p.putDocuments("notes", `{"tenant":"b"}`)
 	p.do("", "Browser.setDownloadBehavior", map[string]any{"behavior": "deny"}, nil)

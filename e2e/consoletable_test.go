@@ -48,7 +48,7 @@ func (p console) table() {
 	p.expect("window.exported?.text()", big+scalar)
 }
 
-// folders walks through folders of keys. One is longer than the pages that the view reads.
+// folders browses keys as folders. One folder has more keys than the view reads at a time.
 func (p console) folders() {
 	p.t.Helper()
 	puts := []any{map[string]any{"key": "user/a:b", "value": 1}, map[string]any{"key": "user;", "value": 1}}

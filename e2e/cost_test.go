@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// BenchmarkPut counts what a put costs the three nodes of a cluster together, while so many
+// BenchmarkPut measures the resources that a put uses on all three nodes, while 1, 64 or 256
 // clients write to the leader. Time depends on the machine and on what else runs there; the
 // other figures hardly do:
 //
@@ -51,7 +51,7 @@ func BenchmarkContinuousBackup(b *testing.B) {
 	})
 }
 
-// BenchmarkIdle reports the share of a core that nodes without clients take:
+// BenchmarkIdle reports the share of a core that idle nodes use:
 //
 //	go test ./e2e -run '^$' -bench Idle -benchtime 30x
 func BenchmarkIdle(b *testing.B) {
@@ -70,8 +70,8 @@ func BenchmarkIdle(b *testing.B) {
 	}
 }
 
-// TestMonitorTimerSlack: the second thread of a Go program is the runtime's monitor. It has a
-// timer slack, and most others do not.
+// TestMonitorTimerSlack checks that the timer slack is raised for the Go runtime's monitor thread, which is
+// the second thread of the process, but not for most other threads.
 func TestMonitorTimerSlack(t *testing.T) {
 	t.Parallel()
 	p := StartProcesses(t, 1).nodes[0]
@@ -80,7 +80,8 @@ func TestMonitorTimerSlack(t *testing.T) {
 		t.Skip("needs Linux")
 	}
 	defer tasks.Close()
-	threads, err := tasks.Readdirnames(0) // in the order of their starts
+	// The threads are listed in the order in which they started.
+	threads, err := tasks.Readdirnames(0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +146,7 @@ func benchmarkPut(b *testing.B, c *Processes, clients int) {
 	}
 }
 
-// costs returns what all nodes have used since they started.
+// costs returns the resources that all nodes together have used since they started.
 func (c *Processes) costs(b *testing.B) map[string]float64 {
 	b.Helper()
 	total := map[string]float64{}
@@ -168,7 +169,7 @@ func (c *Processes) costs(b *testing.B) map[string]float64 {
 	return total
 }
 
-// metric returns a metric without labels.
+// metric returns the value of the unlabeled metric with the given name in text.
 func metric(b testing.TB, text []byte, name string) float64 {
 	b.Helper()
 	found := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(text)

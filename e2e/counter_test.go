@@ -18,11 +18,13 @@ import (
 type counters struct {
 	t       *testing.T
 	members []*Member
-	gates   []sync.RWMutex // by member: held to keep clients out
-	writes  atomic.Int64
+	// gates has one lock for each member. Holding the write lock blocks client requests to that member.
+	gates  []sync.RWMutex
+	writes atomic.Int64
 }
 
-// run counts on member i until ctx ends, and reads what it wrote elsewhere.
+// run increments a counter through member i until ctx is done, and reads the values back from other
+// members.
 func (c *counters) run(ctx context.Context, i, client int) {
 	key := fmt.Sprintf("counter-%d-%d", i, client)
 	for n := uint64(1); ctx.Err() == nil; n++ {
@@ -52,7 +54,7 @@ func (c *counters) run(ctx context.Context, i, client int) {
 	}
 }
 
-// request sends one request to member i, once its gate is open.
+// request sends one request to member i. It waits while gates[i] is write-locked.
 func (c *counters) request(i int, request func(context.Context, *Member) error) error {
 	c.gates[i].RLock()
 	defer c.gates[i].RUnlock()
@@ -72,9 +74,9 @@ func (c *counters) waitMore(n int64) {
 	})
 }
 
-// TestCountersAcrossFailovers: leaders are partitioned, paused, killed and deposed under
-// clients that do not retry. No client sees an error, not even those of a partitioned or
-// paused leader. Only the clients of a killed node are held back.
+// TestCountersAcrossFailovers partitions, pauses, kills and deposes leaders while clients write without
+// retries. No client may see an error, even if it is connected to a partitioned or paused leader. Only
+// requests to a killed node are held back.
 func TestCountersAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -92,7 +94,8 @@ func TestCountersAcrossFailovers(t *testing.T) {
 		leader := c.Leader()
 		t.Logf("%s is %s", leader.ID, fault)
 		begin(leader)
-		all.waitMore(20) // of the others, with another leader
+		// Wait for writes through the other members, under a new leader.
+		all.waitMore(20)
 		end(leader)
 	}
 	lose("cut off", c.Partition, c.Heal)

@@ -20,9 +20,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
-// TestDivergedNodeHalts: a row that was changed in the file of a stopped node is a
-// difference that no file checksum shows. The nodes find it when they compare their data, and
-// the node halts until an operator has it rebuilt.
+// TestDivergedNodeHalts changes a row in the database file of a stopped node, which no file checksum can
+// detect. The nodes must find the difference when they compare their data, and the node must halt until an
+// operator rebuilds it.
 func TestDivergedNodeHalts(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
@@ -55,7 +55,7 @@ func TestDivergedNodeHalts(t *testing.T) {
 	}
 }
 
-// snapshot has the node take a snapshot: a vacuum that frees room asks for one.
+// snapshot makes the node take a snapshot, by running a vacuum that frees space.
 func (p *Process) snapshot(t *testing.T) {
 	t.Helper()
 	for _, call := range []struct{ path, body string }{
@@ -89,8 +89,8 @@ func tamper(t *testing.T, path, sql string) {
 	}
 }
 
-// TestDamagedFileIsFoundAtTheStart: a node whose log has a flipped bit does not
-// use it, and comes back with the data of the others.
+// TestDamagedFileIsFoundAtTheStart checks that a node does not use a log with a flipped bit, and recovers
+// by copying the data of the other nodes.
 func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -106,21 +106,22 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	c.WaitApplied(offset)
 	waitReadyz(t, n.Client, true, "")
 	if item, _, err := n.Get(c.ctx(), "k", ""); err != nil || !strings.Contains(string(item.Value), "easy to find") {
-		t.Errorf("%s, %v", item.Value, err)
+		t.Errorf("got %s, %v; want the undamaged value", item.Value, err)
 	}
 	if aside, _ := filepath.Glob(filepath.Join(n.Config.Dir, "damaged-*")); len(aside) != 1 {
 		t.Errorf("set aside: %v", aside)
 	}
 }
 
-// TestTornLogIsNoMajority: a node that has lost the end of its log does not
-// elect a leader that never had it.
+// TestTornLogIsNoMajority checks that a node that has lost the end of its log does not help to elect a
+// leader that lacks the lost entries.
 func TestTornLogIsNoMajority(t *testing.T) {
 	t.Parallel()
 	testLostWrite(t, "the log ends at entry", func(*Member) {}, func(m *Member) { tearLog(t, m, "easy to find") })
 }
 
-// TestOldCopyIsNoMajority: nor does one that runs on an old copy of its folder.
+// TestOldCopyIsNoMajority checks that a node that runs on an old copy of its data directory does not help
+// to elect a leader that lacks committed entries.
 func TestOldCopyIsNoMajority(t *testing.T) {
 	t.Parallel()
 	old := filepath.Join(t.TempDir(), "old")
@@ -133,9 +134,9 @@ func TestOldCopyIsNoMajority(t *testing.T) {
 	})
 }
 
-// testLostWrite has two of three nodes accept a write, which one of them then loses through
-// corrupt. That node must not elect a leader with the third, which never had the write. It
-// must notice the loss and log notice.
+// testLostWrite commits a write on two of three nodes, and then calls corrupt to make one of the two lose
+// it. That node must not form a majority with the third node, which never had the write. The argument
+// notice is the log message with which the node reports the loss.
 func testLostWrite(t *testing.T, notice string, before, corrupt func(*Member)) {
 	c := Start(t, 3)
 	leader, followers := c.Roles()
@@ -162,7 +163,7 @@ func testLostWrite(t *testing.T, notice string, before, corrupt func(*Member)) {
 	}
 }
 
-// tearLog cuts the log of a node that is down off at the text.
+// tearLog erases the Raft log of the stopped member m from the first occurrence of text onward.
 func tearLog(t *testing.T, m *Member, text string) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "log", "*.wal"))
@@ -170,18 +171,19 @@ func tearLog(t *testing.T, m *Member, text string) {
 		t.Fatal(segments, err)
 	}
 	alter(t, segments[len(segments)-1], text, func(b []byte) []byte {
-		return make([]byte, len(b)) // the file has room for more, all zeros
+		// Zeros look like the unused, preallocated part of the file.
+		return make([]byte, len(b))
 	})
 }
 
-// flipBit flips a bit of the text in a file.
+// flipBit finds text in the file at path and flips one of its bits.
 func flipBit(t *testing.T, path, text string) {
 	t.Helper()
 	alter(t, path, text, func(b []byte) []byte { return []byte{b[0] ^ 4} })
 }
 
-// alter finds text in the first MiB of a file, and writes there what change returns for the rest
-// of that MiB.
+// alter finds text in the first MiB of the file at path. It passes the bytes from there to the end of that
+// MiB to change, and writes the result at the position of text.
 func alter(t *testing.T, path, text string, change func([]byte) []byte) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -199,19 +201,20 @@ func alter(t *testing.T, path, text string, change func([]byte) []byte) {
 	}
 }
 
-// scrubOften makes a node read its files often, and a few dozen events fill a segment.
+// scrubOften makes a node verify its files frequently, and shrinks its event segments to a few dozen
+// events.
 func scrubOften(cfg *node.Config) {
 	cfg.ChecksumInterval, cfg.Events.SegmentBytes = 200*time.Millisecond, 1<<10
 }
 
-// TestScrubFindsDamage: a node reads its files periodically, and finds damage before a request
-// does.
+// TestScrubFindsDamage checks that a node verifies its files periodically, and finds damage before a
+// request does.
 func TestScrubFindsDamage(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(scrubOften))
 	n := c.Followers()[0]
 	const writes = snapshotEntries + 20
-	const block = "\x28\xb5\x2f\xfd" // how a compressed one begins
+	const block = "\x28\xb5\x2f\xfd" // the magic number of a zstd frame
 	corrupt := map[string]func(){
 		"an old event":        func() { flipBit(t, n.glob("events", "*.zst")[0], block) },
 		"the newest snapshot": func() { flipBit(t, n.glob("raft", "snapshots", n.newestSnapshot(), "data")[0], block) },
@@ -249,8 +252,8 @@ func TestScrubFindsDamage(t *testing.T) {
 	}
 }
 
-// TestDamagedLeaderStepsDown: joining nodes copy the leader's files. So a leader with a
-// damaged file steps down, keeps running while the quorum needs it, and is then rebuilt.
+// TestDamagedLeaderStepsDown checks that a leader with a damaged file steps down, because joining nodes
+// would copy that file. The node keeps running while the quorum needs it, and is then rebuilt.
 func TestDamagedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(scrubOften))
@@ -289,7 +292,7 @@ func TestDamagedLeaderStepsDown(t *testing.T) {
 	}
 }
 
-// glob returns the files in the member's folder that match.
+// glob returns the files in the member's data directory that match pattern.
 func (m *Member) glob(pattern ...string) []string {
 	m.cluster.t.Helper()
 	paths, err := filepath.Glob(filepath.Join(append([]string{m.Config.Dir}, pattern...)...))
@@ -297,8 +300,8 @@ func (m *Member) glob(pattern ...string) []string {
 	return paths
 }
 
-// TestDamagedEventsAreFetchedAgain: a flipped bit in old events is found when
-// somebody reads them. The node stops, and has them again after its next start.
+// TestDamagedEventsAreFetchedAgain checks that a flipped bit in old events is found when a client reads
+// them. The node stops, and recovers the events after its next start.
 func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -314,7 +317,7 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 		}
 		return nil
 	})
-	flipBit(t, segments[0], "\x28\xb5\x2f\xfd") // where a block begins
+	flipBit(t, segments[0], "\x28\xb5\x2f\xfd") // the magic number of a zstd frame
 	_, _, err := readStream(c.ctx(), n.Client, 1)
 	select {
 	case err := <-n.Node.Fatal():
@@ -325,5 +328,6 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 		t.Fatalf("the node goes on; the reader got %v", err)
 	}
 	n.Stop()
-	n.Restart() // at the end the streams of all nodes are compared
+	// The comparison of all streams at the end of the test shows that the events were recovered.
+	n.Restart()
 }

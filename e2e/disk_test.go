@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// disks has the free space that each member sees.
+// disks maps each member's id to its simulated free disk space.
 type disks map[string]*atomic.Uint64
 
 func newDisks(ids ...string) disks {
@@ -32,8 +32,8 @@ func (d disks) install(id string, h *node.Hooks) {
 	h.FreeSpace = func(string) (uint64, error) { return free.Load(), nil }
 }
 
-// TestLowDisk: a leader without free space transfers leadership, and no client notices. When
-// no node has space, writes are refused and reads are served, until space is freed.
+// TestLowDisk checks that a leader without free space transfers leadership, and that no client notices.
+// When no node has space, writes are refused and reads are served until space is freed.
 func TestLowDisk(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
@@ -127,8 +127,8 @@ func (c *Cluster) checkDeletesAccepted() {
 	})
 }
 
-// TestLowMemory: each member holds all data, so the memory of one is enough for
-// the leader to refuse what makes the store bigger.
+// TestLowMemory checks that the leader refuses writes that add data as soon as one member is low on memory,
+// because every member holds all data.
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
 	live := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
@@ -155,8 +155,8 @@ func TestLowMemory(t *testing.T) {
 	})
 }
 
-// TestFullFollower: a follower without any room takes no entries and does not
-// fail; it serves what it has, and catches up when there is room.
+// TestFullFollower checks that a follower with a full disk accepts no entries but keeps running. It serves
+// the data that it has, and catches up when space is freed.
 func TestFullFollower(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
@@ -169,7 +169,9 @@ func TestFullFollower(t *testing.T) {
 		if _, why := full.Ready(c.ctx()); !strings.Contains(why, "1 MiB free") {
 			return errNotYet
 		}
-		if c.Leader() == full { // after an election on a busy machine; it hands over
+		// On a busy machine the full node may have won an election. Wait until it has transferred
+		// leadership.
+		if c.Leader() == full {
 			return errNotYet
 		}
 		return nil
@@ -181,8 +183,8 @@ func TestFullFollower(t *testing.T) {
 	full.expect("k", "after", after)
 }
 
-// TestStartOnFullDisks: nodes start where not a byte is left, since they have set some
-// room aside, and serve what they have. Writes resume when space is freed.
+// TestStartOnFullDisks checks that nodes can start on completely full disks, using space that they have
+// reserved, and serve their data. Writes resume when space is freed.
 func TestStartOnFullDisks(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")

@@ -13,14 +13,14 @@ import (
 	"testing"
 )
 
-// document is a document as a find shows it.
+// document is a document in the response to a find request.
 type document struct {
 	ID       string          `json:"id"`
 	Doc      json.RawMessage `json:"doc"`
 	Revision uint64          `json:"revision"`
 }
 
-// findAll pages through all documents that match, at the offset or later.
+// findAll pages through all documents that match filter, once m has applied offset.
 func (m *Member) findAll(collection string, offset uint64, filter any) []document {
 	m.cluster.t.Helper()
 	var all []document
@@ -41,7 +41,7 @@ func (m *Member) findAll(collection string, offset uint64, filter any) []documen
 	}
 }
 
-// sendUntilAnswered sends a write again until it is answered: it may be written twice.
+// sendUntilAnswered retries a write until it is answered. The write must be safe to apply twice.
 func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body any) error {
 	for {
 		_, err := c.Do(ctx, method, path, body, nil)
@@ -52,15 +52,15 @@ func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body
 	}
 }
 
-// TestDocumentsThroughFailover writes documents on all ways there are while
-// the leader is killed. Afterwards every node finds exactly what was written,
-// that which was restored from a snapshot included.
+// TestDocumentsThroughFailover writes documents in every way that the API offers while the leader is
+// killed. Afterwards every node must find exactly what was written, even after restoring a snapshot.
 func TestDocumentsThroughFailover(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs())
 	leader, followers := c.Roles()
 	const writers, rounds = 3, 80
-	written := make([]map[string]int, writers) // id -> n, of each writer
+	// written[w] maps the id of each document of writer w to its field n.
+	written := make([]map[string]int, writers)
 	half := make(chan struct{}, writers)
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -112,7 +112,7 @@ func TestDocumentsThroughFailover(t *testing.T) {
 	}
 }
 
-// searchWriters returns the answer to a ranked search, at the offset or later.
+// searchWriters returns the response to a ranked search, once m has applied offset.
 func (m *Member) searchWriters(offset uint64) string {
 	m.cluster.t.Helper()
 	var answer json.RawMessage
@@ -123,8 +123,8 @@ func (m *Member) searchWriters(offset uint64) string {
 	return string(answer)
 }
 
-// checkFound compares what a node finds of a writer with what was written, by
-// the filter and by the key of the index.
+// checkFound checks that m finds exactly the documents that writer has written, both with a filter and
+// through the index key.
 func checkFound(t *testing.T, m *Member, offset uint64, writer string, written map[string]int) {
 	t.Helper()
 	ids := slices.Sorted(maps.Keys(written))

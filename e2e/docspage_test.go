@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestDocsPage: the page about the API shows its operations, under its URL with and without
-// a slash at the end, and its policy allows all that it does.
+// TestDocsPage checks that the API documentation page lists the operations, with and without a trailing
+// slash in its URL, and does not violate its content security policy.
 func TestDocsPage(t *testing.T) {
 	t.Parallel()
 	node := Start(t, 1).members[0]
@@ -22,7 +22,7 @@ func TestDocsPage(t *testing.T) {
 			return nil
 		})
 		if lines := page.lines(); len(lines) > 0 {
-			t.Errorf("%s: %q", path, lines)
+			t.Errorf("%s: unexpected console output: %q", path, lines)
 		}
 	}
 }

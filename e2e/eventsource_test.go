@@ -22,13 +22,12 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// downtime is how long no node runs: more than a browser's first attempts take.
+// downtime is how long all nodes stay down. It outlasts a browser's first attempts to reconnect.
 const downtime = 6 * time.Second
 
-// TestStreamsOverAnOutage has the clients that people use follow the stream while
-// all nodes shut down gracefully, stay down, and come back: Chromium behind every
-// proxy of the manual, the others behind nginx. Each must resume by itself, with
-// every event once and in order.
+// TestStreamsOverAnOutage follows the stream with popular SSE clients while all nodes shut down gracefully,
+// stay down, and restart. Chromium is tested behind every proxy in the manual, and the other clients behind
+// nginx. Each client must resume by itself, and receive every event once and in order.
 func TestStreamsOverAnOutage(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
@@ -87,7 +86,7 @@ func (s *receivedIDs) add(client, id string) {
 	s.ids[client] = append(s.ids[client], id)
 }
 
-// all returns an error until that many clients have seen what is wanted.
+// all returns an error unless the given number of clients have each received exactly the ids in want.
 func (s *receivedIDs) all(clients int, want []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +136,8 @@ func browseStreams(t *testing.T, saw *receivedIDs, urls []string) {
 		}
 		saw.mu.Lock()
 		defer saw.mu.Unlock()
-		for url, ids := range seen { // of two reports the later one may come first
+		// Reports may arrive out of order, so keep the longest.
+		for url, ids := range seen {
 			if len(ids) > len(saw.ids[url]) {
 				saw.ids[url] = ids
 			}

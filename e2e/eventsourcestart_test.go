@@ -10,8 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestEventSourceLosesItsNode starts a stream in each way in Chromium, behind a proxy. The node
-// is killed before the first change, and a key is written before the browser can reconnect.
+// TestEventSourceLosesItsNode opens a stream in Chromium, behind a proxy, for each way of choosing the
+// starting point. The node is killed before the first change, and a key is written before the browser can
+// reconnect.
 func TestEventSourceLosesItsNode(t *testing.T) {
 	t.Parallel()
 	browser, c := startChromium(t), StartProcesses(t, 3)

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// checkExpired reads c's whole stream until every key of want has gone, and
-// checks that each went once, for the right reason and not before its time.
+// checkExpired reads c's stream from the beginning until every key in want has expired. It checks that each
+// key was deleted once, with the reason "ttl", and not before its deadline in want.
 func checkExpired(t *testing.T, c *Client, want map[string]int64) {
 	t.Helper()
 	s, err := c.Stream(requestContext(t), 0)
@@ -79,8 +79,8 @@ func TestExpireOnce(t *testing.T) {
 	}
 }
 
-// TestExpireOverLeaderKill: keys that are due around the death of the leader expire once,
-// through whichever node leads then.
+// TestExpireOverLeaderKill checks that keys that fall due around the time when the leader is killed expire
+// exactly once.
 func TestExpireOverLeaderKill(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -111,8 +111,8 @@ func TestExpireOverLeaderKill(t *testing.T) {
 	checkExpired(t, leader.Client, want)
 }
 
-// TestExpireWithWrongClock: the leader's wall clock is an hour ahead of the others'. Keys keep
-// their time to live, and their deadlines are reported in the time that most members agree on.
+// TestExpireWithWrongClock sets the leader's wall clock an hour ahead of the other members. Keys must keep
+// their time to live, and their deadlines must be reported in the time that most members agree on.
 func TestExpireWithWrongClock(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
@@ -132,7 +132,8 @@ func TestExpireWithWrongClock(t *testing.T) {
 		}
 		item, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
 		c.must(err)
-		c.WaitApplied(offset + 1) // short has gone
+		// The next event is the expiry of the short-lived key.
+		c.WaitApplied(offset + 1)
 		if early := time.Until(time.UnixMilli(*item.ExpiresAt)); early > 10*time.Second {
 			t.Errorf("with %s leading, a key went %s early", id, early)
 		}
@@ -140,8 +141,8 @@ func TestExpireWithWrongClock(t *testing.T) {
 	}
 }
 
-// TestExpireAfterClockJump: somebody sets the clock of a node an hour ahead,
-// and at that moment it becomes the leader. Nothing expires early.
+// TestExpireAfterClockJump sets a node's clock an hour ahead just as the node becomes the leader. No key
+// may expire early.
 func TestExpireAfterClockJump(t *testing.T) {
 	t.Parallel()
 	var jump atomic.Int64
@@ -159,9 +160,9 @@ func TestExpireAfterClockJump(t *testing.T) {
 	c.members[2].expectExists("k", c.members[2].set("other", "v"))
 }
 
-// TestExpireWithMostClocksWrong: two of three clocks are an hour ahead, from the
-// start or from some moment. Whoever leads, and also after all were down, no key
-// goes early, and a short one goes.
+// TestExpireWithMostClocksWrong sets two of three clocks an hour ahead, either from the start or later.
+// Under any leader, and after a restart of all nodes, no key may expire early, and a key with a short TTL
+// must expire.
 func TestExpireWithMostClocksWrong(t *testing.T) {
 	t.Parallel()
 	for _, fromStart := range []bool{true, false} {
@@ -184,7 +185,8 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 				short := uint64(300)
 				_, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
 				c.must(err)
-				c.WaitApplied(offset + 1) // it has gone
+				// The next event is the expiry of the key.
+				c.WaitApplied(offset + 1)
 				c.members[2].expectExists("ten minutes", offset+1)
 			}
 			for _, id := range []string{"n1", "n2", "n3", "n1"} {
@@ -203,8 +205,8 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 	}
 }
 
-// TestExpireAfterDowntime: all machines were off for a day. What fell due meanwhile
-// goes at once, though nobody writes, and nothing else.
+// TestExpireAfterDowntime simulates a day during which all machines were off. Exactly the keys that fell
+// due during that day must expire at once, even though no client writes.
 func TestExpireAfterDowntime(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64
@@ -233,8 +235,8 @@ func TestExpireAfterDowntime(t *testing.T) {
 	}
 }
 
-// TestWrongClockIsReported: a node whose clock is wrong stays ready and warns until the clock
-// is corrected. The others do not warn.
+// TestWrongClockIsReported checks that a node whose clock is wrong stays ready and warns until the clock is
+// corrected. The other nodes must not warn.
 func TestWrongClockIsReported(t *testing.T) {
 	t.Parallel()
 	var jump atomic.Int64

@@ -15,13 +15,13 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// trials makes a measurement of the failover tests:
+// trials sets the number of failovers per test. A large value turns the tests into a benchmark:
 //
 //	go test ./e2e -run Failover -v -parallel 1 -trials 20
 var trials = flag.Int("trials", 2, "how often each leader is lost")
 
-// load writes through some nodes, one write after the other on each
-// connection, and remembers when each was sent and how long it took.
+// load is a write workload on a set of nodes. Each connection sends one write at a time, and load records
+// when each write was sent and how long it took.
 type load struct {
 	began  time.Time
 	cancel context.CancelFunc
@@ -67,8 +67,8 @@ func (l *load) note(w write, err error, over bool) {
 	}
 }
 
-// accepted returns how long after at the first write that was sent later was
-// answered; 0 while none was.
+// accepted returns the time from at until the first response to a write that was sent after at. It returns
+// 0 if there is no such response yet.
 func (l *load) accepted(at time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,7 @@ func (l *load) accepted(at time.Time) time.Duration {
 	return first
 }
 
-// stop ends the load and returns its slowest write.
+// stop ends the load, and returns the duration of its slowest write and all errors.
 func (l *load) stop() (slowest time.Duration, errors []error) {
 	l.cancel()
 	l.wg.Wait()
@@ -92,9 +92,9 @@ func (l *load) stop() (slowest time.Duration, errors []error) {
 	return slowest, l.errors
 }
 
-// outage is what one loss of a leader did to the clients of the others.
+// outage describes how the loss of a leader affected the clients of the other nodes.
 type outage struct {
-	accepted time.Duration // until a write was accepted again
+	accepted time.Duration // the time until a write was accepted again
 	slowest  time.Duration
 	errors   int
 }
@@ -121,7 +121,7 @@ func (o outages) String() string {
 	}, "\n")
 }
 
-// measure writes through clients, and returns the outage that lose causes.
+// measure calls lose while it writes through clients, and returns the resulting outage.
 func measure(t *testing.T, clients []*Client, lose func()) outage {
 	t.Helper()
 	l := startLoad(clients, 0)
@@ -144,7 +144,8 @@ func measure(t *testing.T, clients []*Client, lose func()) outage {
 	return outage{accepted: l.accepted(at), slowest: slowest, errors: len(errors)}
 }
 
-// loseLeader measures what lose does to the leader of a cluster of processes.
+// loseLeader measures failovers in a cluster of processes. In each trial, lose takes the leader down and
+// restore brings it back.
 func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	c := StartProcesses(t, 3)
 	var all outages
@@ -161,7 +162,7 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	t.Logf("\n%s", all)
 }
 
-// TestFailoverKill: the leader's process dies, and its kernel resets the connections.
+// TestFailoverKill kills the leader's process, so that the kernel resets its connections.
 func TestFailoverKill(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGKILL) }, func(p *Process) {
@@ -170,7 +171,7 @@ func TestFailoverKill(t *testing.T) {
 	})
 }
 
-// TestFailoverTerm: a leader that is asked to end hands over first.
+// TestFailoverTerm sends SIGTERM to the leader, which transfers leadership before it exits.
 func TestFailoverTerm(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGTERM) }, func(p *Process) {
@@ -181,13 +182,13 @@ func TestFailoverTerm(t *testing.T) {
 	})
 }
 
-// TestFailoverStop: the leader's process freezes, which only a timeout can detect.
+// TestFailoverStop freezes the leader's process, which only a timeout can detect.
 func TestFailoverStop(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGSTOP) }, func(p *Process) { p.Signal(syscall.SIGCONT) })
 }
 
-// TestFailoverCut: the leader is partitioned from all others.
+// TestFailoverCut partitions the leader from all other nodes.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, productionTimeouts)

@@ -18,9 +18,9 @@ import (
 // fewFiles is the file limit of a node in TestLowFileLimit, unless KISSVDB_FILES sets another.
 const fewFiles = 256
 
-// TestLowFileLimit gives nodes a low hard limit on open files, half as many collections again
-// as that limit, and as many streams as they accept. Health checks and writes still succeed,
-// and the nodes restart, one of them without its data.
+// TestLowFileLimit gives nodes a low hard limit on open files, creates 1.5 times as many collections as
+// that limit, and opens as many streams as a node accepts. Health checks and writes must still succeed, and
+// the nodes must be able to restart, one of them without its data.
 func TestLowFileLimit(t *testing.T) {
 	t.Parallel()
 	limit := fewFiles
@@ -58,7 +58,8 @@ func TestLowFileLimit(t *testing.T) {
 	fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: requestTimeout}
 	for _, path := range []string{"/livez", "/readyz", "/v1/health", "/v1/cluster", "/v1/metrics"} {
 		var body []byte
-		clienttest.WaitFor(t, path+" to succeed", func() error { // a node is not ready during an election
+		// Retry, because a node is not ready during an election.
+		clienttest.WaitFor(t, path+" to succeed", func() error {
 			resp, err := fresh.Get(n1.URL + path)
 			if err != nil {
 				t.Fatal(err)
@@ -69,7 +70,7 @@ func TestLowFileLimit(t *testing.T) {
 			}
 			return err
 		})
-		// Go raises the limit to one below the hard one.
+		// The Go runtime raises the soft limit to the hard limit minus one.
 		if path == "/v1/metrics" && !bytes.Contains(body, fmt.Appendf(nil, "\nprocess_max_fds %d\n", limit-1)) {
 			t.Error("the metrics do not know the limit")
 		}
@@ -86,7 +87,7 @@ func TestLowFileLimit(t *testing.T) {
 	wiped.Start()
 	c.WaitReady()
 	for _, p := range c.nodes[:2] {
-		// A vacuum makes a snapshot due, from which the node then starts.
+		// A vacuum triggers a snapshot, which the node loads when it restarts.
 		clienttest.WaitFor(t, "a vacuum", func() error {
 			_, err := p.Do(requestContext(t), http.MethodPost, "/v1/vector/c1/vacuum", nil, nil)
 			return err

@@ -19,23 +19,22 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// floodSize is how many connections of garbage each port of a node gets, unless
-// KISSVDB_FLOOD says so.
+// floodSize is the number of garbage connections to each port of a node. KISSVDB_FLOOD overrides it.
 const floodSize = 1500
 
 // garbagePrefixes are the first bytes of the connections of a flood.
 var garbagePrefixes = [][]byte{
-	nil, // and nothing after it
+	nil, // a connection that sends nothing
 	[]byte("GET /v1/state/a HT"),
 	[]byte("PUT /v1/state/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n"),
 	[]byte("KISSPEER\x00\x01\x02\xff\xff"),
-	{0x16, 3, 1, 0x40, 0}, // TLS, and a greeting of 16 KiB that does not come
+	{0x16, 3, 1, 0x40, 0}, // the header of a 16 KiB TLS handshake record that never arrives
 	[]byte(rand.Text() + rand.Text()),
 }
 
-// TestFlood opens thousands of connections of garbage to both ports of a secured
-// node, as fast as it can, and holds what it may. Writes through that node continue,
-// nobody is elected, and its memory is what it was.
+// TestFlood opens thousands of garbage connections to both ports of a secured node as fast as possible, and
+// keeps up to maxHeld of them open. Writes through that node must continue, no election may happen, and the
+// node's memory use must return to its earlier level.
 func TestFlood(t *testing.T) {
 	t.Parallel()
 	size := floodSize
@@ -64,10 +63,13 @@ func TestFlood(t *testing.T) {
 		})
 		return peak
 	}
-	measure()                // the first flood makes Go's own tables as large as they get, some 5 MiB
-	rest := 11 * time.Second // a node waits for up to ten until it returns memory
+	// The first flood is a warm-up that grows the Go runtime's own tables to their full size, about 5 MiB.
+	measure()
+	// A node waits for up to ten seconds before it returns memory to the operating system.
+	rest := 11 * time.Second
 	if size > floodSize {
-		rest = 33 * time.Second // and longer after hard work
+		// After a heavy load, the node waits longer.
+		rest = 33 * time.Second
 	}
 	before := idleMemory(t, node, rest)
 	slack := statusBytes(t, node, "VmRSS") / 10
@@ -82,7 +84,7 @@ func TestFlood(t *testing.T) {
 	t.Logf("%d MiB before, %d MiB within, %d MiB after", before>>20, peak>>20, after>>20)
 }
 
-// certificates makes one certificate for all three nodes and returns the flags.
+// certificates creates one certificate for all three nodes, and returns the flags that make a node use it.
 func certificates(t *testing.T) []string {
 	t.Helper()
 	bin, err := build()
@@ -97,8 +99,8 @@ func certificates(t *testing.T) []string {
 		"--cluster-tls-ca", filepath.Join(dir, "ca.crt")}
 }
 
-// flood opens n connections to each port, writes beside them, and closes them.
-// It returns what memory the process took when all were open.
+// flood opens n connections to each port while a client writes, and then closes them. It returns the node's
+// memory use while the connections were open.
 func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
 	t.Helper()
 	writes := startWriter(t, node)
@@ -120,12 +122,12 @@ func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
 	return peak
 }
 
-// maxHeld is how many connections of a flood stay open at a port: this process may
-// not have more files.
+// maxHeld is the maximum number of flood connections that stay open per port. It keeps the test process
+// within its limit on open files.
 const maxHeld = 8000
 
-// open opens n connections, each with something to begin with, and returns those
-// it holds.
+// open opens n connections to address, and sends one of garbagePrefixes on each. It returns the connections
+// that it has kept open.
 func open(t *testing.T, address string, n int) (conns []net.Conn) {
 	for i := range n {
 		conn, err := net.DialTimeout("tcp", address, requestTimeout)
@@ -133,7 +135,8 @@ func open(t *testing.T, address string, n int) (conns []net.Conn) {
 			t.Errorf("connection %d to %s: %v", i, address, err)
 			return conns
 		}
-		_, _ = conn.Write(garbagePrefixes[i%len(garbagePrefixes)]) // it may be closed already
+		// The node may have closed the connection already.
+		_, _ = conn.Write(garbagePrefixes[i%len(garbagePrefixes)])
 		if conns = append(conns, conn); len(conns) > maxHeld {
 			conns[0].Close()
 			conns = conns[1:]
@@ -145,7 +148,7 @@ func open(t *testing.T, address string, n int) (conns []net.Conn) {
 // steadyWriter is a client that writes to one node without a pause.
 type steadyWriter struct {
 	writes  atomic.Int64
-	slowest atomic.Int64 // ns
+	slowest atomic.Int64 // the highest latency, in nanoseconds
 	cancel  context.CancelFunc
 	done    chan struct{}
 }
@@ -187,8 +190,7 @@ func (w *steadyWriter) waitMore(t *testing.T, n int64) {
 	})
 }
 
-// idleMemory returns the memory of an idle process, once it has not fallen for the duration
-// rest.
+// idleMemory waits until the memory use of p has not fallen for the duration rest, and returns it.
 func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 	t.Helper()
 	least, since := memoryOf(t, p), time.Now()
@@ -200,8 +202,8 @@ func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 	return least
 }
 
-// memoryOf returns what the process takes of the machine's memory, without the pages of its
-// program, which the system drops and reads again as it likes.
+// memoryOf returns the anonymous resident memory of p. This excludes the pages of the executable, which the
+// kernel may evict and reload at any time.
 func memoryOf(t *testing.T, p *Process) int64 {
 	t.Helper()
 	return statusBytes(t, p, "RssAnon")

@@ -230,8 +230,8 @@ type layer int
 
 const (
 	product     layer = iota
-	testSupport       // for tests, ours and those of users
-	endToEnd          // e2e and below
+	testSupport       // helpers for our own tests and for users' tests
+	endToEnd          // e2e and its subpackages
 )
 
 func layerOf(pkg string) layer {
@@ -244,8 +244,8 @@ func layerOf(pkg string) layer {
 	return product
 }
 
-// topFolders lists the directories in the repository's root, except hidden ones.
-// Those that .gitignore names are left behind by a local cluster or a release.
+// topFolders lists the directories in the repository's root. It omits hidden directories and the
+// directories in .gitignore, which a local cluster or a release build leaves behind.
 var topFolders = []string{"api", "cmd", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {

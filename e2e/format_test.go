@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestOlderMember: what a member that is not updated yet would not understand is
-// refused until it is, and afterwards no such node gets in.
+// TestOlderMember checks that writes that need a newer record format are refused until every member is
+// upgraded, and that afterwards no older node can join.
 func TestOlderMember(t *testing.T) {
 	t.Parallel()
 	var updated atomic.Bool
@@ -31,11 +31,11 @@ func TestOlderMember(t *testing.T) {
 		for _, m := range c.Running() {
 			var f *Failure
 			if err := set(m); !errors.As(err, &f) || f.Status != http.StatusServiceUnavailable || !strings.Contains(f.Message, "update n3 ") {
-				t.Errorf("%s, %s: %v", when, m.ID, err)
+				t.Errorf("%s, %s: got %v, want a 503 that asks to update n3", when, m.ID, err)
 			}
 		}
 	}
-	// What does not need the new format works, with less detail in its events.
+	// Writes that do not need the new format succeed, but their events have less detail.
 	count := func(text string) (n int) {
 		events, _, err := readStream(c.ctx(), c.Leader().Client, c.Leader().Node.Offset())
 		c.must(err)
@@ -73,7 +73,8 @@ func TestOlderMember(t *testing.T) {
 		t.Error("last_insert_rowid() does not carry over")
 	}
 
-	// Once such a record is applied, the members need not be asked again.
+	// Once a record in the new format has been applied, the leader no longer needs to ask the members which
+	// formats they support.
 	old.Stop()
 	c.must(set(c.Leader()))
 	old.Restart()
@@ -97,8 +98,8 @@ func TestOlderMember(t *testing.T) {
 	}
 }
 
-// TestNotReadyBeforeRejoining: the request of a wiped voter to join is refused. It cannot vote, so it
-// must not report that the next node may be replaced.
+// TestNotReadyBeforeRejoining checks that a wiped voter is not ready while its request to rejoin is
+// refused. The node cannot vote, and readiness would signal that it is safe to replace the next node.
 func TestNotReadyBeforeRejoining(t *testing.T) {
 	t.Parallel()
 	var outdated atomic.Bool

@@ -20,7 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// faultyMachine stores "evil" in place of "good" while its node is the faulty one.
+// faultyMachine is a state machine that stores "evil" instead of "good" while the test marks its node as
+// faulty.
 type faultyMachine struct {
 	*fsm.FSM
 	id     string
@@ -34,7 +35,8 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 	return m.FSM.Apply(index, term, entry)
 }
 
-// startFaulty starts a cluster with a table t and a vector collection v. The test stores the id of the faulty node.
+// startFaulty starts a cluster with a table t and a vector collection v. To make a node faulty, store its
+// id in the returned value.
 func startFaulty(t *testing.T, nodes int) (*Cluster, *atomic.Value) {
 	t.Helper()
 	faulty := &atomic.Value{}
@@ -62,7 +64,7 @@ func (m *Member) insert(value string) (offset uint64) {
 	return m.send(http.MethodPost, "/v1/sql/exec", `{"sql":"INSERT INTO t VALUES(?)","params":["`+value+`"]}`)
 }
 
-// command runs a command of the program with m as its endpoint, and requires text in its output.
+// command runs a kissvdb command against m, and checks its exit status and that its output contains text.
 func (m *Member) command(succeeds bool, text string, args ...string) {
 	m.cluster.t.Helper()
 	bin, err := build()
@@ -73,7 +75,7 @@ func (m *Member) command(succeeds bool, text string, args ...string) {
 	}
 }
 
-// expectHalt waits until m has halted at an offset, and checks that it serves no data.
+// expectHalt waits until m has halted at the given offset, and checks that it serves no data.
 func (m *Member) expectHalt(offset uint64) {
 	t := m.cluster.t
 	t.Helper()
@@ -95,7 +97,7 @@ func (m *Member) expectHalt(offset uint64) {
 		method, path, _ := strings.Cut(request, " ")
 		_, err := m.Do(m.cluster.ctx(), method, path, body, nil)
 		if text := fmt.Sprint(err); !strings.HasPrefix(text, "503") || !strings.Contains(text, halted) {
-			t.Errorf("%s: %v", request, err)
+			t.Errorf("%s: got %v, want a 503 that reports the halt", request, err)
 		}
 	}
 }
@@ -178,8 +180,9 @@ func TestHaltedNodeIsRebuiltByLaterMembers(t *testing.T) {
 	later.command(true, "copying", "cluster", "rebuild", m.ID)
 }
 
-// TestDifferingLeaderStopsWrites checks that both versions of the data survive until an operator chooses, also if
-// every node restarts and a replay has other results.
+// TestDifferingLeaderStopsWrites checks that, if the leader's data diverges, both versions of the data
+// survive until an operator chooses one. This holds even if every node restarts and replaying the log gives
+// different results.
 func TestDifferingLeaderStopsWrites(t *testing.T) {
 	t.Parallel()
 	c, faulty := startFaulty(t, 3)
@@ -206,7 +209,8 @@ func TestDifferingLeaderStopsWrites(t *testing.T) {
 	followers[0].expectBackup("good")
 }
 
-// TestDifferingReplayHalts checks that the backup of such a node also has the writes after the difference.
+// TestDifferingReplayHalts checks that a node halts if replaying its log gives different results, and that
+// its backup still contains the writes after the point of divergence.
 func TestDifferingReplayHalts(t *testing.T) {
 	t.Parallel()
 	for _, snapshots := range []int{0, 2} {
@@ -235,7 +239,8 @@ func TestDifferingReplayHalts(t *testing.T) {
 			if len(final) != 1 || len(after) != len(before)+1 {
 				t.Fatalf("the snapshots were %v, and are %v", before, after)
 			}
-			c.must(os.RemoveAll(final[0])) // as if the node had crashed while it wrote the snapshot
+			// Simulate a crash while the node was writing the snapshot.
+			c.must(os.RemoveAll(final[0]))
 			m.Restart()
 			m.expectHalt(offset)
 			m.expectBackup("first,last")

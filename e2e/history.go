@@ -39,19 +39,22 @@ const (
 
 // opInput is the request of an operation. Values are unique within a history.
 type opInput struct {
-	kind     opKind
-	key      string
-	value    string
-	revision uint64 // of a cas: the expected one, 0 = absent
+	kind  opKind
+	key   string
+	value string
+	// revision is the revision that a compare-and-set expects. Zero means that the key must not exist.
+	revision uint64
 }
 
-// opOutput is its response. If unknown is set, there was none: the operation may have taken
-// effect at any time after the call, or never.
+// opOutput is the response to an operation. If unknown is set, the operation may have taken effect at any
+// time after the call, or never.
 type opOutput struct {
-	unknown  bool
-	refused  bool // a cas that lost
-	value    string
-	revision uint64 // 0 = absent
+	unknown bool
+	// refused is set if a compare-and-set failed because the revision did not match.
+	refused bool
+	value   string
+	// revision is the revision that was read or written. It is zero if the key does not exist.
+	revision uint64
 }
 
 // register is the model's state of one key.
@@ -79,7 +82,8 @@ func (h *History) Get(ctx context.Context, client int, c *Client, key string) (r
 	return h.read(ctx, client, c, key, "consistency=linearizable")
 }
 
-// read records a read of any consistency. One without a response is left out.
+// read reads key with the consistency that query selects, and records the result. A failed read is not
+// recorded.
 func (h *History) read(ctx context.Context, client int, c *Client, key, query string) (revision uint64, err error) {
 	call := h.now()
 	item, _, err := c.Get(ctx, key, query)
@@ -102,7 +106,7 @@ func (h *History) Put(ctx context.Context, client int, c *Client, key string) er
 	return h.write(ctx, client, c, opInput{kind: opPut, key: key, value: raw}, Put{Value: json.RawMessage(raw)})
 }
 
-// CAS writes such a value if the key is still at revision, and records the outcome.
+// CAS writes a unique value if the key is still at revision, and records the outcome.
 func (h *History) CAS(ctx context.Context, client int, c *Client, key string, revision uint64) error {
 	raw := h.value()
 	in := opInput{kind: opCAS, key: key, value: raw, revision: revision}
@@ -128,7 +132,7 @@ func (h *History) write(ctx context.Context, client int, c *Client, in opInput, 
 	return err
 }
 
-// Check fails t unless the history is linearizable. An undecided checker is a failure too.
+// Check fails t unless the history is linearizable. It also fails t if the checker times out.
 func (h *History) Check(t testing.TB) {
 	t.Helper()
 	result, info := h.check()
@@ -139,7 +143,7 @@ func (h *History) Check(t testing.TB) {
 	t.Errorf("history of %d operations: %s", h.len(), result)
 	path := filepath.Join(os.TempDir(), "kissvdb-history-"+strconv.FormatInt(time.Now().UnixNano(), 36)+".html")
 	if err := porcupine.VisualizePath(registerModel(), info, path); err == nil {
-		t.Logf("drawn in %s", path)
+		t.Logf("a visualization of the history is in %s", path)
 	}
 }
 
@@ -178,7 +182,7 @@ func registerModel() porcupine.Model {
 	}
 }
 
-// step reports whether the register can give this response, and returns its next state.
+// step reports whether the register can respond to in with out, and returns the register's next state.
 func (r register) step(in opInput, out opOutput) (bool, register) {
 	if in.kind == opGet {
 		return out.revision == r.revision && out.value == r.value, r

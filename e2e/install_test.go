@@ -16,7 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// stalledInstall is a store whose first install stops after it has dropped the data, and then fails.
+// stalledInstall is a state machine whose first snapshot install blocks after it has dropped the old data,
+// and then fails.
 type stalledInstall struct {
 	*fsm.FSM
 	once            *sync.Once
@@ -46,12 +47,13 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// TestReadsDuringInstall: no read sees the stores that a node has emptied for a snapshot. Streams
-// continue after the install, which succeeds at the second attempt.
+// TestReadsDuringInstall checks that no read sees the empty stores while a node installs a snapshot.
+// Streams must continue after the install, which succeeds at the second attempt.
 func TestReadsDuringInstall(t *testing.T) {
 	t.Parallel()
 	install := stalledInstall{once: new(sync.Once), stalled: make(chan struct{}), resume: make(chan struct{})}
-	var truncated atomic.Bool // the log of the leader
+	// truncated is set once the leader has truncated its log.
+	var truncated atomic.Bool
 	options := smallLogs()
 	shorten := options.Hooks
 	options.Hooks = func(id string, h *node.Hooks) {
@@ -94,7 +96,7 @@ func TestReadsDuringInstall(t *testing.T) {
 	for _, path := range []string{"state/k", "state", "state/docidx:c:a:1", "doc", "doc/c/1", "vector", "vector/v", "vector/v/list"} {
 		_, err := away.Do(c.ctx(), http.MethodGet, "/v1/"+path+"?wait_ms=1", nil, nil)
 		if err == nil || !strings.Contains(err.Error(), "503 stale_read") {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("%s: got %v, want 503 stale_read", path, err)
 		}
 	}
 	if _, err := away.Do(c.ctx(), http.MethodGet, "/v1/stream?snapshot=1&collection=c&limit=1", nil, nil); err == nil || !strings.Contains(err.Error(), "503") {

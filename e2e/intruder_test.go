@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestGarbageOnPeerPort: garbage closes its connection and affects nothing else.
+// TestGarbageOnPeerPort checks that a node closes a peer connection that sends garbage, and is otherwise
+// unaffected.
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, productionTimeouts)
@@ -23,8 +24,10 @@ func TestGarbageOnPeerPort(t *testing.T) {
 			for _, m := range c.members {
 				conn, err := net.Dial("tcp", m.Config.PeerAddress)
 				c.must(err)
-				_, _ = conn.Write(bytes) // it may be closed already
-				// A short one may be the beginning of something: end it.
+				// The node may have closed the connection already.
+				_, _ = conn.Write(bytes)
+				// Short garbage may look like the start of a valid message, so signal that nothing more
+				// follows.
 				_ = conn.(*net.TCPConn).CloseWrite()
 				c.must(conn.SetReadDeadline(time.Now().Add(requestTimeout)))
 				if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
@@ -43,8 +46,8 @@ func isTimeout(err error) bool {
 	return ok && e.Timeout()
 }
 
-// TestForeignNodeIsRefused: a node that belongs to another cluster does not get
-// in, whether it asks to join or claims to be a member, and disturbs nobody.
+// TestForeignNodeIsRefused checks that a node of another cluster is rejected, whether it asks to join or
+// claims to be a member, and that it does not disrupt the cluster.
 func TestForeignNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	ours := Start(t, 3, productionTimeouts)
@@ -81,7 +84,7 @@ func TestForeignNodeIsRefused(t *testing.T) {
 	stranger.expect("k", "theirs", 1)
 }
 
-// runBriefly runs a node for a second, and returns why it does not start or stops earlier.
+// runBriefly runs a node for one second. It returns an error if the node fails to start or stops early.
 func runBriefly(cfg node.Config) error {
 	n, err := node.Open(cfg)
 	if err != nil {
@@ -104,7 +107,7 @@ func peerAddresses(c *Cluster) []string {
 	return all
 }
 
-// TestManyConnectionsOnPeerPort: idle connections do not lock out peers.
+// TestManyConnectionsOnPeerPort checks that idle connections do not lock out peers.
 func TestManyConnectionsOnPeerPort(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -123,5 +126,5 @@ func TestManyConnectionsOnPeerPort(t *testing.T) {
 	}
 }
 
-// productionTimeouts is for tests that count elections.
+// productionTimeouts selects the default Raft timeouts, for tests that count elections.
 var productionTimeouts = Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}

@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// request returns the status and the body of an answer of m to somebody without a key.
+// request sends a GET without an API key to m, and returns the status and body of the response.
 func request(m *clienttest.Member, path string) (int, string, error) {
 	res, err := http.Get(m.URL + path)
 	if err != nil {
@@ -23,8 +23,8 @@ func request(m *clienttest.Member, path string) (int, string, error) {
 	return res.StatusCode, string(body), err
 }
 
-// TestMissingAPIKey gives a cluster its key node by node, as a rolling restart
-// does, then starts nodes without it. Here a keyed node only says that it is.
+// TestMissingAPIKey enables the API key node by node, as a rolling restart does, and then starts nodes
+// without the key. In this test, nodes only tell their peers that they require a key; they do not check it.
 func TestMissingAPIKey(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3).nodes
@@ -74,7 +74,8 @@ func TestMissingAPIKey(t *testing.T) {
 	restart(n3, true)
 	serves("n1 n2 n3")
 
-	// One that comes back without the key finds nobody, and remembers.
+	// A node that restarts without the key remembers that the cluster requires one, even if it reaches no
+	// peer.
 	n1.Stop()
 	n2.Stop()
 	restart(n3, false)
@@ -84,6 +85,7 @@ func TestMissingAPIKey(t *testing.T) {
 	n1.Restart()
 	n2.Restart()
 	serves("n1 n2")
-	restart(n2, false) // the key is given up
+	// Now a majority has no key, so the cluster stops requiring one.
+	restart(n2, false)
 	serves("n1 n2 n3")
 }

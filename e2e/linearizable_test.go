@@ -18,9 +18,9 @@ import (
 // opTimeout is how long a client waits for an answer.
 const opTimeout = 700 * time.Millisecond
 
-// traffic drives clients over nodes until ctx ends: reads, blind writes and
-// compare-and-sets on a few keys, all recorded. A client that has lost an
-// response continues as another one, as the model demands.
+// traffic runs clients against nodes until ctx is done, and records their reads, unconditional writes and
+// compare-and-sets in h. A client that has lost a response continues under a new client id, as the
+// linearizability model requires.
 func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	for id := range clients {
@@ -41,7 +41,8 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 					revisions[k], err = h.Get(once, id, c, key)
 				}
 				cancel()
-				if err != nil { // do not hammer a node that refuses
+				// Back off after an error.
+				if err != nil {
 					select {
 					case <-ctx.Done():
 					case <-time.After(20 * time.Millisecond):
@@ -53,9 +54,9 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 	return &wg
 }
 
-// TestLinearizableOverLeaderPause stops the leader for longer than its lease.
-// The others continue with a new one; the old one wakes up believing that it
-// still leads, with clients connected to it.
+// TestLinearizableOverLeaderPause pauses the leader for longer than its lease, so that the other nodes
+// elect a new leader. The old leader then resumes, with clients connected, and believes that it still
+// leads.
 func TestLinearizableOverLeaderPause(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -91,9 +92,9 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 	h.Check(t)
 }
 
-// TestWokenLeader sends reads to a frozen leader while another one takes over and accepts
-// writes. It resumes with these reads and with stale responses of its followers, and must not
-// return stale data.
+// TestWokenLeader sends reads to a frozen leader while a new leader takes over and accepts writes. When the
+// old leader resumes, it finds these reads and outdated responses from its followers, and must not return
+// stale data.
 func TestWokenLeader(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -163,7 +164,7 @@ func TestLinearizableOverPartition(t *testing.T) {
 	h.Check(t)
 }
 
-// waitOtherLeader waits until c's node follows somebody else than old.
+// waitOtherLeader waits until c's node reports a leader other than old.
 func waitOtherLeader(t testing.TB, c *Client, old string) {
 	t.Helper()
 	clienttest.WaitFor(t, "another leader than "+old, func() error {
@@ -175,8 +176,8 @@ func waitOtherLeader(t testing.TB, c *Client, old string) {
 	})
 }
 
-// waitWrite waits until c's node takes a write: nothing that was on its way
-// to a lost leader may hold up what comes after.
+// waitWrite waits until c's node accepts a write. Writes that were in flight to a lost leader must not
+// block later writes.
 func waitWrite(t testing.TB, c *Client) {
 	t.Helper()
 	clienttest.WaitFor(t, "a write through "+c.URL, func() error {
@@ -199,8 +200,8 @@ func (h *History) waitMore(t testing.TB, n int) {
 	})
 }
 
-// TestCheckerDetectsStaleReads: the same checker finds the fault when the
-// product is asked for less, a local read on a node that is cut off.
+// TestCheckerDetectsStaleReads verifies the linearizability checker itself: it must reject a history with a
+// stale local read from a partitioned node.
 func TestCheckerDetectsStaleReads(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

@@ -19,7 +19,7 @@ import (
 
 var backupOffset = regexp.MustCompile(`(?m)^kissvdb_backup_offset (.+)$`)
 
-// waitBackedUp waits until the continuous backup has an offset, as the leader says.
+// waitBackedUp waits until the leader reports that the continuous backup has reached offset.
 func (c *Processes) waitBackedUp(offset uint64) {
 	c.t.Helper()
 	clienttest.WaitFor(c.t, "the continuous backup", func() error {
@@ -43,7 +43,7 @@ func (c *Processes) waitBackedUp(offset uint64) {
 	})
 }
 
-// command runs a command of the program.
+// command runs kissvdb with args, and fails the test if the command fails.
 func (p *Process) command(args ...string) {
 	p.t.Helper()
 	if out, err := exec.Command(p.args[0], args...).CombinedOutput(); err != nil {
@@ -51,8 +51,8 @@ func (p *Process) command(args ...string) {
 	}
 }
 
-// TestClusterIsLost: first the leader is lost, then all machines. From the continuous backup
-// comes a cluster with everything that was in it.
+// TestClusterIsLost destroys first the leader and then all nodes. A cluster restored from the continuous
+// backup must contain everything that was backed up.
 func TestClusterIsLost(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
@@ -78,7 +78,7 @@ func TestClusterIsLost(t *testing.T) {
 	for _, p := range c.nodes {
 		for i := range rounds {
 			if item, _, err := p.Get(requestContext(t), fmt.Sprint("k", i), ""); err != nil {
-				t.Errorf("%s: %+v, %v", p.ID, item, err)
+				t.Errorf("%s: cannot read a restored key: %+v, %v", p.ID, item, err)
 			}
 		}
 	}
@@ -89,7 +89,8 @@ func TestClusterIsLost(t *testing.T) {
 	c.waitBackedUp(offset)
 }
 
-// TestSIGTERMCompletesBackup: all nodes stop at once, moments after the cluster was founded.
+// TestSIGTERMCompletesBackup checks that the continuous backup is complete if all nodes get SIGTERM at
+// once, moments after the cluster was founded.
 func TestSIGTERMCompletesBackup(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
@@ -113,7 +114,8 @@ func TestSIGTERMCompletesBackup(t *testing.T) {
 	}
 }
 
-// TestRestoredBesideOldNodes: the restored node serves nothing while a node of the old cluster runs.
+// TestRestoredBesideOldNodes checks that a restored node serves nothing while a node of the old cluster is
+// running.
 func TestRestoredBesideOldNodes(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
@@ -149,7 +151,8 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		stream.Close()
 		t.Error("the restored node serves a stream")
 	}
-	waitReadyz(t, second.Client, true, "another cluster") // a warning
+	// The old node stays ready, but reports a warning.
+	waitReadyz(t, second.Client, true, "another cluster")
 
 	for _, p := range []*Process{second, third} {
 		p.Kill()
@@ -163,7 +166,8 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 	c.WaitReady()
 }
 
-// TestBackupFolderIsNotShared: the node whose BACKUP_TO is another folder than the leader's warns.
+// TestBackupFolderIsNotShared checks that a node warns if its BACKUP_TO is not the same directory as the
+// leader's.
 func TestBackupFolderIsNotShared(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 3)

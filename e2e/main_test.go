@@ -11,7 +11,8 @@ import (
 func TestMain(m *testing.M) {
 	defer os.RemoveAll(buildDir())
 	testsPerCore := 4
-	if flag.Parse(); testing.Short() { // the tests of the race detector, which keeps the cores busy
+	// The short tests are run under the race detector, which already keeps the cores busy.
+	if flag.Parse(); testing.Short() {
 		testsPerCore = 1
 	}
 	testenv.Main(m, testsPerCore)

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestLostMajority: two of three machines are lost forever. The third serves what it has, and
-// its data folder becomes a new cluster with every answered write.
+// TestLostMajority loses two of three nodes permanently. The third must still serve its data, and a new
+// cluster restored from its data directory must contain every acknowledged write.
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled")
@@ -63,13 +63,14 @@ func TestLostMajority(t *testing.T) {
 	}
 }
 
-// written is what was written to all models under each name, up to an offset.
+// written records the names under which a test has written to every data model, and the offset that these
+// writes reached.
 type written struct {
 	names  []string
 	offset uint64
 }
 
-// writeAllModels writes through all nodes at the same time.
+// writeAllModels writes to every data model, through all nodes concurrently.
 func writeAllModels(t *testing.T, c *Processes) *written {
 	t.Helper()
 	if _, err := c.nodes[0].exec(t, "CREATE TABLE t (name TEXT)"); err != nil {
@@ -104,7 +105,7 @@ func writeAllModels(t *testing.T, c *Processes) *written {
 	return &w
 }
 
-// check reads everything from one node, which must have the offset or reach it.
+// check verifies that p returns everything that was written, once it has applied w.offset.
 func (w *written) check(t *testing.T, p *Process) {
 	t.Helper()
 	for _, name := range w.names {
@@ -141,7 +142,7 @@ func (p *Process) backup(t *testing.T) uint64 {
 	return offset
 }
 
-// restore makes the folder of a node that is down the beginning of a new cluster.
+// restore turns the data directory of the stopped node p into the first node of a new cluster.
 func (p *Process) restore(t *testing.T) {
 	t.Helper()
 	old := p.Dir + ".old"

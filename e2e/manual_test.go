@@ -56,7 +56,7 @@ var manualBlock = regexp.MustCompile("(?ms)^```(sh|ini|html|go|js|python)\n(.*?)
 // interpreters maps a language to the command that runs a program from standard input.
 var interpreters = map[string]string{"js": "node --input-type=module", "python": "python3 -"}
 
-// threeNodes completes an ini block that does not describe a whole node.
+// threeNodes holds the default settings for an ini block that does not describe a whole node.
 const threeNodes = `NODE_ID=n1
 BIND_ADDR=db1
 DATA_DIR=/var/lib/kissvdb
@@ -66,16 +66,17 @@ CLUSTER_PEERS=n1=db1:9918,n2=db2:9918,n3=db3:9918
 // consoleLine matches the line that the html block of a page must eventually log.
 var consoleLine = regexp.MustCompile("The console shows `([^`]+)`")
 
-// TestManual runs the examples of each page from top to bottom and compares their output
-// with the page. Like a reader, it first runs those of the README, on a new cluster of
-// three nodes. A page with ini blocks starts its own nodes instead.
+// TestManual runs the examples of each page from top to bottom and compares their output with the page.
+// Like a reader, it first runs the README's examples, on a new cluster of three nodes. A page with ini
+// blocks starts its own nodes instead.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	readme := readPage(t, "README.md")
 	for _, page := range manualPages(t) {
 		text := readPage(t, page)
 		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") {
-			continue // a translation has the blocks of its original
+			// A translation has the same code blocks as its original.
+			continue
 		}
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
@@ -98,15 +99,18 @@ func hasExamples(page string) bool {
 
 // walkthrough runs the examples of a page, with the page's hosts mapped to local ports.
 type walkthrough struct {
-	t         *testing.T
-	dir       string
-	environ   []string          // of the shell
-	addresses *strings.Replacer // from those of the page to those of the nodes
-	nodes     *Processes        // started by the page
-	variables map[string]string // of the node that was started last
+	t       *testing.T
+	dir     string
+	environ []string // the environment of the shell
+	// addresses replaces the addresses in the page with the addresses of the test's nodes.
+	addresses *strings.Replacer
+	nodes     *Processes        // the nodes that the page has started
+	variables map[string]string // the settings of the last node started
 
-	backups      string // replaces backupFolder
-	waitBackedUp func() // until it has all writes; nil = there is no continuous backup
+	backups string // the directory that replaces backupFolder
+	// waitBackedUp waits until the continuous backup has all writes. It is nil if there is no continuous
+	// backup.
+	waitBackedUp func()
 }
 
 func newWalkthrough(t *testing.T) *walkthrough {
@@ -225,7 +229,9 @@ func (w *walkthrough) startCluster(page string) {
 	w.backups = filepath.Join(w.dir, "continuous")
 	c := StartProcesses(w.t, 3, "--sqlite-enabled", "--backup-to", w.backups)
 	w.use(c)
-	w.environ = append(w.environ, "TMPDIR="+w.dir) // try may kill a command before it has cleaned up
+	// Keep temporary files in the test's directory, because w.try may kill a command before it has cleaned
+	// up.
+	w.environ = append(w.environ, "TMPDIR="+w.dir)
 	w.waitBackedUp = func() {
 		offset, err := c.Leader().Do(requestContext(w.t), "GET", "/v1/state?limit=1&consistency=linearizable", nil, nil)
 		if err != nil {
@@ -245,8 +251,8 @@ func (w *walkthrough) use(c *Processes) {
 	w.environ = append(w.environ, "PORT="+portOf(pairs[1]))
 }
 
-// start starts a node with the variables of block added to those of the previous node.
-// The first block of a page describes n1, and also starts n2 and n3.
+// start starts a node with the previous node's settings plus the settings in block. The first block of a
+// page describes n1, and also starts n2 and n3.
 func (w *walkthrough) start(block string) {
 	w.t.Helper()
 	texts := []string{block}
@@ -293,7 +299,8 @@ func (w *walkthrough) try(commands, want string) {
 	ended := make(chan error, 1)
 	go func() { ended <- shell.Wait() }()
 	defer func() {
-		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // a stream never ends
+		// A command that follows a stream never exits by itself.
+		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
 	}()
 
 	pattern := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(squeeze(want)), `\.\.\.`, ".*") + "$")

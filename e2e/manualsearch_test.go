@@ -28,7 +28,8 @@ func sections(t *testing.T, page string) (all []section) {
 	return all
 }
 
-// TestSearchManual asks the sections of the manual a question, as an operator would type it.
+// TestSearchManual stores the sections of the manual as documents, and searches them with a question as an
+// operator would type it.
 func TestSearchManual(t *testing.T) {
 	t.Parallel()
 	c, err := client.Open(client.Config{Endpoints: clienttest.Start(t, 1).URLs()})

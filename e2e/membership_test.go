@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// waitMembers waits until m sees exactly these members, id -> voter, all reachable.
+// waitMembers waits until m reports exactly the members in want, all of them reachable. The map tells for
+// each id whether the member is a voter.
 func (c *Cluster) waitMembers(m *Member, want map[string]bool) {
 	c.t.Helper()
 	c.wait(fmt.Sprintf("members %v", want), func() error {
@@ -34,7 +35,8 @@ func (c *Cluster) waitMembers(m *Member, want map[string]bool) {
 // transferLeadership makes a member the leader, by a request to a follower.
 func (c *Cluster) transferLeadership(id string) {
 	c.t.Helper()
-	c.wait(id+" to lead", func() error { // on a busy machine, an election may undo the transfer
+	// Retry, because on a busy machine an election may undo the transfer.
+	c.wait(id+" to lead", func() error {
 		_, err := c.Followers()[0].Do(c.ctx(), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": id}, nil)
 		if l := c.Leader(); err == nil && l.ID != id {
 			return fmt.Errorf("%s leads", l.ID)
@@ -46,19 +48,21 @@ func (c *Cluster) transferLeadership(id string) {
 // addVoter asks the leader to make m a voter.
 func (c *Cluster) addVoter(m *Member) {
 	c.t.Helper()
-	c.wait(m.ID+" to be added", func() error { // on a busy machine, an election may interrupt that
+	// Retry, because on a busy machine an election may interrupt the change.
+	c.wait(m.ID+" to be added", func() error {
 		_, err := c.Leader().Do(c.ctx(), http.MethodPost, "/v1/cluster/members", map[string]string{"id": m.ID, "address": m.Config.PeerAddress}, nil)
 		return err
 	})
 }
 
-// remove removes m from the cluster, by a request to through.
+// remove removes m from the cluster. It sends the request to the member passed as through.
 func (c *Cluster) remove(m, through *Member) {
 	c.t.Helper()
 	c.wait(m.ID+" to be removed", func() error {
 		_, err := through.Do(c.ctx(), http.MethodDelete, "/v1/cluster/members/"+m.ID, nil, nil)
 		if err != nil && strings.Contains(err.Error(), "was removed") {
-			return nil // by an attempt that an election has interrupted
+			// An earlier attempt took effect, although an election interrupted it.
+			return nil
 		}
 		return err
 	})
@@ -83,14 +87,14 @@ func TestMembership(t *testing.T) {
 	fourth.Stop()
 	c.WaitApplied(c.Leader().set("k", "4"))
 
-	// Its name is free again, for an empty node at another address.
+	// The id of the removed node can be reused by an empty node at another address.
 	c.must(os.RemoveAll(fourth.Config.Dir))
 	next := c.Join("n4")
 	c.waitMembers(c.Leader(), map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true})
 	c.WaitApplied(next.set("k", "5"))
 }
 
-// TestClusterView: every node eventually reports the same view of all members.
+// TestClusterView checks that every node eventually reports the same view of all members.
 func TestClusterView(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -107,8 +111,8 @@ func TestClusterView(t *testing.T) {
 	}
 }
 
-// checkView returns what a node says wrongly of a cluster that has applied
-// everything up to offset.
+// checkView returns an error unless the view v, which one member has reported, correctly describes a
+// cluster that has applied everything up to offset.
 func (c *Cluster) checkView(by *Member, v ClusterView, offset uint64) error {
 	leader := c.Leader()
 	if v.Node != by.ID || v.Leader == nil || *v.Leader != leader.ID || len(v.Members) != len(c.members) {
@@ -128,8 +132,8 @@ func (c *Cluster) checkView(by *Member, v ClusterView, offset uint64) error {
 	return nil
 }
 
-// TestRemovedMemberRefusesRequests: a removed leader serves no stale data. Its errors give the
-// reason and the remedy, and its health routes respond.
+// TestRemovedMemberRefusesRequests checks that a removed leader serves no stale data. Its errors must give
+// the reason and the remedy, and its health routes must respond.
 func TestRemovedMemberRefusesRequests(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -144,7 +148,7 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 	refused := func(what string, err error) {
 		t.Helper()
 		if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), "was removed") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want a 503 that reports the removal", what, err)
 		}
 	}
 	c.wait("the open stream to end", func() error {
@@ -168,8 +172,8 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 	c.WaitApplied(gone.set("k", "4"))
 }
 
-// TestReplacedWhileAway: two machines are replaced by empty ones while the third
-// starts again. They do not begin an empty cluster: they say for whom they wait.
+// TestReplacedWhileAway replaces two nodes with empty nodes while the third is down. The empty nodes must
+// not found a new cluster, and must report which node they are waiting for.
 func TestReplacedWhileAway(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -187,7 +191,7 @@ func TestReplacedWhileAway(t *testing.T) {
 	away.Restart()
 	waitReadyz(t, second.Client, false, away.ID+" has the data")
 
-	// What was replaced in error comes back; the other is a member again by itself.
+	// Give the first node its old data back. The second node then rejoins by itself.
 	first.Stop()
 	c.must(os.RemoveAll(first.Config.Dir))
 	c.must(os.Rename(first.Config.Dir+".old", first.Config.Dir))

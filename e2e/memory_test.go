@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestReadsLeaveMemoryToWrites has concurrent finds and searches on a small follower ask for
-// more indexes than its whole memory holds. They are answered, writes continue, and the indexes
-// make room for more data.
+// TestReadsLeaveMemoryToWrites sends concurrent finds and searches to a follower whose memory is too small
+// for all the indexes that they need. The reads must be answered, writes must continue, and indexes must be
+// evicted to make room for more data.
 func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	t.Parallel()
 	const items, fields, values = 50, 6, 1000 // each distinct value takes 100 bytes of an index
@@ -56,7 +56,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 					var found struct{ Documents, Hits []struct{ ID string } }
 					_, err := follower.Do(requestContext(t), http.MethodPost, path+"?"+atLeast(offset), body, &found)
 					if got := fmt.Sprint(append(found.Documents, found.Hits...)); err != nil || got != "[{42}]" {
-						t.Errorf("%s %v: %s, %v", path, filter, got, err)
+						t.Errorf("%s %v: got %s, %v; want only item 42", path, filter, got, err)
 					}
 				}
 			})

@@ -14,7 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestMirror runs docs/examples/mirror.py through crashes, a gap, a restore and another cluster.
+// TestMirror tests docs/examples/mirror.py with crashes, a gap in the stream, a restore, and a switch to
+// another cluster.
 func TestMirror(t *testing.T) {
 	t.Parallel()
 	source := startShop(t, "--wal-segment-max-bytes", "1048576", "--wal-retention-segments", "2", "--live-broadcast-capacity", "16")
@@ -83,7 +84,8 @@ func (s *shop) commit(operations ...string) uint64 {
 // sell adds a customer, and moves the total to a new invoice, in one transaction.
 func (s *shop) sell() uint64 { return s.sellAfter(0) }
 
-// sellAfter is sell with a number of empty invoices that precede the sale in its event.
+// sellAfter is like sell, but first inserts the given number of empty invoices, which precede the sale in
+// the same event.
 func (s *shop) sellAfter(empty int) uint64 {
 	s.sales++
 	const insert = "WITH n(i) AS (SELECT -1 UNION ALL SELECT i-1 FROM n LIMIT ?1) " +
@@ -129,7 +131,7 @@ func (s *shop) dropHistory(offset uint64) {
 	})
 }
 
-// A mirror is the program under test, with its file.
+// A mirror is the mirror.py process under test, together with its SQLite file.
 type mirror struct {
 	t     *testing.T
 	proxy *nodeSwitch
@@ -149,7 +151,7 @@ func (m *mirror) kill() {
 	}
 }
 
-// query returns the first row of a statement on the file, as soon as its tables exist.
+// query runs sql on the mirror's file and returns the first row. It retries until the tables exist.
 func (m *mirror) query(sql string) (row string) {
 	const script = `import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchone() or ())`
 	clienttest.WaitFor(m.t, sql, func() error {
@@ -160,7 +162,8 @@ func (m *mirror) query(sql string) (row string) {
 	return row
 }
 
-// sales returns how many sales the file has, and fails if it has a part of a transaction.
+// sales returns the number of sales in the mirror's file. It fails the test if the file contains a partial
+// transaction.
 func (m *mirror) sales() int {
 	m.t.Helper()
 	var customers, total int

@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// series are the metrics of a scrape, with their labels.
+// series maps the name of each scraped metric to its label sets.
 type series map[string][]map[string]string
 
 var (
@@ -37,9 +37,11 @@ func scrape(t *testing.T, node *Process) series {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := series{"up": {{"job": "", "instance": ""}}} // Prometheus records it for each target
+	// Prometheus records the metric "up" for each target.
+	all := series{"up": {{"job": "", "instance": ""}}}
 	for _, line := range sampleLine.FindAllStringSubmatch(string(text), -1) {
-		labels := map[string]string{"job": "", "instance": ""} // which Prometheus adds
+		// Prometheus adds these labels to every series.
+		labels := map[string]string{"job": "", "instance": ""}
 		for _, pair := range labelPair.FindAllStringSubmatch(line[2], -1) {
 			labels[pair[1]] = pair[2]
 		}
@@ -48,8 +50,8 @@ func scrape(t *testing.T, node *Process) series {
 	return all
 }
 
-// check looks whether a node has all metrics and labels of an expression, and the labels of
-// texts about its result.
+// check returns an error unless s has every metric and label that the PromQL expression expr uses. It also
+// checks the labels that texts, such as legends and alert descriptions, refer to.
 func (s series) check(expr string, texts ...string) error {
 	parsed, err := metricsql.Parse(strings.NewReplacer("$__rate_interval", "1m").Replace(expr))
 	if err != nil {
@@ -102,7 +104,7 @@ func matches(f metricsql.LabelFilter, labels map[string]string) bool {
 	return (value == f.Value) != f.IsNegative
 }
 
-// dashboard is what the test needs of the dashboard.
+// dashboard holds the fields of the Grafana dashboard that the test checks.
 type dashboard struct {
 	Panels []struct {
 		Title, Type string
@@ -117,8 +119,8 @@ type dashboard struct {
 	}
 }
 
-// TestObservability compares the dashboard and the alerts with what a node has at
-// /v1/metrics, and the links of the alerts with the manual.
+// TestObservability checks that the dashboard and the alerts use only metrics that a node exports, and that
+// the links of the alerts lead to sections of the manual.
 func TestObservability(t *testing.T) {
 	t.Parallel()
 	node := StartProcesses(t, 1, append(certificates(t), "--sqlite-enabled", "--backup-to", t.TempDir())...).nodes[0]
@@ -139,7 +141,8 @@ func TestObservability(t *testing.T) {
 		}
 	}
 	var live series
-	clienttest.WaitFor(t, "the metrics of the requests", func() error { // they are counted after the answers
+	// Retry, because a request is counted only after its response was sent.
+	clienttest.WaitFor(t, "the metrics of the requests", func() error {
 		live = scrape(t, node)
 		return live.check(`kissvdb_http_requests_total{route="/v1/vector/{collection}/search"}`)
 	})

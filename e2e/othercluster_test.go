@@ -73,7 +73,8 @@ func TestStreamsMeetAnotherCluster(t *testing.T) {
 	})
 }
 
-// TestConsoleMeetsAnotherCluster replaces the cluster under an editor and under the list of changes.
+// TestConsoleMeetsAnotherCluster replaces the cluster behind the console's address, both while an editor is
+// open and while the list of changes is open.
 func TestConsoleMeetsAnotherCluster(t *testing.T) {
 	t.Parallel()
 	first, second := startWithKeys(t, "k first"), startWithKeys(t, "k second x")
@@ -123,7 +124,8 @@ func clusterOf(t *testing.T, p *Process) string {
 	return view.Cluster
 }
 
-// A nodeSwitch is a proxy for one node at a time. It poses as the member, so that clients cannot bypass it.
+// A nodeSwitch is a proxy that forwards to one node at a time. It replaces the node's address in responses
+// with its own, so that clients cannot bypass it.
 type nodeSwitch struct {
 	*httptest.Server
 	upstream atomic.Pointer[Process]
@@ -138,7 +140,8 @@ func startSwitch(t *testing.T, to *Process) *nodeSwitch {
 		switch res.Request.URL.Path {
 		case "/v1/stream":
 			s.streams.Add(1)
-		case "/v1/cluster", "/": // Both name the members.
+		// Both responses contain the addresses of the members.
+		case "/v1/cluster", "/":
 			view, err := io.ReadAll(res.Body)
 			res.Body.Close()
 			view = bytes.ReplaceAll(view, []byte(res.Request.URL.Host), []byte(s.Listener.Addr().String()))
@@ -192,8 +195,9 @@ func scriptCommand(t *testing.T, interpreter string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// followEvents starts a client of the stream; `kissvdb watch` stands for the Go client. The result
-// checks the next events, each named by its key, the reason of its gap, or "snapshot".
+// followEvents starts a stream client in the given language; `kissvdb watch` represents the Go client. The
+// returned function compares the next events with want, which names each event by its key, by the reason of
+// a gap, or as "snapshot".
 func followEvents(t *testing.T, language string, proxy *nodeSwitch, mode, after, cluster string) func(want string) {
 	t.Helper()
 	cmd := exec.Command(proxy.upstream.Load().args[0], "watch", "-o", "json", "--endpoints", proxy.URL)

@@ -25,10 +25,12 @@ func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
 	return offset
 }
 
-// TestInstallWithinMemory has a replica install a snapshot although its memory does not hold two states.
+// TestInstallWithinMemory checks that a replica can install a snapshot although its memory cannot hold both
+// the old and the new state.
 func TestInstallWithinMemory(t *testing.T) {
 	t.Parallel()
-	const data, limit, program = 150, 240, 60 // MiB; the program's own pages do not count for the limit
+	// The sizes are in MiB. The pages of the executable do not count toward the limit.
+	const data, limit, program = 150, 240, 60
 	c := newProcesses(t, 1)
 	leader, replica := c.nodes[0], c.addReplica("replica")
 	leader.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
@@ -46,7 +48,9 @@ func TestInstallWithinMemory(t *testing.T) {
 	replica.Signal(syscall.SIGSTOP)
 
 	for written := 0.0; written < metricValue(t, leader, "kissvdb_raft_log_bytes")+24<<20; written += 4 << 20 {
-		offset = leader.putLarge("k", 4) // until the log no longer has all that the replica and its socket lack
+		// Write more than the leader's log and the socket buffers hold, so that the replica needs a
+		// snapshot.
+		offset = leader.putLarge("k", 4)
 	}
 	replica.Signal(syscall.SIGCONT)
 	replica.await("install", func() error { return errors.Join(read(0), read(offset)) })
@@ -60,8 +64,9 @@ func TestInstallWithinMemory(t *testing.T) {
 	}
 }
 
-// peakMemory runs a command of the program, and returns its output and the most memory that it has
-// used, in MiB. The kernel's count for an ended process would include that of its parent.
+// peakMemory runs kissvdb with args, and returns its output and its peak memory use in MiB. It samples the
+// running process, because the kernel's figure for an exited process would include the memory of the
+// parent.
 func (p *Process) peakMemory(args ...string) (output string, peak int64) {
 	p.t.Helper()
 	var out strings.Builder
@@ -85,8 +90,8 @@ func (p *Process) peakMemory(args ...string) (output string, peak int64) {
 	}
 }
 
-// TestUndoWithinMemory restores from a snapshot and from a log. The data and the program together exceed
-// the limit.
+// TestUndoWithinMemory checks that restoring from a snapshot and from a log stays within a memory limit
+// that is too small for the data and the program together.
 func TestUndoWithinMemory(t *testing.T) {
 	t.Parallel()
 	const data, limit = 128, 150 // MiB

@@ -30,27 +30,28 @@ type Processes struct {
 // Process is one node; it may be down.
 type Process struct {
 	ID, URL string
-	Dir     string // its data
+	Dir     string // the data directory
 	*Client
 
-	t       testing.TB
-	log     *tail
-	peer    string // the address at which the other nodes reach it
-	args    []string
-	environ []string // in addition to that of every node
+	t    testing.TB
+	log  *tail
+	peer string // the address at which the other nodes reach it
+	args []string
+	// environ holds environment variables that are added to the defaults of all nodes.
+	environ []string
 	cmd     *exec.Cmd
 	done    chan struct{} // closed when cmd has exited
 	err     error         // the result of cmd.Wait; read after done
 }
 
-// buildDir returns the directory of the program for this run of the tests. TestMain removes
-// it.
+// buildDir returns the directory into which this test run builds the program. TestMain removes the
+// directory.
 func buildDir() string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("kissvdb-e2e-%d", os.Getpid()))
 }
 
-// build compiles the program once for all tests, unless KISSVDB_PROGRAM is the absolute path
-// of one to use.
+// build compiles the program once for all tests and returns its path. If KISSVDB_PROGRAM is set to the
+// absolute path of a binary, build uses that binary instead.
 var build = sync.OnceValues(func() (string, error) {
 	bin := filepath.Join(buildDir(), "kissvdb")
 	if program := os.Getenv("KISSVDB_PROGRAM"); program != "" {
@@ -72,7 +73,7 @@ func StartProcesses(t testing.TB, n int, flags ...string) *Processes {
 	return c
 }
 
-// startKeyed is StartProcesses for three nodes that require a key.
+// startKeyed is like StartProcesses, but starts three nodes that require the given API key.
 func startKeyed(t testing.TB, key string, flags ...string) *Processes {
 	t.Helper()
 	c := newProcesses(t, 3, flags...)
@@ -84,7 +85,7 @@ func startKeyed(t testing.TB, key string, flags ...string) *Processes {
 	return c
 }
 
-// newProcesses prepares a cluster that is to be started.
+// newProcesses configures a cluster of n processes without starting them.
 func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 	t.Helper()
 	if testing.Short() {
@@ -95,7 +96,9 @@ func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 		t.Fatal(err)
 	}
 	c := &Processes{t: t}
-	dir := t.TempDir() // before finish is registered: it must outlive that
+	// Create the directory before finish is registered as a cleanup, so that it is removed after finish has
+	// run.
+	dir := t.TempDir()
 	var peers []string
 	addresses := ports.Addresses(t, 2*n)
 	for i := range n {
@@ -117,7 +120,8 @@ func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 		p.args = slices.Concat([]string{bin, "serve", "--node-id", id, "--port", port,
 			"--data-dir", p.Dir, "--peers", strings.Join(peers, ",")}, flags)
 		if _, test := t.(*testing.T); test {
-			p.environ = []string{"RAFT_LOG_MAX_BYTES=67108864"} // by default, each node preallocates 64 MiB
+			// Limit the log to save disk space. By default, each node preallocates 64 MiB.
+			p.environ = []string{"RAFT_LOG_MAX_BYTES=67108864"}
 		}
 		c.nodes = append(c.nodes, p)
 	}
@@ -133,7 +137,8 @@ func (c *Processes) start() {
 	c.WaitReady()
 }
 
-// zones has the time zones of some nodes, which must not affect their data.
+// zones maps node ids to time zones. The nodes run in different zones to show that the zone does not affect
+// their data.
 var zones = map[string]string{"n1": "America/Lima", "n2": "Asia/Kathmandu"}
 
 // Start starts the process.
@@ -215,7 +220,7 @@ func (c *Processes) Up() []*Process {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *Process) bool { return !p.Up() })
 }
 
-// Leader waits until a node that is up names a leader that is up too.
+// Leader waits until a running node reports a leader that is also running, and returns that leader.
 func (c *Processes) Leader() *Process {
 	c.t.Helper()
 	var leader *Process

@@ -33,15 +33,18 @@ import (
 
 var withProxies = flag.Bool("proxies", false, "also test behind nginx, HAProxy and Varnish, and in Chromium; proxies.sh does")
 
-// proxyKinds are the proxies of docs/PROXIES.md: the language that their
-// configuration has there, and how they are started with it. nginx gets a cache
-// beside it, which Varnish always has.
+// proxyKinds lists the proxies in docs/PROXIES.md, each with the language tag of its configuration block
+// and the command that starts it. The test adds a cache to nginx; Varnish always has one.
 var proxyKinds = []struct {
 	name, language string
-	secure         bool // speaks HTTPS to clients
-	checks         bool // asks /readyz
-	repeats        int  // bytes of a write that it sends again when a node dies on it; 0 = none
-	command        func(dir, config, address string) []string
+	// secure is set if the proxy serves HTTPS.
+	secure bool
+	// checks is set if the proxy polls /readyz.
+	checks bool
+	// repeats is the size in bytes up to which the proxy retries a write when a node fails. Zero means that
+	// it never retries writes.
+	repeats int
+	command func(dir, config, address string) []string
 }{
 	{"nginx", "nginx", true, false, 1_000_000, func(dir, config, _ string) []string {
 		main := fmt.Sprintf(`daemon off; pid %[1]s/pid; error_log stderr; user root; events {}
@@ -68,7 +71,7 @@ include /etc/nginx/mime.types; gzip on; include %[2]s; }`, dir, config)
 	}},
 }
 
-// TestProxies runs the configurations of the manual in front of a cluster.
+// TestProxies runs each proxy configuration from the manual in front of a cluster.
 func TestProxies(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
@@ -155,12 +158,13 @@ func startForTest(t *testing.T, cmd *exec.Cmd) {
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // it was signaled
+		// The exit status does not matter, because a signal has ended the process.
+		_ = cmd.Wait()
 	})
 }
 
-// manualConfig returns the one configuration in that language of docs/PROXIES.md,
-// with the addresses and files of this test.
+// manualConfig returns the only code block in docs/PROXIES.md with the given language tag, adapted to the
+// addresses and files of this test.
 func manualConfig(t *testing.T, nodes []string, language, dir, address string) string {
 	t.Helper()
 	page, err := os.ReadFile("../docs/PROXIES.md")
@@ -187,10 +191,12 @@ func manualConfig(t *testing.T, nodes []string, language, dir, address string) s
 	return config
 }
 
-// writeCertificate writes a certificate for 127.0.0.1, and it and its key in one file.
+// writeCertificate writes a certificate for 127.0.0.1 to two files and returns their paths. The second file
+// also contains the private key.
 func writeCertificate(t *testing.T, dir string) (cert, both string) {
 	t.Helper()
-	server := httptest.NewTLSServer(nil) // which has one
+	// Borrow the certificate of httptest.
+	server := httptest.NewTLSServer(nil)
 	server.Close()
 	pair := server.TLS.Certificates[0]
 	private, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
@@ -206,8 +212,8 @@ func writeCertificate(t *testing.T, dir string) (cert, both string) {
 	return cert, both
 }
 
-// testFreshReads reads what was just written, by the same URL each time: an
-// answer from a cache would be an old one.
+// testFreshReads checks that the proxy does not cache responses, by repeatedly writing a value and reading
+// it back from the same URL.
 func testFreshReads(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	for i := range 30 {
@@ -228,7 +234,7 @@ func testFreshReads(t *testing.T, p *Client) {
 	}
 }
 
-// fetch returns the body of an answer that must be a 200.
+// fetch sends req and returns the response body. It fails t unless the status is 200.
 func fetch(t *testing.T, p *Client, req *http.Request) string {
 	t.Helper()
 	resp, err := p.HTTP.Do(req)
@@ -243,8 +249,8 @@ func fetch(t *testing.T, p *Client, req *http.Request) string {
 	return body.String()
 }
 
-// testProxiedKeys writes keys that a proxy may take for something else, with
-// and without the prefix. Those of dots are as the Go client sends them.
+// testProxiedKeys writes keys that a proxy might normalize or misinterpret, with and without the path
+// prefix /kiss. The keys "." and ".." are escaped as the Go client escapes them.
 func testProxiedKeys(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	below := &Client{URL: p.URL + "/kiss", HTTP: p.HTTP}
@@ -268,15 +274,16 @@ func testProxiedKeys(t *testing.T, p *Client) {
 	}
 }
 
-// testEventsUnbuffered looks for a proxy that holds events back. One that does holds
-// back each of them, a busy machine does not.
+// testEventsUnbuffered checks that the proxy does not buffer events. It looks only at the lowest latency,
+// because buffering delays every event, whereas a busy machine delays only some.
 func testEventsUnbuffered(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	_, offset, err := p.Set(ctx, "event", "first")
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, err := p.Stream(ctx, offset-1) // nginx keeps the header until more follows
+	// Start with an existing event, because nginx holds back the response header until body data follows.
+	stream, err := p.Stream(ctx, offset-1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -301,8 +308,8 @@ func testEventsUnbuffered(t *testing.T, p *Client) {
 	}
 }
 
-// testProxiedPages looks for the files of the page about the API where the page
-// says that they are.
+// testProxiedPages checks that the files to which the API documentation page and the console refer can be
+// loaded through the proxy.
 func testProxiedPages(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	for _, page := range []string{"/docs", "/docs/", "/kiss/docs", "/kiss/docs/", "/", "/kiss/"} {
@@ -329,8 +336,8 @@ func testProxiedPages(t *testing.T, p *Client) {
 	}
 }
 
-// testLostResponses lets nodes carry out what the proxy sends, and breaks the
-// connection instead of the answer: it must send it again, to the same effect.
+// testLostResponses lets a node execute a write, and then breaks the connection before the proxy gets the
+// response. The proxy must retry the write, which must take effect only once.
 func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	ctx := requestContext(t)
 	var losing atomic.Bool
@@ -356,7 +363,9 @@ func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 		t.Fatal(err)
 	}
 	zero := uint64(0)
-	everyNode := func() error { // one that broke off is left alone for a moment
+	// everyNode checks that the proxy uses all nodes. A proxy avoids a node for a moment after a broken
+	// connection.
+	everyNode := func() error {
 		asked := map[string]bool{}
 		for range 20 {
 			resp, err := p.HTTP.Get(p.URL + "/v1/state/lost")
@@ -389,7 +398,8 @@ func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	}
 }
 
-// waitDrained waits until the proxy asks node no more, while that still serves.
+// waitDrained waits until the proxy stops sending requests to node, and checks that node is still running
+// but not ready.
 func waitDrained(t *testing.T, p *Client, node *Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "the proxy to leave "+node.ID, func() error {
@@ -410,10 +420,9 @@ func waitDrained(t *testing.T, p *Client, node *Process) {
 	}
 }
 
-// testProxiedWrites writes while one follower, and then the leader, go and come
-// back. Every write must be answered as what it did: with if_revision, one that was
-// carried out twice is a conflict. Where the proxy does not send a write again, the
-// client does, with the same key.
+// testProxiedWrites writes while first a follower and then the leader stop and restart. Every response must
+// reflect what the write did. The writes use if_revision, so a write that is executed twice shows as a
+// conflict. If the proxy does not retry writes, the client does, with the same idempotency key.
 func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end func(*Process)) {
 	ctx, stop := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
@@ -456,7 +465,7 @@ func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end 
 	progress()
 }
 
-// putIfRevision writes key over revision and returns the next one.
+// putIfRevision writes key on condition that it has the given revision, and returns the new revision.
 func putIfRevision(p *Client, key string, revision uint64, repeats bool) (uint64, error) {
 	name := rand.Text()
 	for {

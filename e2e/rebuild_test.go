@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestReadReplicaIsRebuilt: a non-voter is rebuilt too, stays
-// without a vote, and is known by its certificate all the while.
+// TestReadReplicaIsRebuilt checks that a damaged non-voter is rebuilt, remains a non-voter, and is
+// identified by its certificate throughout.
 func TestReadReplicaIsRebuilt(t *testing.T) {
 	t.Parallel()
 	const id = "reader"
@@ -34,7 +34,8 @@ func TestReadReplicaIsRebuilt(t *testing.T) {
 	}})
 	n := c.Join(id)
 	n.set("k", "a value that is easy to find")
-	offset := n.set("l", "what follows") // the last entry could be one that was never finished
+	// Add another entry, because damage in the last entry would look like an unfinished write.
+	offset := n.set("l", "what follows")
 	n.Stop()
 	flipBit(t, filepath.Join(n.Config.Dir, "raft", "log", "00000000000000000001-0000000000000000.wal"), "easy to find")
 	n.Restart()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestReadsAfterRestart: a node that was started again does not answer with
-// less than it had answered before: it waits for a leader, or says so.
+// TestReadsAfterRestart checks that a restarted node never returns older data than it did before. It waits
+// for a leader, or returns an error.
 func TestReadsAfterRestart(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

@@ -28,7 +28,7 @@ var release = flag.String("release", "", "the commit of the last release, with w
 // apidiff reports the incompatible changes of a Go package.
 const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
 
-// tree is the source of a version, and the programs built from it.
+// tree holds the directories with the source code and the built programs of one version.
 type tree struct{ source, bin string }
 
 func buildTree(t *testing.T, source string) tree {
@@ -49,7 +49,7 @@ func buildRelease(t *testing.T) tree {
 	return buildTree(t, source)
 }
 
-// TestRelease: programs and clusters of the last release work with this version.
+// TestRelease checks that programs and clusters of the last release work with this version.
 func TestRelease(t *testing.T) {
 	before, now := buildRelease(t), buildTree(t, "..")
 
@@ -85,8 +85,8 @@ func TestRelease(t *testing.T) {
 	t.Run("tests of its clients", func(t *testing.T) { runClientTests(t, before, now) })
 }
 
-// runClientTests runs the tests of one version's clients and drivers against the nodes of another version. Those
-// tests start their nodes in their own process, so the two sources are joined.
+// runClientTests runs the tests of one version's clients and drivers against the nodes of another version.
+// These tests start nodes in-process, so it merges the two source trees.
 func runClientTests(t *testing.T, clients, nodes tree) {
 	const join = `cp -r "$1"/{go.mod,go.sum,api,docs,fsm,internal,node,replication} "$2"
 		rm -r "$2/api/client"
@@ -96,8 +96,8 @@ func runClientTests(t *testing.T, clients, nodes tree) {
 	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./api/client", "./api/client/sqldriver"))
 }
 
-// expectRows checks that a node of a version does not ignore this client's ExpectRows, even if it
-// does not know them.
+// expectRows checks that a node of version v does not silently ignore the current client's ExpectRows, even
+// if it does not support that option.
 func expectRows(t *testing.T, v tree) {
 	cluster := newProcesses(t, 1, "--sqlite-enabled")
 	cluster.nodes[0].args[0] = v.program()
@@ -126,10 +126,10 @@ func expectRows(t *testing.T, v tree) {
 	}
 }
 
-// update replaces the nodes of a cluster one by one, while e2e/compose of a version writes and
-// checks the stream. Each mixture of versions must have equal data under a leader of either.
-// The continuous backup, which both versions have written, must restore all of it.
-// The nodes are roundTrip apart, and e2e/compose gets writerFlags.
+// update replaces the nodes of a cluster one by one with another version. Meanwhile the e2e/compose program
+// of the version writer, started with writerFlags, writes and checks the stream. In every mix of versions,
+// and under a leader of either version, the nodes must have equal data. The continuous backup, which both
+// versions have written, must restore all data. The network round trip between nodes takes roundTrip.
 func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writerFlags ...string) {
 	backup := t.TempDir() + "/"
 	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
@@ -191,7 +191,8 @@ func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writer
 	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
 }
 
-// separate makes the nodes, which have not started yet, reach each other over links of a shape.
+// separate routes the traffic between the nodes over simulated links with the delay and bandwidth of shape.
+// It must be called before the nodes start.
 func (c *Processes) separate(shape wan.Shape) {
 	c.t.Helper()
 	bound := ports.Addresses(c.t, len(c.nodes))
@@ -205,7 +206,8 @@ func (c *Processes) separate(shape wan.Shape) {
 	}
 }
 
-// checkNeverRebuilt fails if a node has replaced its data with a copy, after which no comparison finds a difference.
+// checkNeverRebuilt fails t if a node has replaced its data with a copy from another node, because that
+// would hide a divergence.
 func (c *Processes) checkNeverRebuilt(t *testing.T) {
 	t.Helper()
 	for _, p := range c.nodes {
@@ -215,7 +217,7 @@ func (c *Processes) checkNeverRebuilt(t *testing.T) {
 	}
 }
 
-// replace restarts a node with the program of a version.
+// replace restarts p with the program of version v.
 func (c *Processes) replace(p *Process, v tree) {
 	c.t.Helper()
 	p.stop()
@@ -224,7 +226,7 @@ func (c *Processes) replace(p *Process, v tree) {
 	c.WaitReady()
 }
 
-// stop asks the process to end, and waits for that.
+// stop sends SIGTERM to the process and waits for it to exit.
 func (p *Process) stop() {
 	p.t.Helper()
 	p.Signal(syscall.SIGTERM)
@@ -247,7 +249,7 @@ func (v tree) commands(t *testing.T) (facts []string) {
 	return facts
 }
 
-// routes lists the routes of openapi.yaml, with their parameters and the members of their bodies.
+// routes lists the routes of openapi.yaml, with their parameters and the JSON fields of their bodies.
 func (v tree) routes(t *testing.T) (facts []string) {
 	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(v.source, "api/openapi.yaml"))
 	if err != nil {
@@ -277,10 +279,11 @@ func (v tree) routes(t *testing.T) (facts []string) {
 	return facts
 }
 
-// members lists a schema under a name, with its members and the values of its enumerations.
+// members returns name, followed by the fields and enum values of the schema ref, each prefixed with name.
 func members(name string, ref *openapi3.SchemaRef, depth int) []string {
 	facts := []string{name}
-	if ref == nil || depth > 6 { // schemas may contain themselves
+	// Limit the depth, because schemas can be recursive.
+	if ref == nil || depth > 6 {
 		return facts
 	}
 	s := ref.Value
@@ -302,6 +305,7 @@ func (v tree) python(t *testing.T) []string {
 
 func (v tree) javaScript(t *testing.T) []string {
 	cmd := exec.Command("node", "testdata/names.cjs", filepath.Join(v.source, "api/client/js/kissvdb.d.ts"))
-	cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs") // Debian's TypeScript
+	// Debian installs TypeScript in this directory.
+	cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs")
 	return strings.Split(output(t, cmd), "\n")
 }

@@ -13,15 +13,16 @@ const (
 	insertDrafted = "INSERT INTO drafted (tx) VALUES (?) RETURNING value"
 )
 
-// draftedTx is an SQL transaction that uses drafts on nodes of either version. It speaks the protocol itself,
-// because a client does not show whether a statement was a draft.
+// draftedTx is an SQL transaction that uses drafts, which are statements that a node answers before they
+// are in the log, on nodes of either version. It sends the HTTP requests itself, because the clients do not
+// reveal whether a statement was a draft.
 type draftedTx struct {
 	cluster  *mixedCluster
 	id, step string
-	values   []string // what its statements have returned
+	values   []string // the values that the statements have returned
 }
 
-// beginDrafted begins a transaction on a node, and leaves a draft there.
+// beginDrafted begins a transaction on p, and runs a statement there as a draft.
 func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
 	t.Helper()
 	header := c.exchangeWith(t, p, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`}).header
@@ -30,7 +31,8 @@ func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
 	return tx
 }
 
-// draft inserts rows until the node answers with a draft, which it does only shortly after a step in the log.
+// draft inserts rows until p runs an insert as a draft. A node does so only shortly after a step of the
+// transaction was written to the log.
 func (tx *draftedTx) draft(t *testing.T, p *Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "a draft on "+p.ID, func() error {
@@ -45,7 +47,8 @@ func (tx *draftedTx) draft(t *testing.T, p *Process) {
 	})
 }
 
-// moveTo sends the last draft to the log through a node that lacks it, and leaves another draft there.
+// moveTo continues the transaction on p, which does not have the last draft. It writes that draft to the
+// log through p, and then runs a new draft there.
 func (tx *draftedTx) moveTo(t *testing.T, p *Process) {
 	t.Helper()
 	tx.cluster.exchangeWith(t, p, exchange{request: "POST /v1/sql/redo " + tx.insert(), step: tx.step})
@@ -65,7 +68,7 @@ func (tx *draftedTx) commit(t *testing.T, p *Process) {
 	}
 }
 
-// insert returns the body of each statement.
+// insert returns the request body of the INSERT that the transaction runs repeatedly.
 func (tx *draftedTx) insert() string {
 	return fmt.Sprintf(`{"transaction":%q,"sql":%q,"params":[%q]}`, tx.id, insertDrafted, tx.id)
 }

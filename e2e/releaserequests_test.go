@@ -15,14 +15,16 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// An exchange is a request that the last release accepts, and a part of its answer. NAME stands for
-// a name that each round has to itself, and TX for the id of the SQL transaction that began last.
+// An exchange is a request that the last release accepts, and a part of the expected response. NAME stands
+// for a name that is unique to each round, and TX for the id of the most recent SQL transaction.
 type exchange struct {
 	request, answer string
-	ruled           bool // it is sent with a token that has ownerRule and senderRule
+	// ruled is set if the request is sent with a token that has ownerRule and senderRule.
+	ruled bool
 
-	step  string // the header Kiss-Step
-	draft bool   // its first attempt may be a draft
+	step string // the value of the Kiss-Step header
+	// draft allows the node to run the first attempt as an SQL draft.
+	draft bool
 }
 
 // exchanged is the response of an exchange.
@@ -36,7 +38,8 @@ const (
 	senderRule = `doc/mail read,create,update {"from.id":"ann"}`
 )
 
-// largeCollection is the size of the collection "large", in which apply does not search by itself.
+// largeCollection is the number of documents in the collection "large". It is too large to be scanned while
+// a log entry is applied.
 const largeCollection = 2500
 
 var documentExchanges = []exchange{
@@ -79,7 +82,8 @@ var documentExchanges = []exchange{
 	{request: `POST /v1/doc/large/delete {"filter":{"n":{"$lt":0}}}`, answer: `{"deleted":2}`},
 }
 
-// strictExchanges get other answers if a node writes them in a format before 8.
+// strictExchanges are requests whose responses would differ if a node encoded them in a record format older
+// than 8.
 var strictExchanges = []exchange{
 	{request: `PUT /v1/doc/mail/NAME {"from":{"id":"ann"},"to":[{"id":"bob"}]}`, answer: `{"revision":1}`, ruled: true},
 	{request: `PUT /v1/doc/mail/NAME {"from.id":"ann","from":{"id":"bob"}}`, answer: `{"error":"forbidden"}`, ruled: true},
@@ -105,7 +109,8 @@ var sqlExchanges = []exchange{
 	},
 	{request: `POST /v1/sql/commit {"transaction":"TX"}`},
 	{request: `POST /v1/sql/query {"sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1},{"id":2}]}`},
-	{ // This statement is slow, and runs in the lane.
+	// This statement is slow, so it runs in the background, in the SQL lane.
+	{
 		request: `POST /v1/sql/exec {"sql":"INSERT INTO NAME (id) SELECT max(value) FROM generate_series(1, 100000)"}`,
 		answer:  `{"last_insert_id":100000}`,
 	},
@@ -117,16 +122,17 @@ const mixedKey = "a-key-of-thirty-two-bytes-or-more"
 // mixedCluster is a cluster whose nodes run different versions.
 type mixedCluster struct {
 	*Processes
-	token string // see exchange.ruled
+	token string // the token for exchanges that have ruled set
 
 	sent, rounds int
-	offset       uint64 // of the last answer
+	offset       uint64 // the highest offset in any response
 	transaction  string
 }
 
-// requestsDuringUpdate checks that each mixture of two versions, under a leader of either, answers
-// the requests of the older one. While a member is old, the older version must also read the
-// snapshots and the SQL file of the newer one. An SQL transaction is open during every restart.
+// requestsDuringUpdate checks that every mix of two versions, under a leader of either version, answers the
+// requests that the older version supports. As long as any member is old, the older version must also be
+// able to read the snapshots and the SQL file of the newer version. An SQL transaction is open during every
+// restart.
 func requestsDuringUpdate(t *testing.T, from, to tree) {
 	c := &mixedCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
 	for _, p := range c.nodes {
@@ -179,8 +185,8 @@ func (c *mixedCluster) awaitFormat(t *testing.T, p *Process, older tree) {
 	})
 }
 
-// rollBack starts the older version on what an updated node has written as the leader: a snapshot, and a log and an
-// SQL file that are ahead of it.
+// rollBack starts the older version on the files that the upgraded node p has written as the leader: a
+// snapshot, and a log and an SQL file that are newer than the snapshot.
 func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
 	c.command(t, older, p, "cluster", "lead", p.ID)
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -195,7 +201,7 @@ func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
 	c.command(t, older, p, "verify")
 }
 
-// command runs a command of a version against a node.
+// command runs the kissvdb program of version v against p, and returns its output.
 func (c *mixedCluster) command(t *testing.T, v tree, p *Process, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(v.program(), args...)
@@ -215,7 +221,8 @@ func (c *mixedCluster) fill(t *testing.T) {
 	}
 }
 
-// round makes all exchanges, and commits a draft. Consecutive rounds send each request to another node.
+// round sends the requests of all exchanges, and commits a transaction with a draft. In consecutive rounds,
+// each request goes to a different node.
 func (c *mixedCluster) round(t *testing.T) {
 	c.rounds++
 	for i, e := range slices.Concat(documentExchanges, strictExchanges, sqlExchanges) {
@@ -230,8 +237,9 @@ func (c *mixedCluster) exchange(t *testing.T, e exchange) {
 	c.exchangeWith(t, c.nodes[c.sent%len(c.nodes)], e)
 }
 
-// exchangeWith sends a request to a node, and checks the answer. It repeats the request during an
-// election, but not if it is refused as overloaded, as those are that wait for the update.
+// exchangeWith sends the request of e to p, and checks the response. It retries during an election. It does
+// not retry the error "overloaded", because that is how a node refuses requests that need all members to be
+// upgraded.
 func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) exchanged {
 	t.Helper()
 	c.sent++

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestReadReplicas: they serve reads, streams and writes like every node, but no majority
-// needs them, and they stay what they are until an operator gives them a vote.
+// TestReadReplicas checks that read replicas serve reads, streams and writes like any node, do not count
+// toward a majority, and remain non-voters until an operator promotes them.
 func TestReadReplicas(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.NonVoter = cfg.ID > "n3" }})

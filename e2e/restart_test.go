@@ -47,7 +47,7 @@ func TestFullRestart(t *testing.T) {
 	}
 }
 
-// TestOneNode is the smallest cluster: the same code, a majority of one.
+// TestOneNode tests a cluster of one node, which runs the same code with a majority of one.
 func TestOneNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1)
@@ -63,7 +63,7 @@ func TestOneNode(t *testing.T) {
 	}
 }
 
-// TestMemoryOnly has no directory, and no peer port to speak of.
+// TestMemoryOnly runs a node without a data directory and without peers.
 func TestMemoryOnly(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, "" }})
@@ -71,8 +71,8 @@ func TestMemoryOnly(t *testing.T) {
 	m.expect("k", "v", m.set("k", "v"))
 }
 
-// TestStartIsRefused: a data directory that cannot be this node's stops the
-// start with the reason.
+// TestStartIsRefused checks that a node refuses to start, and gives the reason, if the data directory
+// cannot be its own.
 func TestStartIsRefused(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1)
@@ -98,6 +98,7 @@ func TestStartIsRefused(t *testing.T) {
 		cfg.Dir = t.TempDir() + "/file"
 		c.must(os.WriteFile(cfg.Dir, nil, 0o600))
 	})
-	m.Restart() // and none of that has harmed it
+	// The refused starts must not have damaged the data.
+	m.Restart()
 	c.Leader()
 }

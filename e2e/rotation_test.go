@@ -77,7 +77,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 }
 
-// keyText returns a key as a setting: without spaces.
+// keyText replaces the spaces in key, so that it is valid as a setting.
 func keyText(key string) string { return strings.ReplaceAll(key, " ", "-") }
 
 func keyVariable(key string) string { return "RUSTKISS_API_KEY=" + keyText(key) }
@@ -98,8 +98,8 @@ func signToken(t *testing.T, key string) string {
 	return string(bytes.TrimSpace(text))
 }
 
-// use writes numbers to a key without a pause, and follows them in the stream. The function
-// that it returns ends that. Nothing may fail, get lost or happen twice.
+// use continuously writes numbers to key and follows them in the stream, until the returned function is
+// called. No write may fail, get lost or be applied twice.
 func use(t *testing.T, c *client.Client, key string) (end func()) {
 	t.Helper()
 	const last = -1

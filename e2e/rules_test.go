@@ -49,23 +49,26 @@ var (
 	}
 )
 
-// ruledUser shares the collection "shared" with another, and has a twin of its part in a
-// collection of its own, which the API key writes.
+// ruledUser is a user whose token has access rules, and who shares the collection "shared" with another
+// user. For comparison, the test keeps a copy of this user's items in a separate twin collection, which it
+// writes with the API key.
 type ruledUser struct {
 	name, token, word string
 	other             *ruledUser
 
-	lastID map[bool]string // of its streams, by whether they are live views
-	view   map[string]bool // the keys of its documents
+	// lastID holds the last event id of the user's live view (true) and of the plain stream (false).
+	lastID map[bool]string
+	view   map[string]bool // the keys of the user's documents
 }
 
-// TestRulesAgainstTwins: among random requests, resumed streams and restarted leaders, two users get
-// the answers that they would get if each had the collection alone.
+// TestRulesAgainstTwins checks that two users who share a collection get the responses that each would get
+// if alone in it. It sends random requests, resumes streams and restarts leaders.
 func TestRulesAgainstTwins(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{
-		API:  func(cfg *api.Config) { cfg.APIKey = rulesKey },
-		Node: func(cfg *node.Config) { cfg.Events.Ring = 100 }, // so that some streams resume from disk
+		API: func(cfg *api.Config) { cfg.APIKey = rulesKey },
+		// Keep few events in memory, so that some streams resume from disk.
+		Node: func(cfg *node.Config) { cfg.Events.Ring = 100 },
 	})
 	for _, m := range c.Running() {
 		m.Key = rulesKey
@@ -119,7 +122,8 @@ func TestRulesAgainstTwins(t *testing.T) {
 			if want := regexp.MustCompile(u.name+`\d`).FindAllString(twin, -1); live && !slices.Equal(slices.Sorted(maps.Keys(u.view)), want) {
 				t.Fatalf("step %d: the view of %s has %v, want %v", step, u.name, u.view, want)
 			}
-		case n < 5: // on an item of the other, which exists
+		// Send a request for an existing item of the other user.
+		case n < 5:
 			send(u.other.token, key, fmt.Sprintf(`POST /v1/tx {"operations":[%s]}`, u.other.putBoth("shared", step%5)))
 			send(rulesKey, key, fmt.Sprintf(`POST /v1/tx {"operations":[%s]}`, u.other.putBoth("twin-"+u.other.name, step%5)))
 			if status, body := send(u.token, key, fill(item, "shared", u.other)); status != http.StatusNotFound || strings.Contains(body, u.other.name) {
@@ -130,14 +134,16 @@ func TestRulesAgainstTwins(t *testing.T) {
 				item = ruledCollectionRequests[rng.IntN(len(ruledCollectionRequests))]
 			}
 			wantStatus, want := send(rulesKey, key, fill(item, "twin-"+u.name, u))
-			for range 1 + step%2 { // the second is replayed
+			// The second attempt gets the response stored under the idempotency key.
+			for range 1 + step%2 {
 				if status, got := send(u.token, key, fill(item, "shared", u)); status != wantStatus || varying.ReplaceAllString(got, "") != varying.ReplaceAllString(want, "") {
 					t.Fatalf("step %d: %s gets for %s\n%d %s, want\n%d %s", step, u.name, fill(item, "shared", u), status, got, wantStatus, want)
 				}
 			}
 		}
 	}
-	// A node keeps the values that events have replaced for a while, so all those streams may have had them.
+	// A node keeps the previous values of changed items for a while, so the streams above may never have
+	// had to do without them. Resume from an early offset until the node has dropped these values.
 	testenv.WaitFor(t, func() error {
 		for _, live := range []bool{false, true} {
 			users[0].lastID[live] = "3"

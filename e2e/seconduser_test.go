@@ -28,11 +28,12 @@ type secondUser struct {
 	stop    context.CancelFunc
 	putting sync.WaitGroup
 
-	refused  atomic.Bool  // by a full node, and no room was made since
+	// refused is set when a full node refuses a put, and cleared when the test has freed space.
+	refused  atomic.Bool
 	streamed atomic.Int64 // how many puts have arrived in the stream, without a gap
 	ended    atomic.Bool
 	refusals int
-	waits    []time.Duration // of the puts that succeeded
+	waits    []time.Duration // the latencies of the successful puts
 }
 
 const (
@@ -64,7 +65,7 @@ func startSecondUser(t *testing.T, p *Process) *secondUser {
 	return u
 }
 
-// put writes the number of the puts so far, and reports whether to go on.
+// put writes the number of successful puts so far, and reports whether to continue.
 func (u *secondUser) put() bool {
 	start, wasFull := time.Now(), u.refused.Load()
 	_, _, err := u.client.Set(u.t.Context(), secondKey, strconv.Itoa(len(u.waits)))
@@ -74,7 +75,8 @@ func (u *secondUser) put() bool {
 		u.waits = append(u.waits, time.Since(start))
 	case errors.As(err, &f) && f.Status == http.StatusInsufficientStorage && (wasFull || u.dataFillsANode()):
 		u.refusals++
-		if !wasFull { // otherwise room may have been made since this put began
+		// If the flag was already set, the test may have freed space and cleared it since this put began.
+		if !wasFull {
 			u.refused.Store(true)
 		}
 	default:
@@ -102,7 +104,7 @@ func (u *secondUser) dataFillsANode() bool {
 	return false
 }
 
-// follow counts the events up to the first that is wrong or missing.
+// follow counts the events of stream until an event is wrong or missing.
 func (u *secondUser) follow(stream *Stream) {
 	defer stream.Close()
 	for {

@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestSIGTERMWithStreams: a node ends within 5 s whatever is open, says
-// nothing wrong, and hands leadership over first.
+// TestSIGTERMWithStreams checks that a leader with open streams exits cleanly and in time after SIGTERM,
+// and that another node takes over.
 func TestSIGTERMWithStreams(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -37,7 +37,8 @@ func TestSIGTERMWithStreams(t *testing.T) {
 	}
 	start := time.Now()
 	leader.Signal(syscall.SIGTERM)
-	if err := leader.Wait(requestTimeout); err != nil { // it fails by itself if it misses its deadline
+	// The node exits with an error if it misses its own shutdown deadline.
+	if err := leader.Wait(requestTimeout); err != nil {
 		t.Fatalf("SIGTERM: %v", err)
 	}
 	t.Logf("ended after %s", time.Since(start))
@@ -53,7 +54,7 @@ func TestSIGTERMWithStreams(t *testing.T) {
 	c.WaitReady()
 }
 
-// TestKillAllAndRestart: a power cut of everything loses nothing that was acknowledged.
+// TestKillAllAndRestart checks that killing all nodes at once loses no acknowledged write.
 func TestKillAllAndRestart(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -76,7 +77,7 @@ func TestKillAllAndRestart(t *testing.T) {
 	for _, p := range c.nodes {
 		item, _, err := p.Get(requestContext(t), "k99", atLeast(last))
 		if err != nil || string(item.Value) != `"99"` {
-			t.Errorf("%s: %s, %v", p.ID, item.Value, err)
+			t.Errorf("%s: got %s, %v; want 99", p.ID, item.Value, err)
 		}
 	}
 	_, next, err := c.nodes[1].Set(requestContext(t), "more", "1")

@@ -20,15 +20,16 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// smallDisk is the disk of each node in TestSmallMachines. Its free space starts above the
-// threshold at which a node cleans up.
+// smallDisk is the mount option that sets the disk size of each node in TestSmallMachines. The free space
+// starts above the threshold at which a node cleans up.
 const smallDisk = "size=420m"
 
 // onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of
 // memory. Only this goroutine and the processes that it starts see the disks, which
 // disappear with them.
 func (c *Processes) onSmallMachines(disk string) {
-	runtime.LockOSThread() // and never unlock: no other goroutine may get this thread
+	// The thread is never unlocked, because no other goroutine may run in its mount namespace.
+	runtime.LockOSThread()
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		c.t.Skipf("needs the right to mount: %v", err)
 	}
@@ -47,12 +48,13 @@ func (c *Processes) onSmallMachines(disk string) {
 				c.t.Error(err)
 			}
 		})
-		p.environ = nil // the limit of the log follows from the disk
+		// Let the node derive the size limit of its log from the size of the disk.
+		p.environ = nil
 		p.args = append([]string{"sh", "-c", `ulimit -n 1024 && GOMEMLIMIT=512MiB exec "$@"`, "sh"}, p.args...)
 	}
 }
 
-// filler writes to one model: about 60 KB of new data with each call.
+// filler fills one data model. Each call of write adds about 60 KB.
 type filler struct {
 	name  string
 	write func(ctx context.Context, c *Client, i int) error
@@ -113,9 +115,9 @@ func fillers() []filler {
 	}
 }
 
-// TestSmallMachines fills nodes with small disks, few files and little memory with all
-// models until they refuse more. Reads and health checks are answered all the time, also
-// after a restart in that state; deletes free space, and writes are accepted again.
+// TestSmallMachines writes to all data models on nodes with small disks, a low file limit and little
+// memory, until writes are refused. Reads and health checks must succeed throughout, even after a restart
+// of the full nodes. Deletes must free space, so that writes are accepted again.
 func TestSmallMachines(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 3, "--sqlite-enabled")
@@ -230,8 +232,8 @@ func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
 	}
 }
 
-// healthy returns an error unless /livez answers 200 and /readyz answers at all: a node
-// that is behind for a moment is not ready.
+// healthy returns an error unless /livez responds with 200 and /readyz with 200 or 503. It accepts 503
+// because a node that lags briefly is not ready.
 func (c *Processes) healthy(ctx context.Context, p *Process) error {
 	for path, good := range map[string][]int{"/livez": {http.StatusOK}, "/readyz": {http.StatusOK, http.StatusServiceUnavailable}} {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+path, nil)
@@ -249,8 +251,8 @@ func (c *Processes) healthy(ctx context.Context, p *Process) error {
 	return nil
 }
 
-// followStream reads a stream until ctx ends. It returns an error if events are missing and no
-// gap says so.
+// followStream reads a stream until ctx is done. It returns an error if events are skipped without a gap
+// event.
 func followStream(ctx context.Context, c *Client, since uint64) error {
 	s, err := c.Stream(ctx, since)
 	if err != nil {

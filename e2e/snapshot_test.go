@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// smallLogs returns options that make snapshots frequent and the log after them short,
-// followed by further changes.
+// smallLogs returns options that make nodes take snapshots often and keep few log entries. The functions in
+// changes adjust the configuration further.
 func smallLogs(changes ...func(*node.Config)) Options {
 	return Options{
 		Node: func(cfg *node.Config) {
@@ -26,11 +26,11 @@ func smallLogs(changes ...func(*node.Config)) Options {
 	}
 }
 
-// snapshotEntries is after how many entries a snapshot is due with smallLogs.
+// snapshotEntries is the number of log entries between snapshots under smallLogs.
 const snapshotEntries = 50
 
-// TestSnapshotInstall: a node that was away past the trailing logs gets the
-// state and the history of the stream, not only what came after.
+// TestSnapshotInstall checks that a node that has fallen behind the leader's retained log receives both the
+// state and the past events of the stream.
 func TestSnapshotInstall(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs())
@@ -59,8 +59,8 @@ func TestSnapshotInstall(t *testing.T) {
 	away.Restart()
 	c.WaitApplied(offset)
 	away.expect("k39", "279", offset)
-	// raft says so a moment after the state is restored. Without an install this
-	// test would show nothing.
+	// Make sure that a snapshot was installed, or the test would prove nothing. Raft logs this message
+	// shortly after the state is restored.
 	c.wait("the log to report an installed snapshot", func() error {
 		if !c.log.contains("Installed remote snapshot") {
 			return errNotYet
@@ -72,14 +72,14 @@ func TestSnapshotInstall(t *testing.T) {
 	if err != nil || floor != 1 {
 		t.Fatalf("stream of the node that was away: from %d, %d bytes, %v", floor, len(events), err)
 	}
-	// And once more from its own disk.
+	// The node must also recover the same data from its own disk.
 	away.Kill()
 	away.Restart()
 	c.WaitApplied(offset)
 }
 
-// expectShared checks that each snapshot of m shares a large file with the stores, also one that
-// came from another node.
+// expectShared checks that each snapshot of m contains a hard link to the store file at path, even if the
+// snapshot came from another node.
 func (c *Cluster) expectShared(m *Member, path ...string) {
 	c.t.Helper()
 	dir := m.Config.Dir
@@ -99,8 +99,8 @@ func (c *Cluster) expectShared(m *Member, path ...string) {
 	}
 }
 
-// TestWipedNode: a voter that lost its directory comes back as a non-voter,
-// since it has forgotten its promises, and votes again once it has caught up.
+// TestWipedNode checks that a voter that has lost its data directory rejoins as a non-voter, because it has
+// forgotten its votes and acknowledgments, and becomes a voter again once it has caught up.
 func TestWipedNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs())
@@ -115,7 +115,7 @@ func TestWipedNode(t *testing.T) {
 	wiped.Restart()
 	c.WaitApplied(offset)
 	c.waitMembers(leader, map[string]bool{"n1": true, "n2": true, "n3": true})
-	// Its vote counts: with one other node gone, the two are a quorum.
+	// The wiped node's vote counts again: after another node is killed, the remaining two form a quorum.
 	for _, m := range c.Followers() {
 		if m != wiped {
 			m.Kill()

@@ -32,7 +32,7 @@ func (c *Processes) mustExec(statements ...string) (offset uint64) {
 	return offset
 }
 
-// checkSQLFiles checks that every node has an intact database of a kind.
+// checkSQLFiles checks that every node has an intact database whose auto_vacuum mode is kind.
 func (c *Processes) checkSQLFiles(kind string) {
 	c.t.Helper()
 	offset := c.mustExec("DROP TABLE IF EXISTS missing")
@@ -44,7 +44,7 @@ func (c *Processes) checkSQLFiles(kind string) {
 	}
 }
 
-// awaitUsed waits until no node uses more than this many MiB of its own file system.
+// awaitUsed waits until every node uses at most the given number of MiB on its file system.
 func (c *Processes) awaitUsed(most uint64) {
 	c.t.Helper()
 	for _, p := range c.nodes {
@@ -78,7 +78,8 @@ func (c *Processes) fillAndFree(statement string) {
 	})
 }
 
-// TestSQLSpaceReturns checks that the space of tables and of the WAL returns to small file systems.
+// TestSQLSpaceReturns checks that the space of deleted SQL data and of the WAL is returned to the file
+// system.
 func TestSQLSpaceReturns(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 3, "--sqlite-enabled")
@@ -87,7 +88,7 @@ func TestSQLSpaceReturns(t *testing.T) {
 	c.fillAndFree("DROP TABLE bulk")
 	c.awaitUsed(60)
 
-	// Some reader always holds the WAL, while more is written than the disks have room for.
+	// Write more than the disks can hold, while overlapping readers keep the WAL in use at all times.
 	c.mustExec(createBulk, growBulk)
 	post := func(route string, body, out any) {
 		if _, err := c.nodes[0].Do(requestContext(t), http.MethodPost, "/v1/sql/"+route, body, out); err != nil {
@@ -109,7 +110,8 @@ func TestSQLSpaceReturns(t *testing.T) {
 	c.checkNeverRebuilt(t)
 }
 
-// TestFastSQLLeavesRoomForDeletes fills the disk of a single node, which takes only a few measurements of the disk.
+// TestFastSQLLeavesRoomForDeletes checks that deletes still work after SQL writes have filled a single
+// node's disk so quickly that the node could measure its free space only a few times.
 func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 1, "--sqlite-enabled")
@@ -118,8 +120,8 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	c.fillAndFree("DELETE FROM bulk")
 }
 
-// TestReleaseSQLSpace follows a database of the last release through an upgrade, a rollback, full disks and its
-// conversion.
+// TestReleaseSQLSpace takes a database of the last release through an upgrade, a rollback, full disks, and
+// the conversion to a file that can shrink.
 func TestReleaseSQLSpace(t *testing.T) {
 	before, now := buildRelease(t), tree{bin: buildDir()}
 	c := newProcesses(t, 3, "--sqlite-enabled")
@@ -147,13 +149,14 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.WaitReady()
 	c.checkSQLFiles(plainFile)
 
-	// Both versions can use a file with holes. The third node is stopped, because it could not free its disk.
+	// Both versions can use a sparse database file. The third node is stopped, because its old version
+	// cannot free disk space.
 	c.replace(c.nodes[1], now)
 	c.nodes[2].stop()
 	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
 	upgraded.fillAndFree("DELETE FROM bulk")
 	c.replace(c.nodes[1], before)
-	// The next leader refuses writes until its own next measurement of the disks.
+	// The new leader refuses writes until it has measured the free disk space itself.
 	clienttest.WaitFor(t, "writes under the next leader", func() error {
 		_, err := c.nodes[0].exec(t, growBulk)
 		return err

@@ -17,11 +17,11 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// statement is one of the corpus, with the reason why it must be refused.
+// statement is an SQL statement of the corpus. If it must be refused, refused holds the reason.
 type statement struct{ sql, refused string }
 
-// sqlCorpus reads testdata/corpus.sql: statements, and comments that may say that
-// the next one must be refused.
+// sqlCorpus reads the statements in testdata/corpus.sql. A comment in that file can mark the next statement
+// as one that must be refused.
 func sqlCorpus(t testing.TB) []statement {
 	t.Helper()
 	text, err := os.ReadFile("testdata/corpus.sql")
@@ -46,8 +46,7 @@ func (c *Client) exec(t testing.TB, sql string, params ...any) (uint64, error) {
 	return c.Do(requestContext(t), http.MethodPost, "/v1/sql/exec", map[string]any{"sql": sql, "params": params}, nil)
 }
 
-// query returns the rows of a query, as the API shows them, after all that was
-// answered before, and no older than offset.
+// query runs a linearizable SQL query once the node has applied offset, and returns the rows as JSON.
 func (c *Client) query(t testing.TB, sql string, offset uint64) string {
 	t.Helper()
 	var out struct{ Rows json.RawMessage }
@@ -74,8 +73,8 @@ func (c *Client) dump(t testing.TB, offset uint64) map[string]string {
 	return dump
 }
 
-// TestSQLCorpus runs many statements through nodes whose clocks are hours
-// apart, one of which joins in the middle, and compares all there is.
+// TestSQLCorpus runs many statements through nodes whose clocks are hours apart, one of which joins
+// halfway, and then compares all their tables.
 func TestSQLCorpus(t *testing.T) {
 	t.Parallel()
 	o := smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true })
@@ -124,8 +123,8 @@ func TestSQLCorpus(t *testing.T) {
 	}
 }
 
-// TestSQLKill kills every node once, in the middle of writes, and then looks
-// for each write that was answered, once, in databases that are whole.
+// TestSQLKill kills every node once during writes. Afterwards each database must be intact and contain
+// every acknowledged write exactly once.
 func TestSQLKill(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--snapshot-interval-secs", "1")
@@ -174,7 +173,7 @@ func TestSQLKill(t *testing.T) {
 	wg.Wait()
 	for _, node := range c.nodes {
 		if got := node.query(t, "PRAGMA integrity_check", 0); got != `[{"integrity_check":"ok"}]` {
-			t.Errorf("%s: %s", node.ID, got)
+			t.Errorf("%s: the integrity check failed: %s", node.ID, got)
 		}
 	}
 	for w := range writers {

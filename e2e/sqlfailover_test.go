@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// sqlCall posts to a route of /v1/sql, and repeats the request with its idempotency key until the
-// node decides it. It returns the status and the body.
+// sqlCall posts body to a route under /v1/sql, and retries with the same idempotency key until the outcome
+// is definite. It returns the status and the body of the response.
 func (c *Client) sqlCall(t *testing.T, route, body string) (answer string) {
 	t.Helper()
 	key := rand.Text()
@@ -47,7 +47,8 @@ func beginSQL(t *testing.T, c *Client, mode string) openTx {
 	return openTx{t, strings.Split(c.sqlCall(t, "begin", `{"timeout_ms":60000,"mode":"`+mode+`"}`), `"`)[3]}
 }
 
-// want sends a statement, or with an empty one ends the transaction.
+// want sends sql to route within the transaction, and checks that the response contains want. For a commit
+// or a rollback, sql is empty.
 func (tx openTx) want(c *Client, route, sql, want string) {
 	tx.t.Helper()
 	if got := c.sqlCall(tx.t, route, fmt.Sprintf(`{"transaction":%q,"sql":%q}`, tx.id, sql)); !strings.Contains(got, want) {
@@ -57,8 +58,8 @@ func (tx openTx) want(c *Client, route, sql, want string) {
 
 const listRows = "SELECT group_concat(a) AS l FROM t"
 
-// TestSQLTransactionOutlivesProcesses kills the leader between two statements, and then all nodes,
-// with an open transaction and just after a rollback.
+// TestSQLTransactionOutlivesProcesses kills the leader between two statements of a transaction. It also
+// kills all nodes, once while a transaction is open and once just after a rollback.
 func TestSQLTransactionOutlivesProcesses(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled")
@@ -100,7 +101,8 @@ func TestSQLTransactionOutlivesProcesses(t *testing.T) {
 	}
 }
 
-// TestSQLTransactionOnJoinedNode: the node gets the open transaction with a snapshot.
+// TestSQLTransactionOnJoinedNode checks that a joining node receives an open transaction as part of a
+// snapshot.
 func TestSQLTransactionOnJoinedNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true }))
@@ -118,8 +120,8 @@ func TestSQLTransactionOnJoinedNode(t *testing.T) {
 	}
 }
 
-// TestFormatAfterStart: a node that takes a write before it has replayed its log, while a member is
-// down, still uses the format of the cluster.
+// TestFormatAfterStart checks that a node uses the cluster's record format even for a write that arrives
+// before it has replayed its log, while another member is down.
 func TestFormatAfterStart(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled")
@@ -143,7 +145,8 @@ func TestFormatAfterStart(t *testing.T) {
 	}()
 	<-sent
 	c.nodes[1].Start()
-	if err := <-answered; err != nil { // an election has interfered
+	// An election may have made the write fail. Send it again.
+	if err := <-answered; err != nil {
 		first.sqlCall(t, "exec", `{"sql":"INSERT INTO t VALUES (1)"}`)
 	}
 	c.nodes[2].Start()

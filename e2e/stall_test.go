@@ -10,19 +10,20 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// stalls is how long disks stall while everybody writes:
+// stalls sets the duration of TestStallingDisks. For a long run, use:
 //
 //	go test ./e2e -run Stalling -v -stalls 10m -timeout 20m
 var stalls = flag.Duration("stalls", 4*time.Second, "how long the disks of TestStallingDisks stall now and then")
 
-// TestStallingDisks: every two seconds no disk writes for 700 ms, as when all
-// are one. That is no reason for an election.
+// TestStallingDisks stalls all disks for 700 ms every two seconds, as happens when the nodes share one
+// disk. The stalls must not cause an election.
 func TestStallingDisks(t *testing.T) {
 	t.Parallel()
 	const period, stall = 2 * time.Second, 700 * time.Millisecond
 	var stalling atomic.Bool
 	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
-		h.Heartbeat = 0 // as in production
+		// Use the production default.
+		h.Heartbeat = 0
 		h.Failpoint = func(p failpoint.Point) error {
 			into := time.Duration(time.Now().UnixNano()) % period
 			if p.Name == failpoint.BeforeAppend && stalling.Load() && into < stall {
@@ -52,7 +53,7 @@ func TestStallingDisks(t *testing.T) {
 	})
 }
 
-// BenchmarkSlowDisks is one client's puts where each write to a log takes 5 ms longer.
+// BenchmarkSlowDisks measures the puts of one client while every append to the Raft log is delayed by 5 ms.
 func BenchmarkSlowDisks(b *testing.B) {
 	c := Start(b, 3, Options{Hooks: func(_ string, h *node.Hooks) {
 		h.Failpoint = func(p failpoint.Point) error {

@@ -32,10 +32,10 @@ func procCounter(pid int, file, field string) int64 {
 	return n
 }
 
-// cpuTime returns the processor time of the process; 0 on other systems than Linux.
+// cpuTime returns the CPU time of the process, or 0 on systems other than Linux.
 func (p *Process) cpuTime() (used time.Duration) {
-	// The fields after the name, which is in brackets, are numbers; the 12th and 13th are the
-	// processor time in 1/100 s.
+	// The process name is in parentheses. The 12th and 13th fields after it are the user and system CPU
+	// time, in hundredths of a second.
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])); len(fields) > 12 {
 		for _, field := range fields[11:13] {
@@ -46,7 +46,8 @@ func (p *Process) cpuTime() (used time.Duration) {
 	return used
 }
 
-// fillKeysAndRows writes -keys keys, a tenth of them documents, and three rows for ten keys.
+// fillKeysAndRows writes as many keys as the -keys flag says, a tenth of them documents, and three SQL rows
+// for every ten keys.
 func fillKeysAndRows(t testing.TB, p *Process) *backupData {
 	t.Helper()
 	d := &backupData{t: t, dir: t.TempDir(), node: p, rng: rand.New(rand.NewPCG(1, 2))}
@@ -84,8 +85,8 @@ func (c *Processes) addReplica(id string) *Process {
 	return p
 }
 
-// awaitSnapshot waits until a start need not apply much of the log, as some seconds after the
-// last write.
+// awaitSnapshot waits until p has a snapshot so recent that a restart replays little of the log. That is
+// the case a few seconds after the last write.
 func (p *Process) awaitSnapshot() {
 	p.t.Helper()
 	p.await("a snapshot", func() error {
@@ -102,7 +103,8 @@ func (p *Process) awaitSnapshot() {
 	})
 }
 
-// await waits for much longer than other tests do: there may be much data.
+// await calls check until it returns nil. Its timeout is unusually long, because the node may hold a lot of
+// data.
 func (p *Process) await(what string, check func() error) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
@@ -130,8 +132,8 @@ func (p *Process) wipe() error {
 	return os.RemoveAll(p.Dir)
 }
 
-// TestStart: a node with data of all models serves reads after it was killed, and so does a
-// replica that has to copy all of it, also for a second time.
+// TestStart checks that a node with data in all models serves reads after it was killed and restarted. So
+// must an empty replica that copies all data, both at its first start and after it was wiped.
 func TestStart(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 1, "--sqlite-enabled")

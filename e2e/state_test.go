@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// set writes a value through m until it is accepted, and returns its offset.
-// Only for values that may be written twice.
+// set writes a value through m, retrying until it is accepted, and returns the offset. The write must be
+// safe to apply twice.
 func (m *Member) set(key, value string) uint64 {
 	m.cluster.t.Helper()
 	var offset uint64
@@ -20,11 +20,11 @@ func (m *Member) set(key, value string) uint64 {
 	return offset
 }
 
-// atLeast returns the query of a read that reflects offset, for which the node waits longer than
-// it does by default.
+// atLeast returns a query string that makes a read wait until the node has applied offset, with a longer
+// timeout than the default.
 func atLeast(offset uint64) string { return fmt.Sprintf("min_offset=%d&wait_ms=30000", offset) }
 
-// expect reads key on m no older than offset and compares its value.
+// expect checks that key has the given value on m, once m has applied offset.
 func (m *Member) expect(key, value string, offset uint64) {
 	m.cluster.t.Helper()
 	item, at, err := m.Get(m.cluster.ctx(), key, atLeast(offset))
@@ -36,7 +36,7 @@ func (m *Member) expect(key, value string, offset uint64) {
 	}
 }
 
-// expectExists reads key on m no older than offset, whatever its value.
+// expectExists checks that key exists on m, once m has applied offset.
 func (m *Member) expectExists(key string, offset uint64) {
 	m.cluster.t.Helper()
 	if _, _, err := m.Get(m.cluster.ctx(), key, atLeast(offset)); err != nil {
@@ -57,7 +57,8 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 		if offset != uint64(i+1) || item.Revision != 1 {
 			t.Errorf("write %d through %s: offset %d, revision %d", i, m.ID, offset, item.Revision)
 		}
-		m.expect(key, m.ID, 0) // the node that answered has applied it
+		// The node that acknowledged the write has already applied it.
+		m.expect(key, m.ID, 0)
 		for _, other := range c.Running() {
 			other.expect(key, m.ID, offset)
 			if _, _, err := other.Get(c.ctx(), key, "consistency=linearizable"); err != nil {
@@ -73,8 +74,8 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 	}
 }
 
-// TestStaleReadIsRefused: a token nobody has reached yet is answered with
-// what this node has, in bounded time. A follower says who leads.
+// TestStaleReadIsRefused checks that a read whose min_offset no node has reached fails in bounded time, and
+// reports the node's current offset. A follower also names the leader.
 func TestStaleReadIsRefused(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -99,8 +100,8 @@ func TestStaleReadIsRefused(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreEqualEverywhere: what the store decides is the same through
-// the leader and through a follower, and makes no event.
+// TestRefusalsAreEqualEverywhere checks that a refused write gets the same response from the leader and
+// from a follower, and causes no event.
 func TestRefusalsAreEqualEverywhere(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

@@ -17,7 +17,8 @@ import (
 
 var stored = flag.String("stored", "testdata/format-*", "the folders with data.tgz and want.json that TestStoredData opens")
 
-// storedData is want.json: the answers at an offset, and the hash of the events before it.
+// storedData is the content of want.json: the expected responses at Offset, and the hash of the events up
+// to there.
 type storedData struct {
 	Offset, Since uint64
 	Events        int
@@ -28,8 +29,8 @@ type storedData struct {
 	}
 }
 
-// TestStoredData opens what earlier releases have left. The samples must never be made again: their
-// logs have records whose effect later formats correct.
+// TestStoredData opens data that earlier releases have written. Never regenerate the samples: their
+// logs contain records that behave differently in later record formats.
 //
 //   - format-2, of commit 1e10f4e: deletes by words, last_insert_rowid() in a transaction, and a
 //     renamed table.
@@ -51,7 +52,8 @@ func TestStoredData(t *testing.T) {
 	}
 }
 
-// openStored checks a sample: the folders of three nodes that were killed, and their backups.
+// openStored checks the sample in the given directory, which holds the data directories of three killed
+// nodes and their backups.
 func openStored(t *testing.T, sample string) {
 	var want storedData
 	text, err := os.ReadFile(filepath.Join(sample, "want.json"))
@@ -119,7 +121,7 @@ func (want *storedData) checkStream(t *testing.T, p *Process) {
 	}
 }
 
-// extends reports whether a JSON value equals an older one, but for further members of objects.
+// extends reports whether the JSON value equals older, except that its objects may have additional fields.
 func extends(value, older any) bool {
 	switch older := older.(type) {
 	case map[string]any:

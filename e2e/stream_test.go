@@ -12,17 +12,18 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// reader reads a stream over whatever nodes answer, resuming after the last
-// event it saw, and keeps the bytes.
+// reader reads a stream from any node that responds, and keeps the bytes. After a disconnect it resumes
+// from the last event that it saw.
 type reader struct {
 	t     *testing.T
 	nodes []*Client
-	next  int // index in nodes of the one to try
+	next  int // the index in nodes of the next node to try
 	last  uint64
 	text  strings.Builder
 }
 
-// readTo reads until offset, and fails on a gap, a double or the end of time.
+// readTo reads events up to offset. It fails the test if an event is missing or duplicated, or if ctx is
+// done first.
 func (r *reader) readTo(ctx context.Context, offset uint64) {
 	r.t.Helper()
 	for r.last < offset {
@@ -54,8 +55,8 @@ func (r *reader) drain(s *Stream, offset uint64) {
 	}
 }
 
-// writer writes one key after another through any node and keeps what was
-// acknowledged: key by offset.
+// writer writes one key after another through any node, and records the key and offset of each acknowledged
+// write.
 type writer struct {
 	nodes []*Client
 	mu    sync.Mutex
@@ -85,8 +86,8 @@ func (w *writer) count() int {
 	return len(w.acked)
 }
 
-// TestStreamOverLeaderKill: while the leader is killed, readers resume on other nodes and see
-// every offset exactly once. Every acknowledged write is in the stream, and all nodes send the
+// TestStreamOverLeaderKill checks that readers resume on other nodes when the leader is killed, and see
+// every offset exactly once. Every acknowledged write must be in the stream, and all nodes must send the
 // same bytes.
 func TestStreamOverLeaderKill(t *testing.T) {
 	t.Parallel()
@@ -114,7 +115,8 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	acked(300)
 	leader := c.Leader()
 	r := &reader{t: t, nodes: clients, next: int(leader.ID[1] - '1')}
-	r.readTo(requestContext(t), 150) // on the leader, about half-way
+	// Read about half of the events from the leader.
+	r.readTo(requestContext(t), 150)
 	leader.Kill()
 	killed := time.Now()
 	acked(w.count() + 1)
@@ -173,8 +175,8 @@ func checkAcked(t *testing.T, text string, acked map[uint64]string) {
 	}
 }
 
-// TestStreamWaitsForLaggingNode: a stream from an offset that the leader has reached, but a
-// partitioned node has not, waits until that node has it.
+// TestStreamWaitsForLaggingNode opens a stream on a partitioned node, at an offset that the node has not
+// reached. The stream must wait until the node catches up.
 func TestStreamWaitsForLaggingNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

@@ -18,15 +18,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// collector is an OpenTelemetry collector that keeps the spans of each node. It refuses the
-// first request, which must be repeated.
+// collector is an OpenTelemetry collector that keeps the spans of each node. It refuses the first request,
+// so that the exporter has to retry.
 type collector struct {
 	*httptest.Server
 	t *testing.T
 
 	mu       sync.Mutex
 	requests int
-	spans    map[string][]*tracepb.Span // by node
+	spans    map[string][]*tracepb.Span // the spans received from each node
 }
 
 func newCollector(t *testing.T) *collector {
@@ -58,7 +58,8 @@ func (c *collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// below returns the spans below one by node and name, in order, and theirs in brackets.
+// below describes the children of the given span, in order. Each child is shown with its node and name,
+// followed by its own children in brackets.
 func (c *collector) below(trace, span string) string {
 	type found struct {
 		*tracepb.Span

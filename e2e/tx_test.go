@@ -15,9 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// bank has an account in each of three models, which money moves between, and
-// a point that shows what is in the first. Whoever sees a part of a
-// transaction finds that money is missing, or that the point is wrong.
+// bank moves money between three accounts: a key, a document and an SQL row. A vector point mirrors the
+// balance of the first account. A reader that sees a partial transaction finds a wrong total or a wrong
+// point.
 type bank struct {
 	t       *testing.T
 	members []*Member
@@ -29,7 +29,8 @@ type bank struct {
 const (
 	bankTotal = 300
 
-	inState = 0 // the accounts
+	// These constants identify the three accounts.
+	inState = 0
 	inDoc   = 1
 	inSQL   = 2
 )
@@ -40,7 +41,7 @@ func (c *Client) transact(ctx context.Context, operations ...operation) (uint64,
 	return c.Do(ctx, http.MethodPost, "/v1/tx", map[string]any{"operations": operations}, nil)
 }
 
-// open gives each account a third.
+// open creates the accounts, each with a third of the money.
 func (b *bank) open(m *Member) {
 	b.t.Helper()
 	ctx := requestContext(b.t)
@@ -62,13 +63,14 @@ func show(balance int) operation {
 	return operation{"op": "vector.upsert", "collection": "shown", "id": "a", "vector": []int{balance}}
 }
 
-// account is one of those that are items of the state.
+// account is the balance and revision of the account that is stored as a key or as a document.
 type account struct {
 	Value    int
 	Revision uint64
 }
 
-// accounts reads both of them, which a list shows as they are at one offset.
+// accounts reads the key account and the document account with one list request, so that both reflect the
+// same offset.
 func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, doc account, offset uint64, err error) {
 	var items []struct {
 		Key string
@@ -84,8 +86,8 @@ func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, do
 	return items[0].account, items[1].account, offset, nil
 }
 
-// move moves money from one account to another. It may fail in every way, and
-// in the middle: when somebody else was quicker, or an account is empty.
+// move transfers money between two accounts in a transaction. Any error is possible. The transaction fails
+// partway if another client has changed an account first, or if an account is empty.
 func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
 	state, doc, _, err := b.accounts(ctx, m, "local")
 	if err != nil {
@@ -127,7 +129,7 @@ func (b *bank) run(ctx context.Context, client int) {
 	}
 }
 
-// errPartialTx is what an audit finds when a part of a transaction can be seen.
+// errPartialTx is returned by audit if it sees a partial transaction.
 var errPartialTx = errors.New("money is missing")
 
 // audit reads all models and checks the balances. It checks nothing unless all responses
@@ -161,7 +163,7 @@ func (b *bank) watch(ctx context.Context) {
 		level := []string{"linearizable", "local"}[i/len(b.members)%2]
 		if err := b.audit(ctx, b.members[i%len(b.members)], level); errors.Is(err, errPartialTx) {
 			b.t.Error(err)
-		} // else the node is down and cannot be audited
+		} // Any other error means that the node is down.
 	}
 }
 
@@ -176,8 +178,8 @@ func (b *bank) waitMore(moves, audits int64) {
 	})
 }
 
-// TestBank moves money between a key, a document and a row while leaders are
-// killed. Nobody, on no node and no level, ever sees a part of it.
+// TestBank moves money between a key, a document and a row while leaders are killed. No reader may see a
+// partial transfer, on any node or at any consistency level.
 func TestBank(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
@@ -207,7 +209,8 @@ func TestBank(t *testing.T) {
 	t.Logf("%d moves, %d refused, %d audits", b.moves.Load(), b.refused.Load(), b.audits.Load())
 }
 
-// TestAuditDetectsPartialWrites: the same audit finds what no transaction holds together.
+// TestAuditDetectsPartialWrites verifies the audit itself: it must detect a partial transfer that was made
+// outside a transaction.
 func TestAuditDetectsPartialWrites(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})

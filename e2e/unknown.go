@@ -16,9 +16,9 @@ import (
 //     was read, before that read was answered.
 //   - A revision without a write belongs to an unknown write that nobody read.
 //     Which one does not matter, as long as it was called in time.
-//   - All others took effect after everything that was seen, or never.
+//   - All other unknown writes took effect after everything that was seen, or never.
 //
-// The checker's judgement of the result is its judgement of the original.
+// The returned history is linearizable if and only if the original history is.
 func resolveUnknown(ops []porcupine.Operation) []porcupine.Operation {
 	s := resolver{reads: map[string]porcupine.Operation{}, written: map[uint64]bool{}}
 	for _, op := range ops {
@@ -32,7 +32,8 @@ func resolveUnknown(ops []porcupine.Operation) []porcupine.Operation {
 			s.fill(revision, s.seenAfter(revision))
 		}
 	}
-	// If a compare-and-set of the highest revision seen was refused, a higher one exists.
+	// If a compare-and-set that expected the highest observed revision was refused, a higher revision must
+	// exist.
 	if lost := s.refusedAt(s.highest); lost < math.MaxInt64 {
 		s.fill(s.highest+1, lost)
 	}
@@ -41,11 +42,14 @@ func resolveUnknown(ops []porcupine.Operation) []porcupine.Operation {
 
 // resolver is the state of resolveUnknown.
 type resolver struct {
-	reads    map[string]porcupine.Operation // by value: the read of it that was answered first
-	highest  uint64                         // revision anybody saw
+	// reads maps each value to the first completed read that returned it.
+	reads    map[string]porcupine.Operation
+	highest  uint64 // the highest revision that any client saw
 	resolved []porcupine.Operation
-	open     []porcupine.Operation // unknown writes that nobody read
-	written  map[uint64]bool       // revisions that have their write
+	// open holds the writes with an unknown outcome whose value was never read.
+	open []porcupine.Operation
+	// written is the set of revisions that are attributed to a write.
+	written map[uint64]bool
 }
 
 func (s *resolver) observe(op porcupine.Operation) {
@@ -76,9 +80,9 @@ func (s *resolver) classify(op porcupine.Operation) {
 	s.resolved = append(s.resolved, op)
 }
 
-// fill gives revision to an unknown write that was called before end. A
-// compare-and-set can have no other revision, so it goes first; of the
-// others any will do, since end only grows with the revision.
+// fill attributes revision to a write with an unknown outcome that was called no later than end. It prefers
+// a matching compare-and-set, which could not have created any other revision. Otherwise any put will do,
+// because end never decreases as the revision grows.
 func (s *resolver) fill(revision uint64, end int64) {
 	fits := func(kind opKind) int {
 		return slices.IndexFunc(s.open, func(op porcupine.Operation) bool {
@@ -91,7 +95,8 @@ func (s *resolver) fill(revision uint64, end int64) {
 		i = fits(opPut)
 	}
 	if i < 0 {
-		return // no write explains it, which the checker reports
+		// No write explains the revision. The checker will report that.
+		return
 	}
 	op := s.open[i]
 	s.open = slices.Delete(s.open, i, i+1)
@@ -99,7 +104,7 @@ func (s *resolver) fill(revision uint64, end int64) {
 	s.resolved = append(s.resolved, op)
 }
 
-// seenAfter returns when a revision above this one was seen first.
+// seenAfter returns the earliest time at which a client saw a revision higher than revision.
 func (s *resolver) seenAfter(revision uint64) int64 {
 	first := int64(math.MaxInt64)
 	for _, op := range s.resolved {
@@ -110,7 +115,7 @@ func (s *resolver) seenAfter(revision uint64) int64 {
 	return first
 }
 
-// refusedAt returns when a compare-and-set of this revision was first refused.
+// refusedAt returns the earliest time at which a compare-and-set that expected revision was refused.
 func (s *resolver) refusedAt(revision uint64) int64 {
 	first := int64(math.MaxInt64)
 	for _, op := range s.resolved {

@@ -18,14 +18,14 @@ import (
 
 const vectorDim = 16
 
-// point is a vector as the API takes it.
+// point is a vector with its id, as sent in a write request.
 type point struct {
 	ID     string         `json:"id"`
 	Vector []float32      `json:"vector"`
 	Meta   map[string]int `json:"meta"`
 }
 
-// hit is a found vector as the API shows it.
+// hit is one result of a vector search.
 type hit struct {
 	ID    string          `json:"id"`
 	Score json.Number     `json:"score"`
@@ -91,7 +91,7 @@ func (m *Member) describe(name string) (c collection) {
 	return c
 }
 
-// search returns the hits as the node shows them, at the offset or later.
+// search runs a vector search on m, once m has applied offset, and returns the hits.
 func (m *Member) search(name string, offset uint64, query map[string]any) []hit {
 	m.cluster.t.Helper()
 	var answer struct{ Hits []hit }
@@ -102,7 +102,7 @@ func (m *Member) search(name string, offset uint64, query map[string]any) []hit 
 	return answer.Hits
 }
 
-// checkSameSearches compares exact searches on all nodes, to the digit.
+// checkSameSearches checks that exact searches return identical hits and scores on all nodes.
 func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) {
 	c.t.Helper()
 	for i := range 10 {
@@ -123,9 +123,8 @@ func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) 
 	}
 }
 
-// TestVectorsThroughFailover kills the leader in the middle of a bulk load
-// that goes through another node: nothing that was answered is lost, and exact
-// search is the same everywhere.
+// TestVectorsThroughFailover kills the leader during a bulk load through another node. No acknowledged
+// write may be lost, and exact searches must return the same results on all nodes.
 func TestVectorsThroughFailover(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -140,7 +139,8 @@ func TestVectorsThroughFailover(t *testing.T) {
 		defer close(loaded)
 		for i := range batches {
 			points := newPoints(rnd, i*size, size)
-			for { // an upsert may be sent again, whatever became of it
+			// An upsert is safe to retry, whatever the outcome of the previous attempt.
+			for {
 				_, err := through.upsert(c.ctx(), "docs", points)
 				if err == nil {
 					break
@@ -171,7 +171,7 @@ func TestVectorsThroughFailover(t *testing.T) {
 	c.checkSameSearches("docs", offset, rnd)
 }
 
-// offset returns what the node has applied.
+// offset returns the last offset that the node has applied.
 func (c *Client) offset(t *testing.T) uint64 {
 	t.Helper()
 	offset, err := c.Do(requestContext(t), http.MethodGet, "/v1/vector", nil, nil)
@@ -181,13 +181,16 @@ func (c *Client) offset(t *testing.T) uint64 {
 	return offset
 }
 
-// TestVectorInstall has a node that was away get the collections with their
-// graphs, and find them on its own disk after a crash.
+// TestVectorInstall checks that a node that was down receives the vector collections with their graphs in a
+// snapshot, and recovers them from its own disk after a crash.
 func TestVectorInstall(t *testing.T) {
 	t.Parallel()
 	quiet := func(cfg *node.Config) {
-		cfg.Vectors.MinGraphRows = 500 // all points: a few that come later may stay without one
-		cfg.Vectors.OpenFiles = 1      // of more collections
+		// Build the graph only when all 500 points are written. Otherwise the last few might stay
+		// unindexed.
+		cfg.Vectors.MinGraphRows = 500
+		// Allow fewer open files than there are collections.
+		cfg.Vectors.OpenFiles = 1
 	}
 	c := Start(t, 3, smallLogs(quiet))
 	leader, followers := c.Roles()
@@ -211,8 +214,7 @@ func TestVectorInstall(t *testing.T) {
 		}
 		return nil
 	})
-	// One snapshot may be under way that was begun before the graph was there;
-	// the one after it has the graph.
+	// Wait for two snapshots, because the first may have begun before the graph was built.
 	for range 2 {
 		last := leader.newestSnapshot()
 		c.wait("a newer snapshot", func() error {
@@ -257,8 +259,8 @@ func (m *Member) newestSnapshot() string {
 	return newest
 }
 
-// TestVectorVacuum: one request has every node compact, with the same answers
-// before and after.
+// TestVectorVacuum checks that one request makes every node compact the collection, and that the responses
+// are the same before and after.
 func TestVectorVacuum(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -284,7 +286,7 @@ func TestVectorVacuum(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !answer.OK || answer.Reclaimed < 400*4*vectorDim {
-		t.Errorf("%+v", answer)
+		t.Errorf("got %+v, want the space of at least 400 vectors reclaimed", answer)
 	}
 	c.wait("a vacuum on every node", func() error {
 		for _, m := range c.Running() {
@@ -306,8 +308,8 @@ func TestVectorVacuum(t *testing.T) {
 	c.checkSameSearches("docs", offset, rnd)
 }
 
-// TestVectorVacuumOffline compacts the folder of a stopped node, which comes
-// back with the same points.
+// TestVectorVacuumOffline compacts the data directory of a stopped node, which must restart with the same
+// points.
 func TestVectorVacuumOffline(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs())
@@ -321,7 +323,8 @@ func TestVectorVacuumOffline(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 100 { // after a snapshot that has most of them
+	// Write enough entries to trigger a snapshot that contains the points.
+	for i := range 100 {
 		offset = leader.set(fmt.Sprintf("k%d", i), "1")
 	}
 	c.WaitApplied(offset)
@@ -347,7 +350,7 @@ func TestVectorVacuumOffline(t *testing.T) {
 	stopped.Restart()
 	c.WaitApplied(offset)
 	if d := stopped.describe("docs"); d.Count != 200 {
-		t.Errorf("%+v", d)
+		t.Errorf("got %+v, want 200 points", d)
 	}
 	c.checkSameSearches("docs", offset, rnd)
 }

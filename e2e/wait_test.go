@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// waitReadyz waits until /readyz of c's node has this state and contains text.
+// waitReadyz waits until /readyz of c's node reports the given readiness and contains text.
 func waitReadyz(t testing.TB, c *Client, ready bool, text string) {
 	t.Helper()
 	clienttest.WaitFor(t, fmt.Sprintf("%s (ready: %t) to say: %s", c.URL, ready, text), func() error {
@@ -32,9 +32,9 @@ func waitTerm(t testing.TB, c *Client) (term uint64) {
 	return term
 }
 
-// inOneTerm calls do until c's node sees no election during a call, and fails t if that call
-// returns an error. A busy machine may starve a leader at any time, but not on every attempt: if
-// do causes elections itself, t fails too.
+// inOneTerm repeats do until c's node sees no election during a call, and fails t if that call returns an
+// error. It also fails t if there is an election during every attempt: a busy machine causes an occasional
+// election, but constant elections must be caused by do.
 func inOneTerm(t testing.TB, c *Client, do func() error) {
 	t.Helper()
 	const attempts = 5

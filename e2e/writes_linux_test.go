@@ -37,9 +37,9 @@ func BenchmarkDiskWrites(b *testing.B) {
 }
 
 const (
-	writesValue = 1000 // bytes of a value
-	writesBatch = 200  // values of a request
-	writesRate  = 20e6 // bytes per second at most
+	writesValue = 1000 // the size of a value in bytes
+	writesBatch = 200  // the number of values per request
+	writesRate  = 20e6 // the maximum rate in bytes per second
 )
 
 func benchmarkDiskWrites(b *testing.B, kind string) {
@@ -89,7 +89,8 @@ func benchmarkDiskWrites(b *testing.B, kind string) {
 		report(p99(beside), "p99-beside-ms")
 	}
 	for _, p := range c.Up() {
-		p.Kill() // comparing the nodes would take long
+		// Killing the nodes skips the slow comparison at the end.
+		p.Kill()
 	}
 }
 
@@ -175,8 +176,8 @@ func (w *diskWriter) batch(ids []int) {
 	}
 }
 
-// probe puts a key a hundred times a second, and returns how long that took while no node
-// wrote a snapshot, and while one did.
+// probe puts a key 100 times per second until stop is closed. It returns the latencies in two groups: while
+// no node was writing a snapshot, and while a node was.
 func (w *diskWriter) probe(watch *diskWatch, stop chan struct{}) (quiet, beside []time.Duration) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -205,21 +206,23 @@ func p99(all []time.Duration) float64 {
 	return all[len(all)*99/100].Seconds() * 1e3
 }
 
-// diskWatch counts what the nodes write.
+// diskWatch counts the bytes that the nodes write to disk.
 type diskWatch struct {
 	c *Processes
 
 	mu    sync.Mutex
-	files map[uint64]watchedFile // by inode
+	files map[uint64]watchedFile // the known files, by inode number
 	parts map[string]float64
 }
 
 type watchedFile struct {
 	size int64
-	part string // its first folder: snapshots have links to files of others
+	// part is the directory in which the file was first seen. A snapshot may later hold a hard link to the
+	// same file.
+	part string
 }
 
-// watchDisk looks for files that have grown until the end of the benchmark.
+// watchDisk tracks the growth of the nodes' files until the benchmark ends.
 func watchDisk(c *Processes) *diskWatch {
 	w := &diskWatch{c: c, parts: map[string]float64{}}
 	stop, done := make(chan struct{}), make(chan struct{})
@@ -240,7 +243,7 @@ func watchDisk(c *Processes) *diskWatch {
 	return w
 }
 
-// look adds to each part by how much its files have grown.
+// look scans the data directories, and adds the growth of each file to its entry in w.parts.
 func (w *diskWatch) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -248,11 +251,11 @@ func (w *diskWatch) look() {
 	for _, p := range w.c.nodes {
 		_ = filepath.WalkDir(p.Dir, func(path string, entry os.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
-				return nil //nolint:nilerr // files come and go
+				return nil //nolint:nilerr // The node may have deleted the file.
 			}
 			info, err := entry.Info()
 			if err != nil {
-				return nil //nolint:nilerr // see above
+				return nil //nolint:nilerr // The node may have deleted the file.
 			}
 			inode := info.Sys().(*syscall.Stat_t).Ino
 			if _, linked := found[inode]; linked {
@@ -270,9 +273,10 @@ func (w *diskWatch) look() {
 	w.files = found
 }
 
-// partOf returns what a file in a data folder belongs to.
+// partOf returns the part of the data directory dir to which the file at path belongs.
 func partOf(dir, path string) string {
-	path, _ = filepath.Rel(dir, path) // it is in dir
+	// Rel cannot fail, because path is inside dir.
+	path, _ = filepath.Rel(dir, path)
 	part, _, inFolder := strings.Cut(path, string(filepath.Separator))
 	switch {
 	case !inFolder:
@@ -283,7 +287,7 @@ func partOf(dir, path string) string {
 	return part
 }
 
-// snapshot reports whether a node writes a snapshot.
+// snapshot reports whether any node is writing a snapshot.
 func (w *diskWatch) snapshot() bool {
 	for _, p := range w.c.nodes {
 		if found, _ := filepath.Glob(filepath.Join(p.Dir, "raft/snapshots/*.tmp")); len(found) > 0 {
@@ -293,8 +297,8 @@ func (w *diskWatch) snapshot() bool {
 	return false
 }
 
-// written returns how many bytes a node has written since it started, by the folder of the
-// files that have grown, and in total.
+// written returns how many bytes a node has written since it started, both for each part of the data
+// directory and in total.
 func (w *diskWatch) written() map[string]float64 {
 	w.look()
 	w.mu.Lock()

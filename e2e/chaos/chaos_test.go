@@ -9,14 +9,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestMain lets the program of the tests be the nodes, too.
+// TestMain lets the test binary also serve as the executable of the nodes.
 func TestMain(m *testing.M) {
 	runChild()
 	testenv.Main(m, 1)
 }
 
-// TestChaos is a short run with another seed each time. The seed of one that
-// failed is in its output.
+// TestChaos is a short chaos run with a new seed each time. A failed run prints its seed.
 func TestChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for a while")
@@ -29,8 +28,10 @@ func TestChaos(t *testing.T) {
 	t.Logf("seed %d", seed)
 	p := processPlan(t.Output())
 	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
-	p.Duration, p.Progress = 6*time.Second, 30*time.Second // the machine may be busy
-	p.Workload.Think = 30 * time.Millisecond               // or the clients take all the CPU time that other tests leave
+	// The progress timeout is generous, because the machine may be busy.
+	p.Duration, p.Progress = 6*time.Second, 30*time.Second
+	// Without pauses, the clients would use all the CPU time that other tests leave.
+	p.Workload.Think = 30 * time.Millisecond
 	p.Workload.Products = smallCatalog
 	report, err := new(run).execute(p)
 	if err != nil {

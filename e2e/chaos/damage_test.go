@@ -14,13 +14,14 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/disk"
 )
 
-// plainDisks is the platform of processes on the machine's own disk.
+// plainDisks is a platform that runs the nodes as processes on the real file system, without simulated
+// disks.
 type plainDisks struct{ processes }
 
 func (plainDisks) mount(string) (*disk.Disk, error) { return nil, disk.ErrUnavailable }
 
-// TestDamageInEveryKindOfFile flips a bit in one file of a node after the other,
-// while it is down. Each time the node comes back by itself, equal to the others.
+// TestDamageInEveryKindOfFile flips a bit in each kind of file in turn, while the node is down. Each time,
+// the node must recover by itself, with the same data as the other nodes.
 func TestDamageInEveryKindOfFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -36,8 +37,10 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	if err := r.prepare(); err != nil {
 		t.Fatal(err)
 	}
-	victim := c.nodes[0]                     // takes a snapshot every 100 entries
-	fill(t, r, "enough for a snapshot", 120) // and for a sealed segment of events
+	// This node takes a snapshot every 100 entries.
+	victim := c.nodes[0]
+	// These writes also fill and seal a segment of the event log.
+	fill(t, r, "enough for a snapshot", 120)
 	for _, kind := range []string{
 		"raft/log/*.wal", "raft/log/segments", "raft/stable.db", "raft/stable.copy",
 		"raft/snapshots/*/meta.json", "raft/snapshots/*/data", "raft/snapshots/*/*.part",
@@ -55,7 +58,8 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 		if err := victim.kill(); err != nil {
 			t.Fatal(err)
 		}
-		path, err := largest(victim.config.Dir, kind) // the first may have been incomplete
+		// Look again, because the file found while the node was running may have been incomplete.
+		path, err := largest(victim.config.Dir, kind)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +97,7 @@ func fill(t *testing.T, r *run, note string, n int) {
 	}
 }
 
-// largest returns the largest file of a kind that is not empty.
+// largest returns the largest non-empty file in dir that matches the glob pattern kind.
 func largest(dir, kind string) (path string, err error) {
 	found, err := filepath.Glob(filepath.Join(dir, kind))
 	if err != nil {
@@ -111,7 +115,7 @@ func largest(dir, kind string) (path string, err error) {
 	return path, nil
 }
 
-// flipMiddle flips a bit half way to the last byte of a file that is not zero.
+// flipMiddle flips a bit in the middle of the file at path, ignoring trailing zeros.
 func flipMiddle(t *testing.T, path string) {
 	t.Helper()
 	content, err := os.ReadFile(path)

@@ -26,9 +26,9 @@ func needDisks(t *testing.T) {
 	}
 }
 
-// TestKilledBeforeSync: an entry that was written and not synced is in the system's cache when
-// the node starts again. It confirms that entry to the leader without writing anything, so the
-// entry must survive a loss of power from then on.
+// TestKilledBeforeSync kills a node between writing an entry and syncing it. After the restart the entry is
+// in the page cache, so the node acknowledges it to the leader without writing it again. From then on, the
+// entry must survive a power loss.
 func TestKilledBeforeSync(t *testing.T) {
 	needDisks(t)
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 2)
@@ -58,7 +58,8 @@ func TestKilledBeforeSync(t *testing.T) {
 	if <-p.done; err != nil {
 		t.Fatal(err)
 	}
-	answers := func(ctx context.Context) error { // alone, it writes no further entry
+	// Without its peer, the node appends no further entry.
+	answers := func(ctx context.Context) error {
 		_, err := p.Cluster(ctx)
 		return err
 	}
@@ -68,9 +69,8 @@ func TestKilledBeforeSync(t *testing.T) {
 	}
 }
 
-// TestFailedSync: an entry whose sync has failed is in the system's cache when
-// the node starts again, and no later sync writes it. What is acknowledged behind
-// it must survive a loss of power all the same.
+// TestFailedSync makes the fsync of an entry fail. After the restart the entry is in the page cache, but no
+// later fsync writes it. Entries that are acknowledged after it must still survive a power loss.
 func TestFailedSync(t *testing.T) {
 	needDisks(t)
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 1)
@@ -85,7 +85,8 @@ func TestFailedSync(t *testing.T) {
 	p := c.nodes[0]
 	d := c.disks[p.config.ID]
 	put := func(key string) error {
-		// Of several pages: one that is written again in part is written whole.
+		// The value spans several pages, because a later write to part of a page would flush that whole
+		// page.
 		value := map[string]any{"value": strings.Repeat(key, 5000)}
 		_, err := p.Do(context.Background(), http.MethodPut, "/v1/state/"+key, value, nil)
 		return err
