@@ -1,4 +1,4 @@
-// Package durable makes files durable.
+// Package durable writes files so that they survive a crash, either completely or not at all.
 package durable
 
 import (
@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Tmp is the extension of incomplete files. After a crash, remove those that remain.
+// Tmp is the extension of files that are still being written. Callers should remove any such files left by
+// a crash.
 const Tmp = ".tmp"
 
 // File is an *os.File, or something that embeds one.
@@ -19,26 +20,27 @@ type File interface {
 	Sync() error
 }
 
-// bufferBytes is modest, because most files are tiny and large writes bypass the buffer.
+// bufferBytes is the size of the write buffer. It is modest, because most files are tiny and large writes
+// bypass the buffer.
 const bufferBytes = 64 << 10
 
-// FlushStep is after how many bytes data is sent to the disk. Otherwise the final fsync of
-// a large file would block those of other files.
+// FlushStep is the number of written bytes after which writeback to the disk is started. Without these
+// steps, the final fsync of a large file would block the fsyncs of other files.
 const FlushStep = 4 << 20
 
 // Write creates the file at path with the data that fill writes, atomically and
 // durably.
 func Write(path string, fill func(io.Writer) error) error { return WriteBy(os.Rename, path, fill) }
 
-// WriteBy is Write with another function to rename the file, which may return an error
-// instead.
+// WriteBy is like Write, but calls rename instead of os.Rename to move the finished file into place. rename
+// can cancel the write by returning an error.
 func WriteBy(rename func(from, to string) error, path string, fill func(io.Writer) error) error {
 	dir := filepath.Dir(path)
 	f, err := Await(func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*"+Tmp) })
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // after a success there is nothing to remove
+	defer os.Remove(f.Name()) // After a successful rename, there is nothing left to remove.
 	w := bufio.NewWriterSize(Steady(f), bufferBytes)
 	err = fill(w)
 	if err == nil {
@@ -56,7 +58,8 @@ func WriteBy(rename func(from, to string) error, path string, fill func(io.Write
 	return SyncDir(dir)
 }
 
-// Steady returns a writer for an empty file that sends what was written to the disk in steps.
+// Steady returns a writer for the empty file f that starts writeback to the disk after every FlushStep
+// bytes.
 func Steady(f *os.File) io.Writer { return &steadyWriter{f: f} }
 
 type steadyWriter struct {
@@ -74,7 +77,7 @@ func (s *steadyWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// SyncDir makes the names in dir durable.
+// SyncDir fsyncs dir, which makes its directory entries durable.
 func SyncDir(dir string) error {
 	d, err := Open(dir)
 	if err != nil {
@@ -83,12 +86,12 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// MkdirAll is os.MkdirAll, and makes the names of the directories that it creates durable.
+// MkdirAll is like os.MkdirAll, but also fsyncs the parent of each directory that it creates.
 func MkdirAll(path string, perm os.FileMode) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) || parent == path {
-		return os.MkdirAll(path, perm) // it fails unless this is a directory
+		return os.MkdirAll(path, perm) // There is nothing to create, but this fails if path is not a directory.
 	}
 	if err := MkdirAll(parent, perm); err != nil {
 		return err

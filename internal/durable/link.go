@@ -2,21 +2,22 @@ package durable
 
 import "io"
 
-// Linker is a reader of files that follow one another.
+// Linker is implemented by readers that read a concatenation of files and can hard-link those files.
 type Linker interface {
-	// Link makes a hard link at path to the next file, if that is what the next size bytes are.
-	// They must still be read, which verifies them.
+	// Link creates a hard link at path if the next size bytes are exactly one file, and reports whether it
+	// did. The caller must still read these bytes, because reading verifies them.
 	Link(path string, size int64) bool
 }
 
-// Link calls the method of r, if it has one.
+// Link calls r.Link if r is a Linker. Otherwise it returns false.
 func Link(r io.Reader, path string, size int64) bool {
 	l, ok := r.(Linker)
 	return ok && l.Link(path, size)
 }
 
-// Receive creates the file at path with the next size bytes of r. Meanwhile it passes them to
-// read, which need not read all. If r is a Linker, this may cost no disk space.
+// Receive creates the file at path from the next size bytes of r. It also passes these bytes to the read
+// callback, which need not consume them all. If r is a Linker, the file may be a hard link that takes no
+// additional disk space.
 func Receive(path string, r io.Reader, size int64, read func(io.Reader) error) error {
 	part := &io.LimitedReader{R: r, N: size}
 	all := func(r io.Reader) error {

@@ -11,5 +11,5 @@ import (
 // PunchHole is supported only on Linux.
 func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
-// Allocated returns the size of a file, and 0 for its unknown inode.
+// Allocated returns the size of a file. On this platform, inode is always 0, which means unknown.
 func Allocated(info fs.FileInfo) (bytes int64, inode uint64) { return info.Size(), 0 }

@@ -7,33 +7,34 @@ import (
 	"time"
 )
 
-// These functions wait if the process or the machine has too many open files. That is
-// not an error of the disk or the data, and ends when other files are closed. While an
-// entry is applied, the only alternative would be to stop the node.
+// The functions in this file retry while the process or the machine has too many open files. That condition
+// says nothing about the disk or the data, and ends when other files are closed. While a log entry is being
+// applied, the only alternative to waiting would be to stop the node.
 const (
-	longestWait = time.Minute // after this, the error is returned
+	longestWait = time.Minute // the time after which Retry gives up
 	waitPause   = 10 * time.Millisecond
 )
 
-// Open is like os.Open, but waits.
+// Open is like os.Open, but retries while there are too many open files.
 func Open(path string) (*os.File, error) { return OpenFile(path, os.O_RDONLY, 0) }
 
-// OpenFile is like os.OpenFile, but waits.
+// OpenFile is like os.OpenFile, but retries while there are too many open files.
 func OpenFile(path string, flag int, perm os.FileMode) (*os.File, error) {
 	return Await(func() (*os.File, error) { return os.OpenFile(path, flag, perm) })
 }
 
-// ReadDir is like os.ReadDir, but waits.
+// ReadDir is like os.ReadDir, but retries while there are too many open files.
 func ReadDir(path string) ([]os.DirEntry, error) {
 	return Await(func() ([]os.DirEntry, error) { return os.ReadDir(path) })
 }
 
-// RemoveAll is like os.RemoveAll, but waits, because it opens directories.
+// RemoveAll is like os.RemoveAll, which has to open directories, but retries while there are too many open
+// files.
 func RemoveAll(path string) error {
 	return Retry(func() error { return os.RemoveAll(path) })
 }
 
-// Await is Retry for a function that returns a value.
+// Await is like Retry, but for a function that also returns a value.
 func Await[T any](open func() (T, error)) (opened T, err error) {
 	err = Retry(func() error {
 		opened, err = open()
@@ -42,7 +43,7 @@ func Await[T any](open func() (T, error)) (opened T, err error) {
 	return opened, err
 }
 
-// Retry repeats do while it fails because of too many open files.
+// Retry calls do again for as long as it fails because of too many open files, for up to a minute.
 func Retry(do func() error) error {
 	began := time.Now()
 	for {

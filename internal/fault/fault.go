@@ -1,6 +1,5 @@
-// Package fault has the one error type that crosses packages and nodes: a
-// Code for programs and a Message for people. The api package turns a Code
-// into an HTTP status in one table; nothing else decides statuses.
+// Package fault defines the error type that is passed between packages and between nodes. It has a Code for
+// programs and a Message for people. Only package api maps a Code to an HTTP status.
 package fault
 
 import (
@@ -9,41 +8,41 @@ import (
 	"fmt"
 )
 
-// Code is the kind of an error. The numbers are part of results that are sent between
-// nodes, so they must not change: add new ones at the end.
+// Code is the kind of an error. The numeric values are sent between nodes, so they must not change: add new
+// codes at the end.
 type Code uint8
 
-// The codes.
+// These are the error codes.
 const (
-	Internal             Code = iota // a bug or a failure of the machine; clients do not see the message
-	InvalidArgument                  // a value that is never valid
-	DimMismatch                      // a vector of the wrong length
-	SQLite                           // an error of the SQL engine
-	Unauthorized                     // a missing or wrong key
-	NotFound                         // it does not exist
-	NotEnabled                       // the feature is disabled
-	MethodNotAllowed                 // the route exists, the method does not
-	RequestTimeout                   // the request body did not arrive in time
-	RevisionMismatch                 // the condition of a compare-and-set does not hold
-	AlreadyExists                    // the name is in use
-	PayloadTooLarge                  // a value or the whole body
-	UnsupportedMediaType             // not JSON
-	Unprocessable                    // valid JSON with the wrong structure
-	IdempotencyMismatch              // the key was used for another request
-	IdempotencyExpired               // the key may have been forgotten
-	NoLeader                         // nothing was written: no leader could be reached
-	StaleRead                        // this node has not applied the required offset yet
-	Overloaded                       // nothing was written: too many requests
-	Timeout                          // the outcome of a write is unknown
-	InsufficientStorage              // nothing was written: the disk is full
-	Forbidden                        // the token does not allow it
-	TransactionEnded                 // the SQL transaction is not open
-	RowsMismatch                     // a statement changed another number of rows than expected
-	OutOfRange                       // a sum would exceed a limit
-	WrongType                        // the stored value has another type than the operation needs
-	RateLimited                      // nothing was written: the rate of the token is exceeded
-	DocumentsMismatch                // an update would change another number of documents than expected
-	DraftsMissing                    // nothing was written: the client must send its SQL drafts again
+	Internal             Code = iota // There is a bug or a machine failure. Clients do not see the message.
+	InvalidArgument                  // The request contains a value that is never valid.
+	DimMismatch                      // A vector has the wrong length.
+	SQLite                           // The SQL engine has reported an error.
+	Unauthorized                     // The API key or token is missing or invalid.
+	NotFound                         // The requested item or route does not exist.
+	NotEnabled                       // The feature is disabled.
+	MethodNotAllowed                 // The path exists, but does not support the HTTP method.
+	RequestTimeout                   // The request body did not arrive in time.
+	RevisionMismatch                 // The condition of a compare-and-set does not hold.
+	AlreadyExists                    // The name is already in use.
+	PayloadTooLarge                  // A value or the whole request body is too large.
+	UnsupportedMediaType             // The content type or encoding is not supported.
+	Unprocessable                    // The body is valid JSON, but has the wrong structure.
+	IdempotencyMismatch              // The idempotency key was used for a different request.
+	IdempotencyExpired               // The idempotency key may already have been evicted.
+	NoLeader                         // No leader could be reached. Nothing was written.
+	StaleRead                        // This node has not applied the required offset yet.
+	Overloaded                       // There are too many requests. Nothing was written.
+	Timeout                          // The outcome of a write is unknown.
+	InsufficientStorage              // The disk or the memory is full. Nothing was written.
+	Forbidden                        // The token does not allow the operation.
+	TransactionEnded                 // The SQL transaction is not open.
+	RowsMismatch                     // A statement changed a different number of rows than expected.
+	OutOfRange                       // The result of an addition would exceed a limit.
+	WrongType                        // The stored value has the wrong type for the operation.
+	RateLimited                      // The token has exceeded its rate limit. Nothing was written.
+	DocumentsMismatch                // An update would change a different number of documents than expected.
+	DraftsMissing                    // The client must resend its unreplicated SQL. Nothing was written.
 	numCodes
 )
 
@@ -111,9 +110,10 @@ type Error struct {
 	Code    Code
 	Message string
 
-	// Leader is the URL of the leader for clients, if that is useful; otherwise empty.
+	// Leader is the client URL of the leader. It is set only for errors where it helps the client.
 	Leader string
-	// Offset is the offset that the error reflects, if HasOffset is set.
+	// Offset is the event offset of the state in which the error occurred. It is valid only if HasOffset is
+	// set.
 	Offset    uint64
 	HasOffset bool
 	// Operation is the index of the failed operation in an atomic batch or a
@@ -129,10 +129,10 @@ func New(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Error implements error: "not_found: key not found".
+// Error returns the code and the message, as in "not_found: key not found".
 func (e *Error) Error() string { return e.Code.String() + ": " + e.Message }
 
-// At returns a copy of e with an offset.
+// At returns a copy of e with the given offset.
 func (e *Error) At(offset uint64) *Error {
 	c := *e
 	c.Offset, c.HasOffset = offset, true
@@ -166,7 +166,7 @@ func Is(err error, code Code) bool {
 	return errors.As(err, &e) && e.Code == code
 }
 
-// From converts any error but nil to an *Error. The end of a context is a Timeout.
+// From converts a non-nil err to an *Error. A canceled or expired context becomes a Timeout.
 func From(err error) error {
 	var f *Error
 	switch {

@@ -10,16 +10,15 @@ import (
 	"testing"
 )
 
-// Below the ports that systems give to outgoing connections (Linux: 32768 and
-// up): none of those may take the port of a node that is down for a moment.
+// The port range lies below the ephemeral ports (32768 and up on Linux), so that an outgoing connection
+// cannot take the port of a node that is briefly down.
 const (
 	lowest  = 12_000
 	highest = 32_000
 )
 
-// Claim returns the first of n consecutive unused ports. No Claim, in
-// this or another process, returns one of them before release is called or the
-// process ends.
+// Claim reserves n consecutive unused ports and returns the first. No other call to Claim, in any process,
+// returns these ports until release is called or this process exits.
 func Claim(n int) (first int, release func(), err error) {
 	for range 1000 {
 		first = lowest + rand.IntN(highest-lowest-n)
@@ -30,13 +29,13 @@ func Claim(n int) (first int, release func(), err error) {
 	return 0, nil, fmt.Errorf("no %d free ports in a row: %w", n, err)
 }
 
-// claim holds the UDP ports of the same numbers. TCP has its own, so the
-// owner can listen there whenever it likes.
+// claim reserves n TCP ports, starting at first, by binding the UDP ports with the same numbers as locks.
+// The TCP ports stay free, so the caller can listen on them at any time.
 func claim(first, n int) (release func(), err error) {
 	var held []net.PacketConn
 	release = func() {
 		for _, conn := range held {
-			_ = conn.Close() // nothing was written
+			_ = conn.Close() // Nothing was written, so the error does not matter.
 		}
 	}
 	for port := first; port < first+n; port++ {
@@ -56,7 +55,7 @@ func claim(first, n int) (release func(), err error) {
 
 // unused returns an error if a TCP port is in use.
 func unused(port int) error {
-	// A child that is forked meanwhile would keep the port bound until it executes.
+	// Block forks: a child process would inherit the listener and keep the port bound until it calls exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	l, err := net.Listen("tcp", Address(port))

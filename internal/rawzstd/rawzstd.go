@@ -1,7 +1,7 @@
-// Package rawzstd writes zstd frames (RFC 8878) whose blocks are not compressed. The zstd
-// library has no such level.
+// Package rawzstd writes zstd frames (RFC 8878) whose blocks are not compressed. The zstd library has no
+// compression level that does this.
 //
-// Backups share the chunks that have the same bytes, so the layout of a frame must not change.
+// Backups deduplicate identical chunks, so the layout of a frame must not change.
 package rawzstd
 
 import (
@@ -15,9 +15,12 @@ import (
 const MaxBlock = 128 << 10
 
 const (
-	magic        = "\x28\xb5\x2f\xfd"
-	sizedHeader  = magic + "\xa0"     // the size follows in 4 bytes, and the window is as large
-	streamHeader = magic + "\x04\x38" // no size, a checksum at the end, and a window of MaxBlock
+	magic = "\x28\xb5\x2f\xfd"
+	// sizedHeader begins a frame whose content size follows in 4 bytes. The window size equals the content
+	// size.
+	sizedHeader = magic + "\xa0"
+	// streamHeader begins a frame of unknown size that has a window of MaxBlock and ends with a checksum.
+	streamHeader = magic + "\x04\x38"
 )
 
 func appendBlockHeader(dst []byte, size int, last bool) []byte {
@@ -28,7 +31,8 @@ func appendBlockHeader(dst []byte, size int, last bool) []byte {
 	return append(dst, byte(h), byte(h>>8), byte(h>>16))
 }
 
-// Append appends a frame with data to dst. The frame has the size of data, but no checksum.
+// Append appends a frame that contains data to dst. The frame records the length of data, but has no
+// checksum.
 func Append(dst, data []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(append(dst, sizedHeader...), uint32(len(data)))
 	for ; len(data) > MaxBlock; data = data[MaxBlock:] {
@@ -41,7 +45,7 @@ func Append(dst, data []byte) []byte {
 // Write produces at least one block.
 type Writer struct {
 	w    io.Writer
-	head []byte // precedes the next block
+	head []byte // the frame header, or empty once it has been written
 	sum  *xxhash.Digest
 }
 
@@ -58,7 +62,7 @@ func (z *Writer) Write(data []byte) (n int, err error) {
 			return n, err
 		}
 		z.head = z.head[:0]
-		_, _ = z.sum.Write(block) // it never fails
+		_, _ = z.sum.Write(block) // Writing to a hash never fails.
 		if _, err := z.w.Write(block); err != nil {
 			return n, err
 		}

@@ -10,16 +10,16 @@ import (
 // A Token is a word, a quoted text, a parameter or another character.
 type Token struct {
 	Text string
-	At   int // its offset in the statement
+	At   int // the byte offset of the token in Statement.SQL
 }
 
-// A Statement is one statement of a text.
+// A Statement is a single SQL statement with its tokens.
 type Statement struct {
-	SQL    string // without the semicolon
+	SQL    string // the text of the statement, without the final semicolon
 	Tokens []Token
 }
 
-// Split returns the statements of a text. It leaves all errors to the node.
+// Split splits text into statements. It does not validate them; the server reports any syntax errors.
 func Split(text string) (all []Statement) {
 	var s Statement
 	start := 0
@@ -59,7 +59,7 @@ func scan(text string) (n int, blank bool) {
 	case strings.HasPrefix(text, "\ufeff"):
 		return len("\ufeff"), true
 	case c == '\'' || c == '"' || c == '`':
-		for n < len(text) && text[n] == c { // a doubled quotation mark continues the token
+		for n < len(text) && text[n] == c { // A doubled quotation mark continues the token.
 			n = through(n+1, text[:1])
 		}
 		return n, false

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Group is a context, and the goroutines that end with it.
+// Group combines a context with a set of goroutines that exit when the context is canceled.
 type Group struct {
 	context.Context
 	cancel context.CancelFunc
@@ -35,7 +35,7 @@ type Signal chan struct{}
 // NewSignal returns a Signal without a pending notification.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Notify never blocks.
+// Notify wakes the receiver, unless a notification is already pending. It never blocks.
 func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
@@ -64,7 +64,7 @@ type ErrorSlot chan error
 // NewErrorSlot returns an empty ErrorSlot.
 func NewErrorSlot() ErrorSlot { return make(ErrorSlot, 1) }
 
-// Report never blocks: it drops err if an earlier error is pending.
+// Report passes err to the receiver without blocking. It drops err if an earlier error is still pending.
 func (s ErrorSlot) Report(err error) {
 	select {
 	case s <- err:

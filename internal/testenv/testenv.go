@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// hugeHeap is how much of the heap gets huge pages, as in the program.
+	// hugeHeap is the number of bytes of the heap that are backed by huge pages, as in the kissvdb binary.
 	hugeHeap = 256 << 20
-	// minMemoryDir is the least free space with which MemoryDir uses a tmpfs.
+	// minMemoryDir is the free space that a tmpfs must have for MemoryDir to use it.
 	minMemoryDir = 4 << 30
 )
 
@@ -27,9 +27,9 @@ func Main(m *testing.M, testsPerCore int) {
 	m.Run()
 }
 
-// Setup tunes the runtime, and changes the defaults of -parallel and of the directory of
-// t.TempDir. testsPerCore should be above 1 if the tests mostly wait, as for elections. Setup does
-// nothing for benchmarks, nor for fuzzing, which takes -parallel for its workers.
+// Setup tunes the runtime, and changes the default of -parallel and the directory of t.TempDir.
+// testsPerCore should be above 1 if the tests mostly wait, for example for elections. Setup does nothing
+// for benchmarks or for fuzzing, where -parallel sets the number of workers.
 func Setup(testsPerCore int) {
 	flag.Parse()
 	given := map[string]bool{}
@@ -38,33 +38,33 @@ func Setup(testsPerCore int) {
 		return
 	}
 	if !given["test.parallel"] {
-		_ = flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))) // the value is valid
+		_ = flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))) // An integer is always accepted.
 	}
 	if os.Getenv("GOTMPDIR") == "" {
-		_ = os.Setenv("GOTMPDIR", MemoryDir()) // the name is valid
+		_ = os.Setenv("GOTMPDIR", MemoryDir()) // This cannot fail for a valid variable name.
 	}
 	memory.Prepare(hugeHeap)
 	ThrottleSysmon()
 }
 
-// ThrottleSysmon gives the process's second thread, the monitor of Go's scheduler, a timer slack.
-// It wakes up every 20 µs otherwise, which takes a tenth of the CPU time on a virtual machine. This
-// needs Linux and CAP_SYS_NICE, and does nothing elsewhere.
+// ThrottleSysmon increases the timer slack of sysmon, the Go scheduler's monitor, which is the second
+// thread of the process. By default sysmon wakes up every 20 µs, which takes a tenth of the CPU time on a
+// virtual machine. ThrottleSysmon has an effect only on Linux with CAP_SYS_NICE.
 func ThrottleSysmon() {
 	tasks, err := os.Open("/proc/self/task")
 	if err != nil {
 		return
 	}
 	defer tasks.Close()
-	if threads, _ := tasks.Readdirnames(2); len(threads) == 2 { // in the order of their starts
+	if threads, _ := tasks.Readdirnames(2); len(threads) == 2 { // Threads are listed in order of creation.
 		_ = os.WriteFile("/proc/"+threads[1]+"/timerslack_ns", []byte("500000"), 0)
 	}
 }
 
-// MemoryDir returns a directory for temporary files: TMPDIR if it is set, or else a tmpfs, where
-// fsync costs nothing, if there is one that has enough space and permits programs.
+// MemoryDir returns a directory for temporary files. Unless TMPDIR is set, it prefers the tmpfs at
+// /dev/shm, where fsync costs nothing, provided that it has enough space and is not mounted noexec.
 func MemoryDir() string {
-	const shm, noexec = "/dev/shm", 8 // ST_NOEXEC
+	const shm, noexec = "/dev/shm", 8 // noexec is the ST_NOEXEC flag of statfs.
 	var fs syscall.Statfs_t
 	if os.Getenv("TMPDIR") == "" && syscall.Statfs(shm, &fs) == nil &&
 		fs.Flags&noexec == 0 && fs.Bavail*uint64(fs.Bsize) >= minMemoryDir {

@@ -23,7 +23,8 @@ func WaitFor(t testing.TB, check func() error) {
 	}
 }
 
-// Eventually is WaitFor for a fact, which what describes.
+// Eventually polls fact until it returns true. After a minute, it fails the test with the description in
+// what.
 func Eventually(t testing.TB, what string, fact func() bool) {
 	t.Helper()
 	notYet := errors.New(what)
@@ -35,7 +36,7 @@ func Eventually(t testing.TB, what string, fact func() bool) {
 	})
 }
 
-// Until is Eventually for a fact that its code describes well enough.
+// Until is like Eventually, for a condition that needs no description.
 func Until(t testing.TB, fact func() bool) {
 	t.Helper()
 	Eventually(t, "the condition at this line", fact)

@@ -10,19 +10,20 @@ import (
 	"sync/atomic"
 )
 
-// ErrClosed ends a wait for a Mark that is closed.
+// ErrClosed is returned by Wait if the Mark is closed before it reaches the awaited value.
 var ErrClosed = errors.New("closed while waiting")
 
-// A Mark is a number, such as the applied offset, and the goroutines that wait for it. Raising it
-// costs two atomic operations if none waits for the new value. Otherwise it wakes only those whose
-// value was reached. The zero Mark is at 0. It is safe for concurrent use.
+// A Mark is a number, such as the applied offset, that goroutines can wait on. Raising it wakes only the
+// goroutines whose value has been reached, and costs just two atomic operations if there are none. The zero
+// Mark has the value 0. A Mark is safe for concurrent use.
 type Mark struct {
 	value atomic.Uint64
-	// lowest is at most the smallest awaited value. Both sides first store their own value and
-	// then load the other's, so at least one of them notices the other.
+	// lowest is a lower bound of the values being waited for. Set stores value and then loads lowest, while
+	// add stores lowest and then loads value, so a wakeup cannot be missed.
 	lowest atomic.Uint64
 
-	mu      sync.Mutex // guards what follows
+	// mu guards the following fields.
+	mu      sync.Mutex
 	waiters waiters
 	closed  bool
 }
@@ -41,7 +42,7 @@ func (m *Mark) Set(value uint64) {
 	m.wake(value)
 }
 
-// wake wakes the waiters up to value. It is called with mu held.
+// wake wakes all goroutines that wait for value or less. m.mu must be held.
 func (m *Mark) wake(value uint64) {
 	for len(m.waiters) > 0 && m.waiters[0].value <= value {
 		close(heap.Pop(&m.waiters).(*waiter).done)
@@ -49,7 +50,7 @@ func (m *Mark) wake(value uint64) {
 	m.updateLowest()
 }
 
-// updateLowest updates lowest. It is called with mu held.
+// updateLowest sets m.lowest to the smallest value being waited for. m.mu must be held.
 func (m *Mark) updateLowest() {
 	if len(m.waiters) == 0 {
 		m.lowest.Store(math.MaxUint64)
@@ -58,7 +59,8 @@ func (m *Mark) updateLowest() {
 	}
 }
 
-// Wait returns once value is reached. It fails with the cause of ctx, or ErrClosed.
+// Wait blocks until the Mark has reached value. It returns context.Cause(ctx) if ctx ends first, or
+// ErrClosed if the Mark is closed first.
 func (m *Mark) Wait(ctx context.Context, value uint64) error {
 	if m.value.Load() >= value {
 		return nil
@@ -107,7 +109,7 @@ func (m *Mark) result(value uint64) error {
 	return ErrClosed
 }
 
-// Close ends all waits, including later ones.
+// Close makes all current and future calls to Wait return without blocking.
 func (m *Mark) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,7 +120,7 @@ func (m *Mark) Close() {
 type waiter struct {
 	value uint64
 	done  chan struct{}
-	index int // in the heap; -1 = removed
+	index int // the position in the heap, or -1 after removal
 }
 
 // waiters is a heap ordered by value.
