@@ -278,7 +278,7 @@ func TestReadLevels(t *testing.T) {
 	}
 	f.do("GET", "/v1/state/k", "", headers{"Kiss-Min-Offset": "1"}).want(t, 200, item)
 	for _, bad := range []string{"x", "-1", "1.5", " "} {
-		f.do("GET", "/v1/state/k", "", headers{"Kiss-Min-Offset": bad + "x"}).want(t, 400, "invalid_argument")
+		f.do("GET", "/v1/state/k", "", headers{"Kiss-Min-Offset": bad}).want(t, 400, "invalid_argument")
 	}
 	for _, path := range []string{"/v1/state/k?min_offset=2&wait_ms=1", "/v1/state/none?min_offset=2&wait_ms=0", "/v1/state?min_offset=2&wait_ms=5"} {
 		a := f.get(path)
