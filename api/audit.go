@@ -18,8 +18,8 @@ const (
 	refusalPeriod = 3 * time.Second
 )
 
-// audit logs an action that has ended with err, unless it has certainly had no effect. The
-// level is Warn, so that the log of a production node has it.
+// audit writes an audit log line for an action whose result is err. It logs nothing if the action certainly
+// had no effect. It uses the Warn level, so that the line appears in production logs.
 func audit(w *response, r *request, err error, action, target string, attrs ...any) {
 	outcome := "done"
 	switch code := fault.CodeOf(err); {
@@ -35,8 +35,8 @@ func audit(w *response, r *request, err error, action, target string, attrs ...a
 	requestLog(w, r).Warn("audit", append(common, attrs...)...)
 }
 
-// auditSQL is audit for the tables that statements drop. transaction is the id of the SQL
-// transaction on whose commit that depends; empty = none.
+// auditSQL calls audit for each table that the statements drop. transaction is the id of the SQL
+// transaction that contains the statements, or empty if they run outside a transaction.
 func auditSQL(w *response, r *request, err error, transaction string, statements []record.SQLStatement) {
 	var attrs []any
 	if transaction != "" {
@@ -47,7 +47,7 @@ func auditSQL(w *response, r *request, err error, transaction string, statements
 	}
 }
 
-// requestLog returns a logger whose lines identify a request and its bearer.
+// requestLog returns a logger whose attributes identify the request and its sender.
 func requestLog(w *response, r *request) *slog.Logger {
 	credential, subject := "none", ""
 	switch {
@@ -60,15 +60,17 @@ func requestLog(w *response, r *request) *slog.Logger {
 		"credential", credential, "sub", wire.Clip(subject))
 }
 
-// refusalLog audits refused keys and tokens, but so few that they cannot flood the log.
+// refusalLog writes audit log lines for rejected API keys and tokens. It is rate-limited, so that failed
+// attempts cannot flood the log.
 type refusalLog struct {
 	mu      sync.Mutex
-	since   time.Time // the start of the period
-	logged  int       // in the period
-	omitted int       // since the last line
+	since   time.Time // the start of the current refusalPeriod
+	logged  int       // the number of lines logged in the current period
+	omitted int       // the number of refusals suppressed since the last logged line
 }
 
-// note audits a request that authentication has failed with err, if it had a credential.
+// note logs that the authentication of r has failed with err. It ignores requests that carried no
+// credential.
 func (l *refusalLog) note(w *response, r *request, err error) {
 	if !fault.Is(err, fault.Unauthorized) {
 		return

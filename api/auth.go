@@ -14,9 +14,11 @@ import (
 
 // authenticator identifies the sender of a request.
 type authenticator struct {
-	keys       [][sha256.Size]byte // hashes of the API keys
-	tokens     *access.Verifier    // nil = no credentials are required
-	missingKey func() error        // fails if no key is configured although the cluster requires one
+	keys [][sha256.Size]byte // hashes of the API keys
+	// tokens verifies tokens. It is nil if no credentials are required.
+	tokens *access.Verifier
+	// missingKey returns an error if the cluster requires an API key, but this node has none configured.
+	missingKey func() error
 }
 
 // requiresKey reports whether requests must have a key or a token.
@@ -36,10 +38,10 @@ func newAuthenticator(cfg *Config, missingKey func() error) authenticator {
 	return a
 }
 
-// identify returns the bearer of a request. It fails without a valid key or token, unless
-// the path is public. A key is sent as Authorization: Bearer KEY or as X-API-Key, a token
-// only as the former. A stream also takes a token from the query, because browsers cannot
-// set headers there.
+// identify authenticates r and returns its sender. It fails without a valid key or token, unless the path
+// is public. Both keys and tokens can be sent as "Authorization: Bearer ...", and a key also as X-API-Key.
+// An event stream also accepts a token in the query string, because a browser's EventSource cannot set
+// headers.
 func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	missing := a.missingKey()
 	if a.tokens == nil && missing == nil {
@@ -51,7 +53,7 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	if missing != nil {
 		return bearer{}, missing
 	}
-	// The Authorization header may be for a proxy.
+	// Check X-API-Key first, because the Authorization header may be meant for a proxy.
 	apiKey := r.Header.Get("X-Api-Key")
 	if b, ok := a.match(apiKey); ok {
 		return b, nil
@@ -83,9 +85,9 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 
 var errWrongKey = fault.New(fault.Unauthorized, "invalid api key")
 
-// match reports whether text is an API key. It compares hashes, so that timing reveals
-// nothing about a key or its length. The principal is only a part of the hash, because it
-// is stored.
+// match reports whether text is one of the API keys. It compares hashes, so that timing reveals nothing
+// about a key or its length. The returned principal is only a prefix of the hash, because principals end up
+// in stored data.
 func (a *authenticator) match(text string) (bearer, bool) {
 	if text == "" {
 		return bearer{}, false
@@ -110,8 +112,8 @@ func (a *authenticator) verify(text string) (bearer, error) {
 	return bearer{token: token, principal: token.Principal}, nil
 }
 
-// queryToken returns the access_token of a request for a stream. Other routes do not
-// accept one, because URLs are often logged.
+// queryToken returns the access_token query parameter if r requests an event stream. Other routes do not
+// accept the parameter, because URLs are often logged.
 func queryToken(r *http.Request) string {
 	if r.Method != http.MethodGet || r.URL.Path != "/v1/stream" && r.URL.Path != "/v1/events" {
 		return ""
@@ -119,9 +121,9 @@ func queryToken(r *http.Request) string {
 	return r.URL.Query().Get("access_token")
 }
 
-// isPublic reports whether a path needs no key. It compares whole segments. For the
-// router, an encoded slash or dot is not a separator, but a proxy may decode it. So a
-// path is public only if both forms are.
+// isPublic reports whether the cleaned path is served without authentication. It compares whole segments.
+// The router does not treat a percent-encoded slash or dot as special, but a proxy may decode it, so a
+// request is public only if both its escaped and its decoded path are public.
 func isPublic(cleaned string) bool {
 	switch cleaned {
 	case "/", "/v1/health", "/livez", "/readyz", "/openapi.yaml", "/docs", "/client.js", "/v2", "/v3":
@@ -130,9 +132,8 @@ func isPublic(cleaned string) bool {
 	return strings.HasPrefix(cleaned, docsPath) || strings.HasPrefix(cleaned, "/console/")
 }
 
-// isCleanPath reports whether an escaped path has no dot segments and no empty segments
-// except the last. The router accepts no others, so a path is always routed in the form
-// in which it was authorized.
+// isCleanPath reports whether an escaped path has no dot segments and no empty segments except the last.
+// The router rejects all other paths, so a path is always routed in the form in which it was authorized.
 func isCleanPath(escaped string) bool {
 	if !strings.Contains(escaped, "//") && !strings.Contains(escaped, "/.") {
 		return strings.HasPrefix(escaped, "/")

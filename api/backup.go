@@ -15,17 +15,20 @@ import (
 // backupHandlers serves /v1/backup and /v1/backups.
 type backupHandlers struct {
 	service *backup.Service
-	offset  func() uint64   // that the node has applied
-	halted  context.Context // ends when the node halts
-	policy  streamPolicy
+	// offset returns the newest offset that the node has applied.
+	offset func() uint64
+	// halted is canceled when the node halts because its data differs from the cluster's.
+	halted context.Context
+	policy streamPolicy
 }
 
-// full sends a file that holds all data.
+// full sends a full backup as a single file.
 func (h *backupHandlers) full(w *response, r *request) error {
 	return h.send(w, r, archive.Write, h.service.Full)
 }
 
-// incremental sends the files that a repository lacks. The body lists those that it has.
+// incremental sends the files that the client's backup repository lacks. The request body lists the files
+// that the repository already has.
 func (h *backupHandlers) incremental(w *response, r *request) error {
 	body, err := r.readJSON()
 	if err != nil {
@@ -40,8 +43,8 @@ func (h *backupHandlers) incremental(w *response, r *request) error {
 	})
 }
 
-// send sends the backup that take returns. After an error, the connection is aborted, and
-// the reader of the backup detects that it is truncated.
+// send calls take to obtain a backup and streams it to the client with write. If writing fails, the
+// connection is aborted, so that the client detects the truncation.
 func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, archive.Info, io.Reader) error,
 	take func(context.Context) (*archive.Backup, error),
 ) error {
@@ -74,7 +77,7 @@ func (h *backupHandlers) list(w *response, r *request) error {
 	return w.reply(h.offset(), saved)
 }
 
-// start starts a full backup to the destination of the continuous one.
+// start starts a full backup to the destination of the continuous backup.
 func (h *backupHandlers) start(w *response, r *request) error {
 	if err := context.Cause(h.halted); err != nil {
 		return err

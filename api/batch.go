@@ -12,12 +12,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// keysBody is a batch of gets.
+// keysBody is the request body of /v1/state/batch_get.
 type keysBody struct {
 	Keys jsontext.Value `json:"keys"`
 }
 
-// decode returns the keys. It fails for the first one that is invalid, or that sender may not read.
+// decode returns the requested keys. It fails at the first key that is invalid or that sender may not read.
 func (b *keysBody) decode(l *limits, sender bearer) ([]string, error) {
 	return wire.DecodeList(b.Keys, "keys", l.stateBatch, func(v jsontext.Value) (string, error) {
 		if v.Kind() != '"' {
@@ -28,7 +28,7 @@ func (b *keysBody) decode(l *limits, sender bearer) ([]string, error) {
 	})
 }
 
-// batchBody is a batch of puts.
+// batchBody is the request body of /v1/state/batch_put.
 type batchBody struct {
 	Atomic     wire.OptionalBool `json:"atomic"`
 	Operations jsontext.Value    `json:"operations"`
@@ -39,15 +39,16 @@ func (b *batchBody) decode(l *limits) (batch, error) {
 	return batch{atomic: bool(b.Atomic), puts: puts, refused: make([]*fault.Error, len(puts))}, err
 }
 
-// batch is a batch of puts. Unless it is atomic, they succeed or fail independently.
+// batch is a decoded batch of puts. Unless the batch is atomic, each put succeeds or fails independently.
 type batch struct {
-	atomic  bool
-	puts    []record.StatePut
-	refused []*fault.Error // by put: why it is not in the record
+	atomic bool
+	puts   []record.StatePut
+	// refused[i] is the reason why puts[i] was left out of the log record, or nil if it was included.
+	refused []*fault.Error
 }
 
-// record checks the puts, and returns the record of the valid ones. An atomic batch is
-// refused with the first error.
+// record validates the puts and returns a log record that contains the valid puts. If the batch is atomic,
+// the first invalid put fails the whole batch.
 func (b *batch) record(l *limits, r *request) (record.StateBatch, error) {
 	rec := record.StateBatch{Atomic: b.atomic, Puts: make([]record.StatePut, 0, len(b.puts))}
 	for i := range b.puts {
@@ -73,8 +74,8 @@ type batchResult struct {
 	Error *errorSummary `json:"error,omitzero"`
 }
 
-// results merges the refusals with the results of the record, and counts the keys that were
-// written.
+// results returns one result for each put, taken from b.refused or else from applied, which holds the
+// results of the log record. It also returns the number of keys written.
 func (b *batch) results(applied []record.Result) (results []batchResult, written int) {
 	results = make([]batchResult, len(b.puts))
 	for i, refused := range b.refused {

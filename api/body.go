@@ -20,26 +20,26 @@ import (
 )
 
 const (
-	// lingerBytes and lingerTime limit how much of a body that is too large is still
-	// read: a client whose connection closes while it is writing never sees the
-	// response.
+	// lingerBytes and lingerTime limit how much of a rejected request body is read and discarded, and for
+	// how long. The body must be drained, because a client whose connection closes while it is writing
+	// never sees the response.
 	lingerBytes = 16 << 20
 	lingerTime  = 2 * time.Second
-	// largeBody is the size above which bodies share a memory quota. If it is used up,
-	// requests wait.
+	// largeBody is the size above which request bodies count against a shared memory quota. While the quota
+	// is used up, such requests wait.
 	largeBody = 1 << 20
 )
 
-// bodyLimits limits the bodies of all requests.
+// bodyLimits holds the size, time and memory limits for request bodies.
 type bodyLimits struct {
 	maxBytes int
 	timeout  time.Duration
-	quota    *semaphore.Weighted // bytes of large bodies
+	quota    *semaphore.Weighted // the memory quota for large bodies, in bytes
 }
 
 func newBodyLimits(cfg *Config) *bodyLimits {
 	quota := cfg.BodyMemory
-	if quota <= 0 { // a small share of the memory limit, because bodies are copied
+	if quota <= 0 { // Use only a small share of the memory limit, because bodies get copied.
 		quota = max(min(debug.SetMemoryLimit(-1)/16, 256<<20), int64(cfg.MaxBodyBytes))
 	}
 	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout, quota: semaphore.NewWeighted(quota)}
@@ -47,14 +47,16 @@ func newBodyLimits(cfg *Config) *bodyLimits {
 
 // bodyReader reads the body of a request within the limits.
 type bodyReader struct {
-	limits   *bodyLimits
-	w        *response // controls the connection
-	buf      []byte
-	reserved int64 // bytes of the quota
+	limits *bodyLimits
+	// w is used to set the read deadline and to close the connection.
+	w   *response
+	buf []byte
+	// reserved is the number of bytes that this request holds of limits.quota.
+	reserved int64
 }
 
-// expect sets the deadline for the body. It is called for all routes, because net/http
-// reads the rest of any body before it reuses the connection.
+// expect sets the read deadline for the body, and rejects a Content-Length above the limit. It is called
+// for all routes, because net/http reads the rest of any body before it reuses the connection.
 func (b *bodyReader) expect(r *http.Request) error {
 	if r.ContentLength == 0 {
 		return nil
@@ -82,7 +84,7 @@ func (b *bodyReader) refuseTooLarge(r *http.Request) error {
 		"body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
 }
 
-// readJSON is read for a body whose content type must be JSON. It does not parse it.
+// readJSON is like read, but requires a JSON content type. It does not parse the body.
 func (b *bodyReader) readJSON(r *http.Request) ([]byte, error) {
 	if types := r.Header["Content-Type"]; len(types) != 1 || !isJSONType(types[0]) {
 		return nil, fault.New(fault.UnsupportedMediaType, "content type must be application/json")
@@ -101,13 +103,13 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	defer func() { b.w.meter.received(len(b.buf) - int(max(r.ContentLength, 0))) }()
 	size := int(r.ContentLength)
 	if src != r.Body {
-		size = -1 // the length is that of the compressed body
+		size = -1 // Content-Length is the compressed size, so the real size is unknown.
 	}
 	if size >= 0 && cap(b.buf) <= size {
 		if err := b.reserve(r.Context(), size); err != nil {
 			return nil, err
 		}
-		b.buf = make([]byte, 0, size+1) // one more byte, to detect the end without growing
+		b.buf = make([]byte, 0, size+1) // The extra byte lets Read report EOF without growing the buffer.
 	}
 	for {
 		if size < 0 && len(b.buf) > largeBody {
@@ -129,8 +131,8 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	}
 }
 
-// end translates the error that ended the body. After io.EOF it clears the deadline,
-// because net/http then reads the connection to detect that the client has gone.
+// end converts the error that ended the reading of the body to an API error, or to nil for io.EOF. After
+// io.EOF it clears the read deadline, because net/http keeps reading the connection to detect a disconnect.
 func (b *bodyReader) end(err error) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f
@@ -155,11 +157,11 @@ func (b *bodyReader) reserve(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if err := b.w.meter.enter(access.LargeBodies, wait); err != nil {
-		b.w.closeConn() // because the body was not read
+		b.w.closeConn() // The unread body makes the connection unusable.
 		return err
 	}
 	if err := b.limits.quota.Acquire(ctx, int64(n)); err != nil {
-		b.w.closeConn() // because the body was not read
+		b.w.closeConn() // The unread body makes the connection unusable.
 		return fault.New(fault.Overloaded,
 			"no memory became available for this request within %s: other large requests are using it", wait)
 	}
@@ -168,7 +170,7 @@ func (b *bodyReader) reserve(ctx context.Context, n int) error {
 	return nil
 }
 
-// release returns what was reserved.
+// release returns the reserved bytes to the memory quota.
 func (b *bodyReader) release() {
 	if b.reserved > 0 {
 		b.limits.quota.Release(b.reserved)

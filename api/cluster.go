@@ -52,7 +52,7 @@ func (h *clusterHandlers) addMember(w *response, r *request) error {
 	if err := cmp.Or(h.limits.id.CheckLength("address", len(address)), h.limits.checkID(id)); err != nil {
 		return err
 	}
-	if !record.CollectionName(id) { // node names follow the same rules
+	if !record.CollectionName(id) { // Node ids follow the same rules as collection names.
 		return fault.New(fault.InvalidArgument,
 			"id %q is not a valid name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", id)
 	}
@@ -86,7 +86,8 @@ type leaderBody struct {
 	ID wire.OptionalText `json:"id"`
 }
 
-// transferLeadership accepts an empty body.
+// transferLeadership hands the leadership to another node. The request body, which names that node, is
+// optional.
 func (h *clusterHandlers) transferLeadership(w *response, r *request) error {
 	var body leaderBody
 	if r.ContentLength != 0 {

@@ -22,13 +22,16 @@ const (
 
 // entityTags is the value of If-Match or If-None-Match.
 type entityTags struct {
-	present   bool
-	any       bool     // it is *
-	revisions []uint64 // ascending; other tags never match
+	present bool
+	// any is true if the header contains *.
+	any bool
+	// revisions holds the numeric tags in ascending order. Other tags are dropped, because they never
+	// match.
+	revisions []uint64
 }
 
-// parseTags parses the lines of a header. A weak tag counts as a strong one, because proxies
-// weaken the tags of responses that they compress. The quotes may be missing.
+// parseTags parses the values of an If-Match or If-None-Match header. Weak tags are treated as strong,
+// because proxies weaken the tags of responses that they compress. The quotes around a tag are optional.
 func parseTags(lines []string) entityTags {
 	tags := entityTags{present: lines != nil}
 	for _, line := range lines {
@@ -79,8 +82,9 @@ func replyRevision(w *response, r *request, offset, revision uint64, body any) e
 	return w.sendJSON(http.StatusOK, body)
 }
 
-// mergePrecondition merges if_revision of the query and the conditional headers of a write to
-// key into ifRevision. mustExist reports If-Match: *.
+// mergePrecondition sets *ifRevision from the if_revision query parameter and the conditional headers of r,
+// which writes key. It fails if they contradict each other. mustExist is true if the only condition is
+// "If-Match: *".
 func mergePrecondition(
 	r *request, store *node.State, key string, ifRevision *record.Optional,
 ) (mustExist bool, err error) {
@@ -114,9 +118,10 @@ func mergePrecondition(
 	return false, nil
 }
 
-// chooseRevision returns the one of the revisions in If-Match on which a write must depend:
-// the highest that the key has reached. A retry of the write chooses the same, unless the
-// list has the revision that it created.
+// chooseRevision picks the single revision on which a write is made conditional when If-Match lists
+// several. It picks the highest listed revision that does not exceed the key's current revision. A retry of
+// the write picks the same revision, unless the list also contains the revision that the first attempt
+// created.
 func chooseRevision(r *request, store *node.State, key string, revisions []uint64) (uint64, error) {
 	switch len(revisions) {
 	case 0:

@@ -16,12 +16,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// consoleFiles are the files of the page at /.
+// consoleFiles holds the files of the web console, which is served at /.
 //
 //go:embed console/*.html console/*.css console/*.svg console/*.js console/views/*.js
 var consoleFiles embed.FS
 
-// clientModule is the client for JavaScript, which pages import from the node that they use.
+// clientModule is the JavaScript client. Web pages import it directly from the node that they use.
 //
 //go:embed client/js/kissvdb.js
 var clientModule []byte
@@ -35,28 +35,32 @@ var (
 		".js":   javaScriptType,
 	}
 	clientModuleTag = etag(clientModule)
-	// consolePolicy allows no other host, and makes browsers refuse to turn text into HTML
-	// or scripts. The page itself may also connect to the members.
+	// consolePolicy is the console's Content-Security-Policy. It allows no other host, and makes browsers
+	// refuse to turn strings into HTML or scripts. The index page extends it to allow connections to the
+	// other cluster members.
 	consolePolicy = []string{"default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; " +
 		"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"}
 )
 
-// console serves the console and the client for JavaScript.
+// console serves the web console and the JavaScript client.
 type console struct {
-	keyed bool                                      // the page must ask for a key before it sends a request
-	urls  func(context.Context) map[string][]string // of the members, by id
+	// requiresKey is true if the page must ask the user for a key before it sends a request.
+	requiresKey bool
+	// urls returns the URLs of the cluster members by node id.
+	urls func(context.Context) map[string][]string
 }
 
-// policyOrigin matches the origin of a URL, if a Content-Security-Policy can name it.
+// policyOrigin captures the origin of a URL. It matches only origins that can be listed in a
+// Content-Security-Policy.
 var policyOrigin = regexp.MustCompile(`^(https?://[A-Za-z0-9.-]+(?::\d+)?)(?:/|$)`)
 
-// pageMember is a member to which the page may fail over.
+// pageMember is a cluster member to which the console may fail over.
 type pageMember struct {
 	ID   string   `json:"id"`
 	URLs []string `json:"urls"`
 }
 
-// members returns the members to which the page may fail over, and their origins.
+// members returns the cluster members to which the console may fail over, and the origins of their URLs.
 func (c *console) members(ctx context.Context) (members []pageMember, origins []string) {
 	urls := c.urls(ctx)
 	for _, id := range slices.Sorted(maps.Keys(urls)) {
@@ -87,7 +91,7 @@ func (c *console) index(w *response, r *request) error {
 	}
 	members, origins := c.members(r.Context())
 	tag := "<html "
-	if c.keyed {
+	if c.requiresKey {
 		tag += "data-keyed "
 	}
 	tag += `data-cluster="` + html.EscapeString(w.Header().Get("Kiss-Cluster")) + `" `

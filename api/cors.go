@@ -25,7 +25,8 @@ var (
 // individually because the wildcard does not include Authorization and not all browsers
 // support it.
 type cors struct {
-	origins []string // nil = any
+	// origins lists the allowed origins. Nil allows any origin.
+	origins []string
 }
 
 func newCORS(origins []string) cors {
@@ -51,7 +52,7 @@ func normalizeOrigin(origin string) string {
 	return origin
 }
 
-// apply sets the headers of the response to r.
+// apply adds the CORS headers for the response to r to header.
 func (c *cors) apply(header http.Header, r *http.Request) {
 	origin := r.Header["Origin"]
 	switch {

@@ -15,14 +15,14 @@ import (
 
 const mergePatchType = "application/merge-patch+json"
 
-// docHandlers serves /v1/doc, and decodes the operations on documents.
+// docHandlers serves /v1/doc, and decodes the document operations of /v1/tx.
 type docHandlers struct {
 	store  *node.Docs
 	writer *keyWriter
 	limits *limits
 }
 
-// docResult is a document in the response of its own routes.
+// docResult is the response to reading or writing a single document.
 type docResult struct {
 	ID        string   `json:"id"`
 	Revision  uint64   `json:"revision"`
@@ -30,7 +30,8 @@ type docResult struct {
 	ExpiresAt uint64   `json:"expires_at_ms,omitzero"`
 }
 
-// writtenDoc returns the result of a write, without the document if the bearer may not read it.
+// writtenDoc returns the response to a document write. It omits doc if the sender may not read the
+// document.
 func (b bearer) writtenDoc(collection, id string, doc []byte, res *record.Result) *docResult {
 	if !b.mayReadDoc(collection, id, doc) {
 		doc = nil
@@ -68,7 +69,7 @@ func (h *docHandlers) delete(w *response, r *request) error {
 }
 
 func (h *docHandlers) patch(w *response, r *request) error {
-	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON refuses an invalid one
+	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON rejects an invalid type.
 	if media == "application/json-patch+json" {
 		w.Header()["Accept-Patch"] = []string{mergePatchType}
 		return fault.New(fault.UnsupportedMediaType,
@@ -86,7 +87,8 @@ func (h *docHandlers) patch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := mergePrecondition(r, h.writer.store, key, &patch.IfRevision); err != nil { // a patch never creates
+	// The mustExist result is not needed, because a patch never creates a document.
+	if _, err := mergePrecondition(r, h.writer.store, key, &patch.IfRevision); err != nil {
 		return err
 	}
 	res, err := h.store.Patch(r.deadline(), patch, &r.write)
@@ -184,7 +186,7 @@ type docPatchBody struct {
 	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
-// patchMember is one of the two names of a patch.
+// patchMember decodes the JSON field "patch" or its synonym "doc" into a shared value.
 type patchMember struct{ patch *jsontext.Value }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -231,7 +233,7 @@ func (h *docHandlers) txDeleteMatching(in txInput) (operation, error) {
 	return decodeTxMatching(in, record.Documents, h.limits, h.writer.deletes)
 }
 
-// docRef names the document of an operation.
+// docRef identifies the document that a transaction operation applies to.
 type docRef struct {
 	Collection wire.Text `json:"collection"`
 	ID         wire.Text `json:"id"`
@@ -239,28 +241,29 @@ type docRef struct {
 
 func (d *docRef) key() []byte { return []byte(record.DocumentKey(string(d.Collection), string(d.ID))) }
 
-// check checks the names. missing is the error for the operation's other required members,
-// which ranks between a missing and an invalid name.
+// check validates the collection name and the id. missing is the caller's error, if any, about another
+// required field. A missing collection or id takes precedence over that error, but an invalid collection or
+// id does not.
 func (d *docRef) check(l *limits, missing error) error {
 	return cmp.Or(wire.Require("collection", d.Collection), wire.Require("id", d.ID), missing,
 		l.checkCollection(string(d.Collection)), l.checkID(string(d.ID)))
 }
 
-// newPatch returns the record of a merge patch. It contains this node's size limit, so that
-// all nodes decide alike.
+// newPatch returns the log record for the merge patch v. The record carries this node's size limit, so that
+// all nodes enforce the same limit when they apply it.
 func newPatch(key []byte, v jsontext.Value, l *limits) (record.DocPatch, error) {
 	patch, err := wire.DecodeStored(v, "doc", l.json)
 	return record.DocPatch{Key: key, Patch: patch, MaxBytes: uint64(l.json.Max)}, err
 }
 
-// errJSONPatch refuses a JSON Patch that does not declare its format: as a merge patch, it
-// would replace the document.
+// errJSONPatch is returned for a body that looks like a JSON Patch (RFC 6902). Applied as a merge patch,
+// such an array would replace the whole document.
 var errJSONPatch = fault.New(fault.InvalidArgument,
 	"this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: "+
 		`an object with the fields to set, such as {"age":32}`)
 
-// isJSONPatch reports whether v is an array that is empty, like the difference of equal
-// documents, or has an object with op and path.
+// isJSONPatch reports whether v looks like a JSON Patch: an array that contains an object with "op" and
+// "path", or an empty array, which is the diff of two equal documents.
 func isJSONPatch(v jsontext.Value) bool {
 	if v.Kind() != '[' {
 		return false

@@ -13,10 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// maxSearchOffset is the most hits that a search skips.
+// maxSearchOffset is the maximum number of hits that a search may skip.
 const maxSearchOffset = 10_000
 
-// textMembers are the members that describe a text to search for, among documents or vectors.
+// textMembers holds the JSON fields that describe a full-text query. Document and vector searches share
+// them.
 type textMembers struct {
 	Text     wire.OptionalText `json:"text"`
 	Language wire.OptionalText `json:"language"`
@@ -32,7 +33,8 @@ func (m *textMembers) parse() (*textsearch.Query, error) {
 	})
 }
 
-// syntaxMember says whether a text is plain, or has operators.
+// syntaxMember decodes the "syntax" field, which says whether the search text is plain or may contain
+// operators.
 type syntaxMember struct{ plain bool }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -44,7 +46,8 @@ func (m *syntaxMember) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// matchMember says whether any word of a text must match, or all.
+// matchMember decodes the "match" field, which says whether any word or all words of the search text must
+// match.
 type matchMember struct{ all bool }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -60,7 +63,7 @@ func (m *matchMember) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// searchSortMember is the order of hits; nil = by score.
+// searchSortMember decodes the "sort" field of a search. A nil sort orders the hits by score.
 type searchSortMember struct{ sort *filter.Sort }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -75,7 +78,8 @@ func (m *searchSortMember) UnmarshalJSON(v []byte) error {
 	return err
 }
 
-// weightsMember is paths with their weights; nil = missing or null.
+// weightsMember decodes the "in" field, which maps field paths to weights. It is nil if the field is
+// missing or null.
 type weightsMember map[string]float64
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -95,12 +99,14 @@ func (m *weightsMember) UnmarshalJSON(v []byte) error {
 		if len(*m) == wire.MaxPaths {
 			return wire.ErrTooManyPaths
 		}
-		(*m)[string(path)], _ = strconv.ParseFloat(string(weight), 64) // out of range is infinite, and refused later
+		// A number that is out of range becomes infinity, which is rejected later.
+		(*m)[string(path)], _ = strconv.ParseFloat(string(weight), 64)
 	}
 	return nil
 }
 
-// facetsMember is paths; nil = missing or null.
+// facetsMember decodes the "facets" field, a list of field paths. It is nil if the field is missing or
+// null.
 type facetsMember []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -138,14 +144,16 @@ func (h *docHandlers) search(w *response, r *request) error {
 	return w.replyChunked(offset, newDocHits(results, fields, q.Facets != nil))
 }
 
-// decodeDocSearch decodes a search. ignored has the unknown names of its request.
+// decodeDocSearch decodes v, the body of a document search. ignored lists the unknown parameters and fields
+// of the request.
 func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
 	var where compactFilter
 	body := docSearchBody{filterMembers: where.members()}
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, nil, err
 	}
-	if body.Text == nil && len(ignored) > 0 { // probably q or query, and all documents would match
+	// The unknown name is probably "q" or "query". Ignoring it would match all documents.
+	if body.Text == nil && len(ignored) > 0 {
 		return nil, nil, fault.New(fault.InvalidArgument,
 			`%q is unknown; the words to search for belong in the member "text"`, ignored[0])
 	}

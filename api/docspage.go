@@ -20,16 +20,18 @@ var openapi []byte
 
 const docsPath = "/docs/"
 
-// docsPolicy allows no other host. The page has scripts and styles in its HTML.
+// docsPolicy is the Content-Security-Policy of the documentation page. It allows no other host, but must
+// allow the page's inline scripts and styles.
 var docsPolicy = []string{"default-src 'self' 'unsafe-inline'; img-src 'self' data:; object-src 'none'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"}
 
-// docsPage serves the description of the API and the page that shows it, from the binary.
+// docsPage serves the OpenAPI description and the Swagger UI page that displays it. Both are embedded in
+// the binary.
 type docsPage struct {
-	root      http.Handler    // the page at /docs, and its files
-	withSlash http.Handler    // the page at /docs/
-	assets    map[string]bool // file names of the page
-	etag      []string        // of the page and the description
+	root      http.Handler    // the handler for /docs and for the page's assets
+	withSlash http.Handler    // the handler for /docs/
+	assets    map[string]bool // the file names of the page's assets
+	etag      []string        // the ETag of both the page and openapi.yaml
 }
 
 func newDocsPage() *docsPage {
@@ -41,7 +43,7 @@ func newDocsPage() *docsPage {
 	}
 	entries, err := fs.ReadDir(static.FS, ".")
 	if err != nil {
-		return d // cannot happen: the files are in the binary
+		return d // This cannot happen, because the files are embedded.
 	}
 	for _, e := range entries {
 		d.assets[strings.TrimSuffix(e.Name(), ".gz")] = true
@@ -49,9 +51,9 @@ func newDocsPage() *docsPage {
 	return d
 }
 
-// newSwaggerUI returns the page. Its files and the description have relative URLs, so that a
-// proxy can serve it under another path. The page looks for the description below /docs/,
-// whether or not its own URL ends with a slash.
+// newSwaggerUI returns a handler for the Swagger UI page, which loads its assets from the path in files.
+// All URLs are relative, so that a proxy can serve the page under another path. The page resolves the URL
+// of openapi.yaml relative to /docs/, whether or not its own URL ends with a slash.
 func newSwaggerUI(files string) http.Handler {
 	return v5emb.NewHandlerWithConfig(swgui.Config{
 		Title:            "KissVDB",
@@ -71,7 +73,7 @@ func (d *docsPage) send(w *response, r *request, page http.Handler) error {
 	return nil
 }
 
-// etag returns the header value that identifies the version of a file.
+// etag returns an ETag header value that is derived from the content of file.
 func etag(file []byte) []string {
 	return []string{fmt.Sprintf("%q", fmt.Sprintf("%x", sha256.Sum256(file))[:16])}
 }
@@ -98,7 +100,7 @@ func (d *docsPage) asset(w *response, r *request) error {
 	if !d.assets[name] {
 		return fault.New(fault.NotFound, "no such page")
 	}
-	w.Header()["Cache-Control"] = noCache // the file server sets an ETag
+	w.Header()["Cache-Control"] = noCache // The file server adds an ETag for revalidation.
 	d.root.ServeHTTP(w, r.Request)
 	return nil
 }

@@ -76,7 +76,8 @@ type docUpdateBody struct {
 	Expect wire.OptionalUint `json:"expect_documents"`
 }
 
-// parse checks the update. Its record contains this node's size limit, so that all nodes decide alike.
+// parse validates the update and returns it as a query. Its log record carries this node's size limit, so
+// that all nodes enforce the same limit when they apply it.
 func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bearer, l *limits) (*plan.Query, error) {
 	u := record.DocUpdate{
 		Collection: collection, Filter: where, Sort: b.Sort, Set: b.Set, Unset: b.Unset, Add: b.Add,
@@ -90,7 +91,9 @@ func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bea
 		return nil, err
 	}
 	if id, ok := q.Filter.ID(); ok && u.Upsert {
-		return q, l.checkID(id) // not narrowed: apply checks the rules
+		// An upsert by id keeps its filter as it is. The token's rules are checked when the record is
+		// applied.
+		return q, l.checkID(id)
 	}
 	return sender.narrow(q, record.Update)
 }
@@ -132,7 +135,7 @@ func (h *docHandlers) txUpdate(in txInput) (operation, error) {
 	return operation{record: update, resource: access.Documents(string(collection)), result: result}, err
 }
 
-// updateResult is the answer to an update by filter.
+// updateResult is the response to an update by filter.
 type updateResult struct {
 	Documents []updatedDoc `json:"documents"`
 }
@@ -144,8 +147,8 @@ type updatedDoc struct {
 	ExpiresAt uint64   `json:"expires_at_ms,omitzero"`
 }
 
-// updated counts the documents that an update has written, and returns them, without the content of
-// those that the bearer may not read.
+// updated builds the response to an update by filter and adds the written documents to the metrics. It
+// omits the content of documents that b may not read.
 func (h *docHandlers) updated(b bearer, collection string, res *record.Result) *updateResult {
 	h.writer.puts.Add(float64(len(res.Documents)))
 	documents := make([]updatedDoc, len(res.Documents))

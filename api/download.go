@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// streamPolicy governs the responses that may outlast the request timeout: each write has
-// a timeout instead, and all of them end when the server drains.
+// streamPolicy governs streamed responses, which may outlast the request timeout. Each write has its own
+// timeout instead, and all such responses end when the server drains.
 type streamPolicy struct {
 	draining     context.Context
 	writeTimeout time.Duration

@@ -7,7 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// statuses maps each code to its HTTP status. Only a conditional request changes one.
+// statuses maps each fault code to its HTTP status. The only exception is RevisionMismatch, which becomes
+// 412 if the condition came from If-Match or If-None-Match.
 var statuses = [...]int{
 	fault.Internal:             http.StatusInternalServerError,
 	fault.InvalidArgument:      http.StatusBadRequest,
@@ -40,7 +41,7 @@ var statuses = [...]int{
 	fault.InsufficientStorage:  http.StatusInsufficientStorage,
 }
 
-// statusOf returns the status of a code; 500 if it has none.
+// statusOf returns the HTTP status for code, or 500 if code is unknown.
 func statusOf(code fault.Code) int {
 	if int(code) < len(statuses) && statuses[code] != 0 {
 		return statuses[code]
@@ -48,7 +49,8 @@ func statusOf(code fault.Code) int {
 	return http.StatusInternalServerError
 }
 
-// errorSummary holds the members that every error has. The items of a batch have no others.
+// errorSummary holds the JSON fields that every error has. The error of a single batch item has only these
+// fields.
 type errorSummary struct {
 	Code    string `json:"error"`
 	Message string `json:"message"`
@@ -65,13 +67,14 @@ func summarize(f *fault.Error) *errorSummary {
 // errorBody is the body of an error response.
 type errorBody struct {
 	*errorSummary
-	SQLiteCode string  `json:"sqlite_code,omitzero"`
-	HranaCode  string  `json:"code,omitzero"` // where the clients of libSQL look for it
-	RequestID  string  `json:"request_id,omitzero"`
-	Retryable  bool    `json:"retryable,omitzero"`
-	Leader     string  `json:"leader,omitzero"`
-	Offset     *uint64 `json:"offset,omitzero"`
-	Operation  *int    `json:"operation,omitzero"`
+	SQLiteCode string `json:"sqlite_code,omitzero"`
+	// HranaCode repeats the error code in the field that libSQL clients read.
+	HranaCode string  `json:"code,omitzero"`
+	RequestID string  `json:"request_id,omitzero"`
+	Retryable bool    `json:"retryable,omitzero"`
+	Leader    string  `json:"leader,omitzero"`
+	Offset    *uint64 `json:"offset,omitzero"`
+	Operation *int    `json:"operation,omitzero"`
 }
 
 func newErrorBody(f *fault.Error, requestID string) *errorBody {

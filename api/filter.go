@@ -15,16 +15,17 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// compactFilter is a filter in compact JSON; nil = missing or null.
+// compactFilter is a filter in compact JSON. It is nil if the filter is missing or null.
 type compactFilter []byte
 
-// filterMembers are the two names of a filter. Both may be used, with the same value.
+// filterMembers holds the JSON field "filter" and its synonym "filters". A request may set both only to the
+// same value.
 type filterMembers struct {
 	Filter  *compactFilter `json:"filter"`
 	Filters *compactFilter `json:"filters"`
 }
 
-// members returns the members that decode into f.
+// members returns a filterMembers whose two fields both decode into f.
 func (f *compactFilter) members() filterMembers { return filterMembers{f, f} }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -64,7 +65,8 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 var errNow = fault.New(fault.InvalidArgument,
 	"$now works only in an update: compare with a number of milliseconds here")
 
-// parseMatching parses an update or a delete, whose filter is where.
+// parseMatching parses and validates op, an update or a delete by filter. The where argument must be the
+// filter of op.
 func parseMatching(op record.Record, where compactFilter, l *limits) (*plan.Query, error) {
 	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
 		return nil, err
@@ -111,8 +113,8 @@ func readMatching(r *request, model record.Model, l *limits) (*plan.Query, error
 	return parseDelete(model, &record.DocDelete{Collection: []byte(r.collection), Filter: where}, r.bearer, l)
 }
 
-// decodeTxMatching is readMatching for an operation of a transaction. It refuses unknown
-// members, because a misspelled one could select more than was meant.
+// decodeTxMatching decodes a transaction operation that deletes by filter. It rejects unknown fields,
+// because ignoring a misspelled field could delete more than was meant.
 func decodeTxMatching(in txInput, model record.Model, l *limits, deletes prometheus.Counter) (operation, error) {
 	collection, err := in.collection(l)
 	if err != nil {
@@ -146,7 +148,8 @@ type deleteManyResult struct {
 	More    bool   `json:"more,omitzero"`
 }
 
-// countDeleted adds the deleted documents or points to a counter, and returns the result.
+// countDeleted adds the number of deleted documents or points to the deletes counter, and returns the
+// response body.
 func countDeleted(res *record.Result, deletes prometheus.Counter) *deleteManyResult {
 	deletes.Add(float64(res.Count))
 	return &deleteManyResult{res.Count, res.More}

@@ -27,7 +27,8 @@ type findBody struct {
 
 type sortMember struct {
 	byFields *filter.Sort
-	byScore  bool // this order depends on the filter
+	// byScore requests sorting by score. That sort order can only be built once the filter has been parsed.
+	byScore bool
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -57,10 +58,10 @@ func (m *fieldsMember) UnmarshalJSON(v []byte) error {
 	return err
 }
 
-// find is a checked request for documents.
+// find is a validated request to find documents.
 type find struct {
 	query  doc.Query
-	fields *filter.Fields // nil = whole documents
+	fields *filter.Fields // Nil selects whole documents.
 	count  bool
 }
 
@@ -74,7 +75,7 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 	if err != nil {
 		return nil, err
 	}
-	if body.Sort == (sortMember{}) { // after is an id
+	if body.Sort == (sortMember{}) { // Without a sort order, "after" is a document id.
 		if err := l.key.CheckLength("after", len(body.After)); err != nil {
 			return nil, err
 		}
@@ -87,7 +88,8 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 	return &find{query: q, fields: body.Fields.fields, count: bool(body.Count)}, err
 }
 
-// pageSize returns how many documents or points a request with a limit gets.
+// pageSize returns the number of documents or points in a page: limit, or the default if limit is not set,
+// capped at MAX_DOC_FIND.
 func pageSize(limit wire.OptionalUint, l *limits) (int, error) {
 	if !limit.Set {
 		limit.Value = defaultFindLimit
@@ -116,7 +118,7 @@ func newFoundDoc(item *state.Item, fields *filter.Fields) foundDoc {
 	return foundDoc{id, projection{item.Value(), fields}, item.Revision, item.ExpiresAt}
 }
 
-// page returns the result of f.
+// page builds the response to f from the documents that were found.
 func (f *find) page(found *node.Found) *docPage {
 	page := &docPage{Documents: make([]foundDoc, len(found.Items))}
 	for i, item := range found.Items {
@@ -131,11 +133,11 @@ func (f *find) page(found *node.Found) *docPage {
 	return page
 }
 
-// projection is some fields of a document. They are selected while it is encoded, so that a
-// page is not in memory twice.
+// projection encodes the selected fields of a document. It selects them during encoding, so that a page of
+// results is not held in memory twice.
 type projection struct {
 	doc    string
-	fields *filter.Fields // nil = all
+	fields *filter.Fields // Nil selects all fields.
 }
 
 // MarshalJSONTo implements json.MarshalerTo.

@@ -12,22 +12,27 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// grant is what a token needs for a route. Every route declares the resource that it reads
+// grant is the permission that a token needs for a route. Every route declares the resource that it reads
 // or writes, and the router checks it before the handler runs:
 //
 //	get("/v1/doc/{collection}/{id}", h.docs.get, reads("doc/{collection}"))
 //
-// A route over many resources declares readsPerItem or writesPerItem instead, and its handler checks
-// each of them with the methods of bearer. A route that declares nothing refuses every token.
+// A route that accesses many resources declares readsPerItem or writesPerItem instead, and its handler checks
+// each resource with the methods of bearer. A route that declares nothing refuses every token.
 //
-// Rules limit reads through request.level, which a handler must pass on, and allow writes only on
-// the routes that declare writesItems.
+// A token's per-item rules restrict reads through request.level, which a handler must pass to the store.
+// The rules can authorize a write only if the route declares writesItems or its handler calls checkItemWrite.
 type grant struct {
-	kind    string // of the resource; empty = none is declared
-	param   string // of the path, with the name of the resource; empty = it has no name
-	write   bool
-	ruled   bool // rules may allow the write
-	perItem bool
+	// kind is the kind of the resource, such as "sql" or "doc/". It is empty if the route declares no
+	// resource.
+	kind string
+	// param is the path parameter that holds the name of the resource. It is empty if the resource has no
+	// name.
+	param string
+	write bool
+	// acceptsRules is true if a token's per-item rules can authorize the write.
+	acceptsRules bool
+	perItem      bool
 }
 
 func newGrant(resource string, write bool) grant {
@@ -37,11 +42,13 @@ func newGrant(resource string, write bool) grant {
 
 // bearer is the authenticated sender of a request.
 type bearer struct {
-	token     *access.Token // nil = unrestricted
-	principal []byte        // identifies the bearer in stored data; nil = no key is required
+	// token is nil if access is unrestricted, as with the API key.
+	token *access.Token
+	// principal identifies the sender in stored data. It is nil if the request needs no authentication.
+	principal []byte
 }
 
-// checkGrant returns an error if the bearer may not use a route.
+// checkGrant returns an error if the sender of r lacks the permission g.
 func (r *request) checkGrant(g grant) error {
 	b := r.bearer
 	switch {
@@ -58,7 +65,7 @@ func (r *request) checkGrant(g grant) error {
 		}
 	}
 	switch resource := access.Named(g.kind, name); {
-	case g.ruled:
+	case g.acceptsRules:
 		return r.checkItemWrite(resource)
 	case g.write:
 		return b.checkWrite(resource)
@@ -67,8 +74,9 @@ func (r *request) checkGrant(g grant) error {
 	}
 }
 
-// checkItemWrite is checkWrite for a write to some items of a resource. If the bearer has rules for
-// it, they become part of the request's record, and apply decides.
+// checkItemWrite authorizes a write to individual items of resource. If the token has only per-item rules
+// for the resource, the rules are added to the request's log record and checked when that record is
+// applied.
 func (r *request) checkItemWrite(resource access.Resource) error {
 	err := r.bearer.checkWrite(resource)
 	if err == nil {
@@ -81,7 +89,8 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 	return err
 }
 
-// narrow limits the filter of a delete or an update to the items that the bearer's rules allow.
+// narrow restricts the filter of q, a delete or an update, to the items on which the token's rules allow
+// verb.
 func (b bearer) narrow(q *plan.Query, verb record.Verbs) (*plan.Query, error) {
 	narrowed, ok := b.token.Narrow(resourceOf(q), verb, q.Where)
 	if !ok {
@@ -94,7 +103,8 @@ func (b bearer) narrow(q *plan.Query, verb record.Verbs) (*plan.Query, error) {
 	return q.WithFilter(narrowed)
 }
 
-// mayReadDoc reports whether the answer to a write may contain the document that it has written.
+// mayReadDoc reports whether the sender may read doc, and so whether the response to writing doc may
+// include it.
 func (b bearer) mayReadDoc(collection, id string, doc []byte) bool {
 	where := b.token.Scope().Of(record.Documents, collection)
 	return where == nil || where.Match(id, string(doc))
@@ -120,8 +130,8 @@ func (b bearer) checkWrite(resource access.Resource) error {
 	return errForbidden("write", resource)
 }
 
-// checkSelection returns an error if a stream selects a collection or tables that the bearer
-// may not read, because they would look unchanged.
+// checkSelection returns an error if an event stream asks for a collection or for SQL tables that the
+// sender may not read. Without the error, the stream would stay silent as if the data never changed.
 func (b bearer) checkSelection(collection string, tables bool) error {
 	if collection != "" && !b.mayRead(access.Documents(collection)) && !b.mayRead(access.Vectors(collection)) {
 		return fault.New(fault.Forbidden,

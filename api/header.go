@@ -24,25 +24,30 @@ var (
 	javaScriptType  = []string{"text/javascript; charset=utf-8"}
 	eventStreamType = []string{"text/event-stream; charset=utf-8"}
 
-	noCache     = []string{"no-cache"}
-	noStore     = []string{"no-store"} // otherwise a proxy could answer a linearizable read from its cache
+	noCache = []string{"no-cache"}
+	// noStore keeps proxies from answering a linearizable read from their cache.
+	noStore     = []string{"no-store"}
 	noBuffering = []string{"no"}
 )
 
 // commonHeaders produces the headers that every response has.
 type commonHeaders struct {
-	cors      cors
-	node      []string                 // value of Kiss-Node
-	clusterID func() string            // empty until the node serves a cluster; then constant
-	cluster   atomic.Pointer[[]string] // caches clusterID as the value of Kiss-Cluster
+	cors cors
+	// node is the value of the Kiss-Node header.
+	node []string
+	// clusterID returns "" until the node serves a cluster, and the same id from then on.
+	clusterID func() string
+	// cluster caches the result of clusterID as the value of the Kiss-Cluster header.
+	cluster atomic.Pointer[[]string]
 
-	idPrefix string // of request ids; random for each process
+	// idPrefix is a random prefix for the request ids that this process generates.
+	idPrefix string
 	requests atomic.Uint64
 }
 
 func newCommonHeaders(nodeID string, clusterID func() string, origins []string) *commonHeaders {
 	var random [6]byte
-	rand.Read(random[:]) // never fails
+	rand.Read(random[:]) // crypto/rand.Read never fails.
 	idPrefix := hex.EncodeToString(random[:]) + "-"
 	return &commonHeaders{cors: newCORS(origins), node: []string{nodeID}, clusterID: clusterID, idPrefix: idPrefix}
 }

@@ -11,8 +11,9 @@ import (
 
 // healthHandlers serves the probes of load balancers and supervisors.
 type healthHandlers struct {
-	health  *node.Health
-	leaving *atomic.Bool // see Server.Leave
+	health *node.Health
+	// leaving is set by Server.Leave and makes the readiness probe fail.
+	leaving *atomic.Bool
 }
 
 // ping only shows that the process responds.
@@ -35,7 +36,7 @@ func (h *healthHandlers) ready(w *response, r *request) error {
 	return nil
 }
 
-// sendChecks sends one line for each check. The status is 503 if one has failed.
+// sendChecks sends one line for each check. The status is 503 if any check has failed.
 func sendChecks(w *response, checks []node.Check) {
 	status := http.StatusOK
 	var body []byte

@@ -37,8 +37,8 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 		return fault.New(fault.InvalidArgument,
 			"this route cannot honor Idempotency-Key, %s or %s", ifMatch, ifNoneMatch)
 	}
-	// The client for Go sends no content type. Browsers must, so that pages of other origins need
-	// a preflight.
+	// libSQL's Go client sends no content type, so it is required only from browsers. Requiring it forces
+	// cross-origin pages through a CORS preflight.
 	read := r.body.read
 	if r.Header["Origin"] != nil {
 		read = r.body.readJSON

@@ -63,7 +63,7 @@ func (l *limits) checkCollection(name string) error {
 	return nil
 }
 
-// checkID checks the id of a document, a point or a member.
+// checkID validates the id of a document, a vector point or a cluster member.
 func (l *limits) checkID(id string) error {
 	if id == "" {
 		return fault.New(fault.InvalidArgument, "id is empty")

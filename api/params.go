@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// pathParam returns a decoded segment of the path. chi routes on the escaped path if that
-// differs from the decoded one, as with %2F.
+// pathParam returns the named path parameter, percent-decoded. If the URL has a RawPath, as it does with
+// %2F, chi routes on the escaped path and leaves the parameters encoded.
 func pathParam(r *http.Request, name string) (string, error) {
 	param := r.PathValue(name)
 	if r.URL.RawPath != "" {
@@ -65,7 +65,8 @@ func (q query) get(name string) (string, bool) {
 	return given[0], true
 }
 
-// alias returns a parameter that has two names. Both may be set to the same value.
+// alias returns the value of the parameter name or of its synonym other. It fails if the two are set to
+// different values.
 func (q query) alias(name, other string) (text string, ok bool, err error) {
 	text, ok = q.get(name)
 	otherText, otherOK := q.get(other)
@@ -79,10 +80,10 @@ func (q query) alias(name, other string) (text string, ok bool, err error) {
 	return text, true, nil
 }
 
-// names returns the names of the parameters in order.
+// names returns the sorted names of the parameters.
 func (q query) names() []string { return slices.Sorted(maps.Keys(q.values)) }
 
-// uint returns a number, or fallback if the parameter is missing.
+// uint parses the named parameter as an unsigned integer. It returns fallback if the parameter is missing.
 func (q query) uint(name string, fallback uint64) (uint64, error) {
 	text, ok := q.get(name)
 	if !ok {
@@ -91,7 +92,7 @@ func (q query) uint(name string, fallback uint64) (uint64, error) {
 	return parseUint(name, text)
 }
 
-// flag returns a parameter that is 0 or 1.
+// flag parses the named parameter, which must be 0 or 1, as a boolean. A missing parameter is false.
 func (q query) flag(name string) (bool, error) {
 	switch text, given := q.get(name); {
 	case !given, text == "0":
@@ -103,7 +104,8 @@ func (q query) flag(name string) (bool, error) {
 	}
 }
 
-// optionalUint returns an optional number.
+// optionalUint parses the named parameter as an unsigned integer. The result is unset if the parameter is
+// missing.
 func (q query) optionalUint(name string) (record.Optional, error) {
 	text, ok := q.get(name)
 	if !ok {
@@ -113,7 +115,8 @@ func (q query) optionalUint(name string) (record.Optional, error) {
 	return record.Some(n), err
 }
 
-// merge sets inBody from the query. Both may be set to the same value.
+// merge copies the named query parameter, if it is present, to *inBody. It fails if the request body has
+// already set *inBody to a different value.
 func (q query) merge(name string, inBody *record.Optional) error {
 	n, err := q.optionalUint(name)
 	switch {
@@ -126,7 +129,7 @@ func (q query) merge(name string, inBody *record.Optional) error {
 	return nil
 }
 
-// mergeTTL sets the expiry of a put from the query.
+// mergeTTL applies the query parameters keep_ttl and ttl_ms to put.
 func (q query) mergeTTL(put *record.StatePut) error {
 	if text, given := q.get("keep_ttl"); given {
 		keep, err := strconv.ParseBool(text)
@@ -150,8 +153,9 @@ func parseUint(name, text string) (uint64, error) {
 // defaultWait is how long a read waits for its minimum offset by default.
 const defaultWait = 5 * time.Second
 
-// parseLevel returns how recent the data of a read must be, from Kiss-Min-Offset or
-// min_offset (the higher one), wait_ms and consistency. The wait is limited to maxWait.
+// parseLevel returns the consistency level of a read, from the parameters consistency, min_offset and
+// wait_ms and the Kiss-Min-Offset header. If several minimum offsets are given, the highest applies. The
+// wait is capped at maxWait.
 func parseLevel(h http.Header, q query, maxWait time.Duration) (node.Read, error) {
 	header := h["Kiss-Min-Offset"]
 	if header == nil && q.values == nil {
@@ -183,8 +187,8 @@ func parseLevel(h http.Header, q query, maxWait time.Duration) (node.Read, error
 	return level, nil
 }
 
-// parseWait returns wait_ms, limited to maxWait. 0 becomes the shortest duration, because
-// node.Read uses its default for 0.
+// parseWait returns the wait_ms parameter, capped at maxWait. Zero becomes one nanosecond, because
+// node.Read would replace zero with its default.
 func parseWait(q query, maxWait time.Duration) (time.Duration, error) {
 	ms, err := q.uint("wait_ms", uint64(defaultWait.Milliseconds()))
 	if err != nil {

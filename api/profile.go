@@ -13,18 +13,18 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Durations of a CPU profile or an execution trace.
+// These are the default and the maximum duration of a CPU profile or an execution trace.
 const (
 	defaultProfileSeconds = 30
 	maxProfileSeconds     = 300
 )
 
-// profileHandler serves the profiles of the process like package net/http/pprof, but only
-// for the API key and without the command line, which may contain the key.
+// profileHandler serves the profiles of the process like package net/http/pprof. It requires read access to
+// all data, and does not expose the command line, which may contain the API key.
 type profileHandler struct{ policy streamPolicy }
 
-// get sends a profile in the format of go tool pprof, or as text with debug=1. Without a
-// name, it lists them.
+// get sends the profile named in the path, in the format of go tool pprof, or as text with debug=1. If the
+// path names no profile, get lists the available profiles.
 func (h *profileHandler) get(w *response, r *request) error {
 	name, err := pathParam(r.Request, "*")
 	if err == nil {
@@ -82,7 +82,8 @@ func (h *profileHandler) get(w *response, r *request) error {
 	return nil
 }
 
-// record runs a recording for some seconds, or until the client disconnects or the server drains.
+// record calls start, waits for the given number of seconds, and calls stop. It stops early if the client
+// disconnects or the server drains.
 func (h *profileHandler) record(r *request, seconds uint64, start func() error, stop func()) error {
 	if err := start(); err != nil {
 		return fault.New(fault.Overloaded, "another recording is running: %v", err)
@@ -96,8 +97,8 @@ func (h *profileHandler) record(r *request, seconds uint64, start func() error, 
 	return nil
 }
 
-// checkProfiling refuses clients on other machines if there is no API key. A request that a
-// local proxy forwards counts as one of them.
+// checkProfiling rejects remote clients if the node has no API key. A request that a local proxy has
+// forwarded counts as remote.
 func checkProfiling(r *request) error {
 	if r.bearer.principal != nil {
 		return nil

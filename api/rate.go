@@ -15,34 +15,41 @@ import (
 )
 
 const (
-	// freeTime is the time of a scan or a record that is not charged, because a request costs as much anyway.
+	// freeTime is subtracted from the duration of each scan or write before it is charged to a token,
+	// because any request costs about that much.
 	freeTime = 2 * time.Millisecond
-	// maxRenewalBytes is the largest body of a renewal that does not wait for the rate of bytes.
+	// maxRenewalBytes is the largest body with which a renewal, such as a touch, is exempt from the token's
+	// byte rate.
 	maxRenewalBytes = 1 << 10
 )
 
-// meter charges a request to a bearer whose token has a rate. It implements node.Meter. The methods that
-// do not belong to that interface accept a nil meter, which charges nothing.
+// meter charges the cost of a request to a rate-limited token. It implements node.Meter. The methods enter,
+// release, received, sending and flushed may be called on a nil meter, and then do nothing.
 type meter struct {
 	limiter *access.Limiter
 	token   *access.Token
 	refused prometheus.Counter
-	ctx     context.Context // of the request
-	header  http.Header     // of the response
+	ctx     context.Context // the request's context
+	header  http.Header     // the response header, which receives Retry-After
 
-	paid   atomic.Int64 // bytes of the body, which are not charged again when they are stored
-	turns  []func()     // ends the turns that last as long as the request
-	scan   turn
-	paused bool // the scan goes on after the client has read
+	// paid is the number of body bytes already charged. They are not charged again when they are stored.
+	paid atomic.Int64
+	// turns holds the functions that release the request's concurrency slots when it ends.
+	turns []func()
+	scan  turn
+	// paused is true while the scan is suspended to send a part of the response.
+	paused bool
 }
 
-// turn is a place in a pool, whose time is measured. The zero value is none.
+// turn is a concurrency slot that is held in an access.Pool, with the time at which it was acquired. The
+// zero value holds no slot.
 type turn struct {
 	leave func()
 	began time.Time
 }
 
-// end ends the turn, if there is one. It calls charge with its duration before the next one can begin.
+// end releases the slot, if t holds one. It first calls charge with the time for which the slot was held,
+// so that the next holder sees the charge.
 func (t *turn) end(charge func(took time.Duration)) {
 	if t.leave == nil {
 		return
@@ -52,8 +59,8 @@ func (t *turn) end(charge func(took time.Duration)) {
 	t.leave = nil
 }
 
-// checkRate refuses a request for a route, which may be nil, if its bearer has exceeded the rate of the
-// token. It sets w.meter.
+// checkRate rejects r if its token has exceeded a rate limit. If it admits a rate-limited token, it sets
+// w.meter. rt is nil if no route matches.
 func (rr *router) checkRate(w *response, r *request, rt *route) error {
 	token := r.bearer.token
 	if !token.Limited() {
@@ -72,14 +79,15 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 	return nil
 }
 
-// admit counts a request, or refuses it.
+// admit charges r to the token, or returns an error if the token has exceeded a rate limit.
 func (m *meter) admit(r *request, rt *route) error {
 	var c cost
 	if rt != nil {
 		c = rt.cost
 	}
 	writes := c.writes || rt != nil && rt.writes()
-	if c.pooled { // first, so that what its predecessors have cost is known
+	// Wait for a slot before checking the rate, so that the cost of the earlier requests has been charged.
+	if c.pooled {
 		if err := m.enter(c.pool, r.timeout/2); err != nil {
 			return err
 		}
@@ -99,7 +107,8 @@ func (m *meter) refuse(wait time.Duration, cause string) error {
 	return errRateLimited(m.header, m.refused, wait, cause)
 }
 
-// errRateLimited counts a refusal, and adds its Retry-After to header.
+// errRateLimited returns a RateLimited error. It also increments refused, and sets Retry-After in header
+// from wait.
 func errRateLimited(header http.Header, refused prometheus.Counter, wait time.Duration, cause string) error {
 	refused.Inc()
 	seconds := max(int(math.Ceil(wait.Seconds())), 1)
@@ -107,7 +116,7 @@ func errRateLimited(header http.Header, refused prometheus.Counter, wait time.Du
 	return fault.New(fault.RateLimited, "%s: try again in %d s", cause, seconds)
 }
 
-// enter waits for a turn in a pool, which lasts until release.
+// enter waits up to timeout for a concurrency slot in pool. The slot is held until release is called.
 func (m *meter) enter(pool access.Pool, timeout time.Duration) error {
 	if m == nil {
 		return nil
@@ -122,7 +131,7 @@ func (m *meter) enter(pool access.Pool, timeout time.Duration) error {
 	return nil
 }
 
-// release is called when the request has ended.
+// release frees all concurrency slots of the request. It is called when the request has ended.
 func (m *meter) release() {
 	if m == nil {
 		return
@@ -134,7 +143,7 @@ func (m *meter) release() {
 	m.turns = nil
 }
 
-// received charges bytes of the body that its admission has not counted.
+// received charges n body bytes beyond the Content-Length that admit has already charged.
 func (m *meter) received(n int) {
 	if m != nil && n > 0 {
 		m.paid.Add(int64(n))
@@ -142,7 +151,8 @@ func (m *meter) received(n int) {
 	}
 }
 
-// sending charges bytes of the response, and pauses the scan: its client's time does not count.
+// sending charges n bytes of the response. It also pauses a running scan, so that the time spent waiting
+// for the client is not charged.
 func (m *meter) sending(n int) {
 	if m == nil {
 		return
@@ -154,7 +164,7 @@ func (m *meter) sending(n int) {
 	}
 }
 
-// flushed resumes the scan of a response that is sent in parts.
+// flushed resumes the scan that sending has paused, after a part of the response has been flushed.
 func (m *meter) flushed() error {
 	if m == nil || !m.paused {
 		return nil
@@ -181,7 +191,8 @@ func (m *meter) BeginScan(ctx context.Context) error {
 	return nil
 }
 
-// awaitScan waits until the bearer has a turn and has paid for its earlier scans. The error is that of ctx.
+// awaitScan waits until the token has a free slot for a scan and its time budget for scans is no longer
+// overdrawn. It returns ctx.Err() if ctx ends first.
 func (m *meter) awaitScan(ctx context.Context) error {
 	leave, err := m.limiter.Enter(ctx, m.token, access.Scans)
 	if err != nil {

@@ -15,27 +15,32 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// request is an HTTP request with what has been decoded from it. When a handler is called,
-// the path and the query are decoded and valid; the handler reads the body.
+// request is an HTTP request together with the values decoded from it. When a handler is called, the path
+// and the query are already decoded and validated; the handler reads the body.
 type request struct {
 	*http.Request
-	route  *route // nil = not admitted, or there is none
+	// route is nil if the request was not admitted or matches no route.
+	route  *route
 	bearer bearer
 
-	key, collection, id string // parameters of the path
+	key, collection, id string // the decoded path parameters
 	query               query
-	queryErr            error     // only routes that serve data refuse an invalid query
-	level               node.Read // how recent the data of a read must be, and its scope
+	// queryErr is the error from parsing the query string. Only routes that serve data report it.
+	queryErr error
+	// level holds the consistency level of a read, and the filters that restrict what the token may see.
+	level node.Read
 
-	conditional bool       // a header has set the precondition
-	write       node.Write // the Idempotency-Key and the bearer's rules
+	// conditional is true if the precondition came from If-Match or If-None-Match.
+	conditional bool
+	// write holds the options of a write, such as the Idempotency-Key and the token's rules.
+	write node.Write
 
 	names   nameChecker
 	body    bodyReader
-	vectors vectors // of the body
+	vectors vectors // the decoder for the vectors in the body
 
 	timeout time.Duration
-	ctx     context.Context // see deadline
+	ctx     context.Context // the context that deadline creates on first use
 	cancel  context.CancelFunc
 }
 
@@ -65,14 +70,16 @@ func (r *request) deadline() context.Context {
 	if r.ctx == nil {
 		parent := r.Context()
 		if r.write.Meter != nil && r.route.cost.pooled && r.route.writes() {
-			parent = context.WithoutCancel(parent) // its turn lasts until it is known what it has cost
+			// Ignore a disconnect: the write must keep its concurrency slot until its cost is known.
+			parent = context.WithoutCancel(parent)
 		}
 		r.ctx, r.cancel = context.WithTimeout(parent, r.timeout)
 	}
 	return r.ctx
 }
 
-// readDeadline is deadline for a short read. It saves the timer if the read cannot wait.
+// readDeadline is like deadline, but for a short read. It avoids creating a timer if the read has nothing
+// to wait for.
 func (r *request) readDeadline() context.Context {
 	if r.level == (node.Read{Scope: r.level.Scope}) {
 		return r.Context()
@@ -80,7 +87,8 @@ func (r *request) readDeadline() context.Context {
 	return r.deadline()
 }
 
-// decodeQuery decodes the query and checks its names. Public routes ignore it.
+// decodeQuery decodes the query string and checks it for unknown parameters. It skips the query of public
+// routes.
 func (r *request) decodeQuery() error {
 	r.names = nameChecker{route: r.route, strict: r.route.strict}
 	if isPublic(r.route.pattern) {
@@ -102,10 +110,10 @@ func (r *request) decodeIdempotencyKey() error {
 	return r.write.SetIdempotencyKey(r.bearer.principal, keys[0])
 }
 
-// decodeArguments decodes and checks the parameters of the path and the read level.
+// decodeArguments decodes and validates the path parameters and the consistency level.
 //
-// A write satisfies every level, because it is applied after all acknowledged writes, so its
-// level is only checked for errors.
+// For a write, the level is validated but has no effect: a write is applied after all acknowledged writes,
+// so it satisfies every level.
 func (r *request) decodeArguments(l *limits) (err error) {
 	checkKey := l.checkKey
 	if r.route.grant.write {
@@ -131,7 +139,8 @@ func (r *request) decodeArguments(l *limits) (err error) {
 // scans reports whether the request searches the data.
 func (r *request) scans() bool { return r.route.cost.scans || isIndexKey(r.key) }
 
-// pathArgument returns a checked parameter of the path, or "" if the route has none.
+// pathArgument returns the named path parameter after validating it with check, or "" if the route has no
+// such parameter.
 func (r *request) pathArgument(name string, check func(string) error) (string, error) {
 	value, err := pathParam(r.Request, name)
 	if err != nil || value == "" {
@@ -160,15 +169,15 @@ func (r *request) readJSON() (jsontext.Value, error) {
 	return r.names.checkBody(text)
 }
 
-// decodeJSON decodes the body, which must be an object, into the struct that v points to. The
-// shape of the route must be that of v.
+// decodeJSON decodes the body, which must be an object, into the struct that v points to. The route must
+// declare the same fields as the struct has; see takes.
 func (r *request) decodeJSON(v any) error {
 	text, err := r.body.readJSON(r.Request)
 	if err != nil {
 		return err
 	}
-	// One pass suffices for a valid body that has only the members of v, and no inner objects
-	// whose names must be checked.
+	// Fast path: a single pass is enough if the body is valid, has no unknown fields, and has no nested
+	// objects whose field names must be checked.
 	if r.route.body.Inner == nil && jsontext.Value(text).Kind() == '{' &&
 		json.Unmarshal(text, v, json.RejectUnknownMembers(true)) == nil {
 		return nil
@@ -180,8 +189,8 @@ func (r *request) decodeJSON(v any) error {
 	return wire.DecodeObject(body, "the body", v)
 }
 
-// readVectors is readJSON for a body with vectors of up to maxDim values, which r.vectors
-// then decodes. list is as in vectors.parse.
+// readVectors is like readJSON for a body that contains vectors of up to maxDim values. The caller obtains
+// the vectors from r.vectors. See vectors.parse for the meaning of list.
 func (r *request) readVectors(list string, maxDim int) (jsontext.Value, error) {
 	text, err := r.body.readJSON(r.Request)
 	if err != nil {
@@ -190,7 +199,8 @@ func (r *request) readVectors(list string, maxDim int) (jsontext.Value, error) {
 	return r.vectors.parse(text, list, maxDim, r.names.checkBody)
 }
 
-// discardBody reads the body of a route that takes none, and checks the names in it.
+// discardBody reads the body of a request whose route expects no body, and treats any fields in it as
+// unknown.
 func (r *request) discardBody() error {
 	if r.ContentLength == 0 {
 		return nil
@@ -202,8 +212,8 @@ func (r *request) discardBody() error {
 	return r.names.checkUnusedBody(body)
 }
 
-// refuseBody returns an error if a request that drops a collection has a body, because
-// everything would be deleted regardless of it.
+// refuseBody returns an error if a request to drop a collection has a non-empty body. The body may be meant
+// as a filter, but the whole collection would be deleted.
 func (r *request) refuseBody() error {
 	if r.ContentLength == 0 {
 		return nil

@@ -40,15 +40,20 @@ type response struct {
 	http.ResponseWriter
 	requestID string
 	log       *slog.Logger
-	annotator annotator // nil = none
-	meter     *meter    // nil = the token has no rate
+	// annotator, if not nil, adds headers just before the response starts.
+	annotator annotator
+	// meter is nil unless the request has a rate-limited token.
+	meter *meter
 
-	status    int  // 0 = the header is not written yet
-	streaming bool // the duration depends on the client, and so is not recorded
+	// status is zero until the header has been written.
+	status int
+	// streaming is true for streamed responses. Their duration depends on the client, so it is left out of
+	// the metrics.
+	streaming bool
 
 	buf        bytes.Buffer
-	coding     coding.Coding     // that the client accepts
-	compressor coding.Compressor // nil = the body is not compressed
+	coding     coding.Coding     // the compression that the client accepts
+	compressor coding.Compressor // the active compressor, or nil if the body is not compressed
 }
 
 // annotator adds the headers that are known only when a response starts.
@@ -81,10 +86,11 @@ func (w *response) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying ResponseWriter, for use by http.ResponseController.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// start records the status and completes the header, unless that is already written.
+// start records the status and adds the final headers. It does nothing if the header has already been
+// written.
 func (w *response) start(status int) {
 	if w.status != 0 {
 		return
@@ -98,7 +104,8 @@ func (w *response) start(status int) {
 	}
 }
 
-// setOffset sets the header with the offset that the response reflects.
+// setOffset sets the Kiss-Offset header, which tells the client the offset of the data that the response
+// reflects.
 func (w *response) setOffset(offset uint64) {
 	w.Header()["Kiss-Offset"] = []string{strconv.FormatUint(offset, 10)}
 }
@@ -111,14 +118,14 @@ func (w *response) setETag(revision uint64) {
 // closeConn closes the connection after the response.
 func (w *response) closeConn() { w.Header()["Connection"] = []string{"close"} }
 
-// reply sends a successful result that reflects an offset.
+// reply sends result as JSON with status 200, and with offset in the Kiss-Offset header.
 func (w *response) reply(offset uint64, result any) error {
 	w.setOffset(offset)
 	return w.sendJSON(http.StatusOK, result)
 }
 
-// replyChunked is reply for a result that may be long. That is written in chunks, so that
-// many large values are not in memory twice.
+// replyChunked is like reply, but writes a long result in chunks, so that large values are not held in
+// memory twice.
 func (w *response) replyChunked(offset uint64, result any) error {
 	w.setOffset(offset)
 	w.buf.Reset()
@@ -176,7 +183,8 @@ func (w *response) send(status int, contentType []string, body []byte) {
 	}
 }
 
-// compress compresses the body if the client supports it. end must follow.
+// compress turns on compression of the body if the client supports it. The caller must finish the body with
+// end.
 func (w *response) compress() {
 	if w.coding != coding.None {
 		w.compressor = w.coding.Compress(w.ResponseWriter)
@@ -221,7 +229,7 @@ func (w *response) setWriteDeadline(t time.Time) {
 // interrupt makes a blocked write fail soon. It may be called concurrently with Write.
 func (w *response) interrupt() { w.setWriteDeadline(time.Now().Add(time.Second)) }
 
-// Results that several routes share.
+// These response bodies are shared by several routes.
 type (
 	okResult struct {
 		OK bool `json:"ok"`

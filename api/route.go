@@ -25,24 +25,29 @@ type route struct {
 	method, pattern string
 	handler         handler
 
-	grant      grant
-	params     []string
-	body       *wire.Shape
-	strict     bool
-	narrower   string // see drops
+	grant  grant
+	params []string
+	body   *wire.Shape
+	strict bool
+	// dropAdvice is set if the route deletes a whole collection. It names the routes that delete less, for
+	// use in error messages.
+	dropAdvice string
 	revisioned bool
 	implied    string
-	available  func() error // see requires; nil = always
-	untraced   bool
-	cost       cost
+	// available, if not nil, returns an error while the route cannot be used.
+	available func() error
+	untraced  bool
+	cost      cost
 }
 
-// cost is how a route is counted for a token with a rate, besides its bytes.
+// cost describes what a route charges to a rate-limited token, in addition to bytes.
 type cost struct {
-	scans  bool
-	writes bool // although the grant of the route only reads
+	scans bool
+	// writes is true if the route may write even though it requires only read access.
+	writes bool
 	renews bool
-	pooled bool // a request needs a turn in pool
+	// pooled is true if a request must first acquire a concurrency slot in pool.
+	pooled bool
 	pool   access.Pool
 }
 
@@ -87,45 +92,47 @@ func writes(resource string) routeOption {
 	return func(rt *route) { rt.grant = newGrant(resource, true) }
 }
 
-// writesItems is writes for a route that changes only documents or vectors, which rules may allow.
+// writesItems is like writes, but a token's per-item rules can also authorize the route. It is for routes
+// that change individual documents or vectors.
 func writesItems(resource string) routeOption {
 	return func(rt *route) {
 		rt.grant = newGrant(resource, true)
-		rt.grant.ruled = true
+		rt.grant.acceptsRules = true
 	}
 }
 
 // readsPerItem declares that the handler of a read authorizes each resource itself.
 func readsPerItem(rt *route) { rt.grant = grant{perItem: true} }
 
-// writesPerItem is readsPerItem for a route that may change something.
+// writesPerItem declares that the route may write, and that its handler authorizes each resource itself.
 func writesPerItem(rt *route) { rt.grant = grant{perItem: true, write: true} }
 
-// params declares the query parameters besides commonParams.
+// params declares the query parameters that a route accepts in addition to commonParams.
 func params(names ...string) routeOption {
 	return func(rt *route) { rt.params = names }
 }
 
-// takes declares the members of the body.
+// takes declares the JSON fields that a route accepts in the request body.
 func takes(body *wire.Shape) routeOption {
 	return func(rt *route) { rt.body = body }
 }
 
-// alwaysStrict makes every request strict, for a route on which a misspelled name would
-// change more than was meant.
+// alwaysStrict makes a route reject unknown parameters and fields even without Kiss-Strict. It is for
+// routes on which ignoring a misspelled name would change more than was meant.
 func alwaysStrict(rt *route) { rt.strict = true }
 
-// drops declares that a route deletes a whole collection, and so refuses everything that
-// looks like a selection. one and matching are the routes that delete less.
+// drops declares that a route deletes a whole collection, and so rejects unknown parameters, which may be
+// meant as a filter. The error suggests two other routes: the argument one deletes a single item, and the
+// argument matching deletes by filter.
 func drops(one, matching string) routeOption {
-	return func(rt *route) { rt.narrower = one + " to delete one item, or " + matching + " with a filter" }
+	return func(rt *route) { rt.dropAdvice = one + " to delete one item, or " + matching + " with a filter" }
 }
 
 // revisioned declares that the handler of a write evaluates If-Match and If-None-Match.
 func revisioned(rt *route) { rt.revisioned = true }
 
-// implies declares that a write without revisions behaves as if it had this header with the
-// value *.
+// implies declares that a route always behaves as if header, which is If-Match or If-None-Match, had the
+// value *. A request may then send that header, although the route does not compare revisions.
 func implies(header string) routeOption {
 	return func(rt *route) { rt.implied = header }
 }
@@ -135,22 +142,23 @@ func requires(check func() error) routeOption {
 	return func(rt *route) { rt.available = check }
 }
 
-// untraced declares that requests get no span, as befits streams, which last for hours.
-// Public routes never get one.
+// untraced declares that requests get no tracing span. This suits event streams, which last for hours.
+// Public routes are never traced.
 func untraced(rt *route) { rt.untraced = true }
 
-// scans declares that a route searches the data, so that its time is charged.
+// scans declares that a route searches the data. The search time is charged to rate-limited tokens.
 func scans(rt *route) { rt.cost.scans = true }
 
-// mayWrite declares that a route for readers also takes writes, so that their time is charged.
+// mayWrite declares that a route can also write although it requires only read access. The write time
+// budget of rate-limited tokens then applies to it.
 func mayWrite(rt *route) { rt.cost.writes = true }
 
-// renews declares that a route keeps something from expiring, or ends it in time, and so must not wait
-// for bytes.
+// renews declares that a route extends or ends something that would otherwise expire, such as a key or a
+// transaction. Its small requests are admitted even if the token has exceeded its byte rate.
 func renews(rt *route) { rt.cost.renews = true }
 
-// pooled declares that a bearer with a rate may have only so many requests at a time, because what one
-// costs is known only afterwards.
+// pooled limits the concurrent requests of a rate-limited token to the size of pool. It is for routes whose
+// cost is known only after a request has run.
 func pooled(pool access.Pool) routeOption {
 	return func(rt *route) { rt.cost.pooled, rt.cost.pool = true, pool }
 }
@@ -158,8 +166,8 @@ func pooled(pool access.Pool) routeOption {
 // writes reports whether the route may change something.
 func (rt *route) writes() bool { return rt.grant.write }
 
-// servesData reports whether the route reads or writes the stores, as opposed to those for
-// administration and pages.
+// servesData reports whether the route reads or writes user data, as opposed to serving administration or
+// web pages.
 func (rt *route) servesData() bool {
 	switch rt.grant.kind {
 	case "state/", "doc/", "vector/", "sql":
@@ -168,8 +176,9 @@ func (rt *route) servesData() bool {
 	return rt.grant.perItem
 }
 
-// errDrop returns the error for a drop whose request has a selection.
+// errDrop returns the error for a request that drops a collection but seems meant to delete only some
+// items. selection names the offending parameter or the body.
 func (rt *route) errDrop(r *http.Request, selection string) error {
 	return fault.New(fault.InvalidArgument, "this deletes the whole collection, and takes no %s: use %s",
-		selection, strings.ReplaceAll(rt.narrower, "{collection}", wire.Clip(r.PathValue("collection"))))
+		selection, strings.ReplaceAll(rt.dropAdvice, "{collection}", wire.Clip(r.PathValue("collection"))))
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// router takes each request through the steps that all routes share. They are plain calls
-// instead of middlewares, which would cost as much time as a local read.
+// router takes each request through the steps that all routes share. The steps are plain function calls,
+// because a middleware chain would cost as much time as a local read.
 type router struct {
 	mux    *chi.Mux
 	routes []*route
@@ -38,12 +38,13 @@ type router struct {
 
 	log      *slog.Logger
 	refusals refusalLog
-	slow     time.Duration // see Config.SlowRequest
-	tracer   trace.Tracer  // nil = none
+	slow     time.Duration // the value of Config.SlowRequest
+	tracer   trace.Tracer  // Nil disables tracing.
 	metrics  *metrics.Set
-	unrouted *metrics.Route // of requests that were not admitted, or have no route
+	// unrouted holds the metrics of requests that were not admitted or match no route.
+	unrouted *metrics.Route
 
-	exchanges sync.Pool // of *exchange
+	exchanges sync.Pool // a pool of *exchange
 }
 
 // exchange is a request and its response. It is reused: nothing may keep it or its buffers
@@ -75,7 +76,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
 	return rr
 }
 
-// add registers a route. One for GET also serves HEAD, for which net/http drops the body.
+// add registers rt. A GET route is also registered for HEAD, where net/http drops the body.
 func (rr *router) add(rt *route) {
 	rr.routes = append(rr.routes, rt)
 	rr.mux.Method(rt.method, rt.pattern, rr.serve(rt, rr.dispatch(rt), rr.metrics.Route(rt.method, rt.pattern)))
@@ -86,8 +87,8 @@ func (rr *router) add(rt *route) {
 	}
 }
 
-// serve returns the function that chi calls for a route; nil = for requests without one.
-// It calls h for the requests that are admitted.
+// serve returns the function that chi calls for rt, which is nil for requests that match no route. The
+// function calls h for each request that is admitted.
 func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.HandlerFunc {
 	return func(rw http.ResponseWriter, req *http.Request) {
 		start := time.Now()
@@ -112,7 +113,8 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 	}
 }
 
-// admit applies the checks that precede those of the route, which may be nil. It sets r.bearer.
+// admit runs the checks that all routes share, such as authentication and rate limits, and sets r.bearer.
+// rt is nil if no route matches.
 func (rr *router) admit(w *response, r *request, rt *route) error {
 	var unauthorized error
 	r.bearer, unauthorized = rr.auth.identify(r.Request)
@@ -135,7 +137,8 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 	return nil
 }
 
-// claimConn refuses a request if its connection is needed for others.
+// claimConn rejects r if the node is short of connections and the sender is not entitled to another
+// connection.
 func (rr *router) claimConn(w *response, r *request) error {
 	spare := httpd.IsSpare(r.Request)
 	switch {
@@ -160,8 +163,8 @@ func (rr *router) claimConn(w *response, r *request) error {
 		rr.limits.conns, advice)
 }
 
-// isMaintenance reports whether a path is about the health and maintenance of this node.
-// Only those are served on spare connections.
+// isMaintenance reports whether path is a health, metrics or cluster endpoint. These endpoints are served
+// even when all client connections are in use.
 func isMaintenance(path string) bool {
 	switch path {
 	case "/livez", "/readyz", "/v1/health", "/v1/metrics", "/v1/cluster":
@@ -205,19 +208,19 @@ func (rr *router) dispatch(rt *route) handler {
 	}
 }
 
-// traced returns h with a span for each request, if the route has spans.
+// traced wraps h to record a tracing span for each request. It returns h unchanged if rt is not traced.
 func (rr *router) traced(rt *route, h handler) handler {
 	if rr.tracer == nil || rt.untraced || isPublic(rt.pattern) {
 		return h
 	}
 	return withSpan(rr.tracer, rt, func(w *response, r *request) {
 		if err := h(w, r); err != nil {
-			rr.fail(w, r, err) // here, so that the span has the status
+			rr.fail(w, r, err) // Send the error inside the span, so that the span records the status.
 		}
 	})
 }
 
-// notFound handles requests without a route. It returns 405 if the path has one for another
+// notFound handles requests that match no route. It responds with 405 if the path has a route for another
 // method.
 func (rr *router) notFound(w *response, r *request) error {
 	path := r.URL.RawPath
@@ -241,8 +244,9 @@ func (rr *router) notFound(w *response, r *request) error {
 	return fault.New(fault.MethodNotAllowed, "method %s is not allowed here, use %s", r.Method, allowed)
 }
 
-// fail sends an error. Internal errors and those that are not a fault are logged, and their
-// message is hidden. If the response has already started, the connection is aborted.
+// fail sends err as the response. An internal error, or any error that is not a *fault.Error, is logged,
+// and its message is hidden from the client. If the response has already started, the connection is
+// aborted.
 func (rr *router) fail(w *response, r *request, err error) {
 	f := fault.Error{Code: fault.Internal}
 	if cause, ok := errors.AsType[*fault.Error](err); ok {

@@ -82,7 +82,7 @@ func (h *handlers) routes() []*route {
 	return slices.Concat(data, h.sqlRoutes(), h.adminRoutes())
 }
 
-// sqlRoutes returns the part of the table for SQL, with libSQL's protocol.
+// sqlRoutes returns the routes for SQL, including libSQL's protocol.
 func (h *handlers) sqlRoutes() []*route {
 	withSQL := requires(h.sql.db.CheckEnabled)
 	takesStatements := takes(wire.ShapeOf[execBody]().With("statements", wire.ShapeOf[writeBody]()))
@@ -105,7 +105,7 @@ func (h *handlers) sqlRoutes() []*route {
 	}
 }
 
-// adminRoutes returns the part of the table for administration and pages.
+// adminRoutes returns the routes for administration and web pages.
 func (h *handlers) adminRoutes() []*route {
 	return []*route{
 		get("/v1/cluster", h.cluster.get, reads("cluster")),
@@ -137,8 +137,8 @@ func (h *handlers) adminRoutes() []*route {
 	}
 }
 
-// operations returns the operations of transactions, by the value of their member op. Each
-// decoder is next to the handler of the operation's own route.
+// operations returns the operations that /v1/tx supports, keyed by the value of their "op" field. Each
+// decoder is defined next to the handler of the equivalent standalone route.
 func (h *handlers) operations() operationTable {
 	return operationTable{
 		"state.put":    {h.keys.txPut, wire.ShapeOf[keyPutBody]()},

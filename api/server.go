@@ -4,7 +4,10 @@
 // Package httpd accepts the connections, and wire reads and writes JSON. The router takes each
 // request through the steps that all routes share, and calls the handler that routes.go names.
 // The handler sends a response, or returns an error for the router to send. Handlers are grouped in
-// one type for each model, which holds only what they use.
+// one type for each data model, which holds only the dependencies that they use.
+//
+// As in RFC 8259, a "member" of a request body is a field of a JSON object. A "bearer" is the
+// authenticated sender of a request.
 //
 //	server.go, routes.go                     the server, and the tables of routes and operations
 //	router.go, route.go                      the steps of every request, and what a route declares
@@ -12,9 +15,9 @@
 //	response.go, download.go                 a response, and long responses
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	auth.go, grants.go                       authentication and authorization
-//	rate.go, audit.go                        rates of tokens; the logs of audited and slow requests
+//	rate.go, audit.go                        rate limits; the audit log and the slow request log
 //	limits.go, conditional.go                size limits, and conditional requests
-//	unknown.go                               unknown parameters and members
+//	unknown.go                               unknown parameters and JSON fields
 //	state.go, batch.go                       keys
 //	doc.go, find.go, filter.go               documents, and filters
 //	vector*.go                               vectors
@@ -24,7 +27,7 @@
 //	stream*.go                               the event stream
 //	cluster.go, backup.go, health.go         administration
 //	tracing.go, profile.go                   traces and profiles
-//	console.go, docspage.go                  pages, and the client for JavaScript
+//	console.go, docspage.go                  web pages, and the JavaScript client
 package api
 
 import (
@@ -46,55 +49,66 @@ import (
 // Config holds the settings of a Server. Lengths and sizes are in bytes after decoding.
 // Values equal to a limit are allowed.
 type Config struct {
-	APIKey         string        // empty = no key is required, unless TokenKey is set
-	PreviousKey    string        // is also accepted, during a key rotation; empty = none
-	TokenKey       string        // signs tokens; empty = the API key does
-	TokenAudience  string        // must be in the claim aud, if a token has it; empty = aud is ignored
-	CORSOrigins    []string      // empty or containing "*" = all origins
-	RequestTimeout time.Duration // for receiving a body and for responding; not for streams
-	SlowRequest    time.Duration // requests that take longer are logged; 0 = none
+	// APIKey grants full access. If APIKey, PreviousKey and TokenKey are all empty, requests need no
+	// credentials.
+	APIKey string
+	// PreviousKey, if not empty, is also accepted. It is used during a key rotation.
+	PreviousKey string
+	// TokenKey is the key that signs tokens. If it is empty, APIKey signs them.
+	TokenKey string
+	// TokenAudience must appear in the aud claim of every token that has this claim. If TokenAudience is
+	// empty, the claim is ignored.
+	TokenAudience string
+	// CORSOrigins lists the allowed origins. If it is empty or contains "*", all origins are allowed.
+	CORSOrigins []string
+	// RequestTimeout limits the time to receive a body, and the time to respond. It does not apply to
+	// streams.
+	RequestTimeout time.Duration
+	// SlowRequest is the duration above which a request is logged as slow. Zero disables this logging.
+	SlowRequest time.Duration
 
-	MaxBodyBytes     int // size of a request body
-	MaxJSONBytes     int // size of a stored value in compact JSON
+	MaxBodyBytes     int // the maximum size of a request body
+	MaxJSONBytes     int // the maximum size of a stored value in compact JSON
 	MaxKeyLen        int
 	MaxCollectionLen int
 	MaxIDLen         int
 	MaxVectorDim     int
 	MaxK             int
-	MaxStateBatch    int // operations in a batch
+	MaxStateBatch    int // the maximum number of operations in a batch of keys
 	MaxVectorBatch   int
 	MaxDocFind       int
 
-	// BodyMemory is how many bytes of large bodies may be processed at a time; 0 = a
-	// share of the memory limit.
+	// BodyMemory limits the total size of the large request bodies that are processed concurrently. Zero
+	// selects a share of the memory limit.
 	BodyMemory int64
-	// MaxConns is the maximum number of client connections; 0 = no limit. SpareConns is
-	// the number of additional connections for the health and maintenance of this node;
-	// 0 = 16.
+	// MaxConns is the maximum number of client connections; zero means no limit. SpareConns is the number
+	// of additional connections for health checks and maintenance; zero means 16.
 	MaxConns, SpareConns int
-	// Certificates returns when the certificates of this node expire, by their purpose,
-	// for the metrics.
+	// Certificates maps the purpose of each TLS certificate of this node to a function that returns its
+	// expiry time. The times are exported as metrics.
 	Certificates map[string]func() time.Time
 
 	Version string
 	Logger  *slog.Logger
-	Tracer  trace.Tracer // of requests; nil = they are not traced
+	// Tracer records a span for each request. Nil disables tracing.
+	Tracer trace.Tracer
 
-	// Keepalive is how long a stream may be idle before it sends a comment; 0 = 15 s.
+	// Keepalive is how long an event stream may be idle before it sends a keepalive comment. Zero means 15
+	// seconds.
 	Keepalive time.Duration
-	// StreamWriteTimeout is how long a write to a stream may block before the stream is
-	// closed; 0 = 2 min.
+	// StreamWriteTimeout is how long a write to a stream may block before the stream is closed. Zero means
+	// 2 minutes.
 	StreamWriteTimeout time.Duration
 }
 
-// Defaults of Config.
+// These defaults replace zero values in Config.
 const (
 	defaultSpareConns         = 16
 	defaultKeepalive          = 15 * time.Second
 	defaultStreamWriteTimeout = 2 * time.Minute
 )
 
-// maxHeaderBytes limits the header of a request, not counting a percent-encoded key.
+// maxHeaderBytes limits the size of a request header. New adds room for a percent-encoded key in the path.
 const maxHeaderBytes = 64 << 10
 
 // Server handles the HTTP requests of a node.
@@ -123,8 +137,8 @@ func New(cfg Config, n *node.Node) *Server {
 	s.conns = httpd.New(httpd.Config{
 		Handler:       s,
 		ErrorResponse: s.router.headers.errorResponse,
-		// One timeout each to receive the body, to handle the request, and for the client to
-		// read the response. Streams set their own deadlines.
+		// Allow one RequestTimeout each for receiving the body, handling the request, and sending the
+		// response. Streams set their own deadlines.
 		WriteTimeout:   3 * cfg.RequestTimeout,
 		MaxHeaderBytes: maxHeaderBytes + 3*cfg.MaxKeyLen,
 		MaxConns:       cfg.MaxConns,
@@ -134,7 +148,7 @@ func New(cfg Config, n *node.Node) *Server {
 	return s
 }
 
-// handlers holds the handlers of all models.
+// handlers holds the handlers of all routes.
 type handlers struct {
 	keys        *keyHandlers
 	docs        *docHandlers
@@ -179,7 +193,7 @@ func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics
 		health:   &healthHandlers{health: n.Health, leaving: leaving},
 		metrics:  m.Handler,
 		profiles: &profileHandler{policy: policy},
-		console:  &console{keyed: cfg.requiresKey(), urls: n.Members.URLs},
+		console:  &console{requiresKey: cfg.requiresKey(), urls: n.Members.URLs},
 		docsPage: newDocsPage(),
 	}
 	h.tx = &txHandler{node: n, operations: h.operations(), maxDim: cfg.MaxVectorDim}

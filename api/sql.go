@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// sqlHandlers serves /v1/sql, and decodes the statements of transactions.
+// sqlHandlers serves /v1/sql, and decodes the SQL operations of /v1/tx.
 type sqlHandlers struct {
 	db                  *node.SQL
 	policy              streamPolicy
@@ -65,8 +65,8 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	}{rows, res.Columns})
 }
 
-// streamRows sends the result of a query of any size. The first line has the columns. An
-// error after the first row is the last line.
+// streamRows streams a query result of any size as NDJSON. The first line describes the columns. If an
+// error occurs after the first row, it is sent as the last line.
 func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLStatement, format rowFormat) error {
 	rows, err := h.db.Rows(r.deadline(), r.level)
 	if err != nil {
@@ -84,7 +84,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		w.interrupt()
 	})()
 	err = rows.Stream(node.WithQueryLimits(ctx, r.write.SQLLimits), statement, out)
-	closeRows() // the last lines may have to wait for the client
+	closeRows() // Release the reader now, because sending the last lines may block on the client.
 	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
 		err = fault.New(fault.Overloaded, "this node is shutting down: ask another node").At(rows.Offset)
 	}
@@ -95,7 +95,8 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	case isFault && f.Code != fault.Internal:
 		out.appendLine(newErrorBody(f, w.requestID))
 	default:
-		w.log.Debug("rows ended", "request_id", w.requestID, "cause", err) // usually because the client has gone
+		// The usual cause is that the client has disconnected.
+		w.log.Debug("rows ended", "request_id", w.requestID, "cause", err)
 		panic(http.ErrAbortHandler)
 	}
 	return out.end()
@@ -137,7 +138,7 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	case x.several:
 		return w.replyChunked(res.Offset, &resultList[*execResult]{results})
 	case len(results) != 1:
-		return errResults(len(results))
+		return errResultCount(len(results))
 	}
 	return w.replyChunked(res.Offset, results[0])
 }
@@ -161,7 +162,8 @@ func (h *sqlHandlers) run(w *response, r *request, x *exec) (res record.Result, 
 	return res, err
 }
 
-// readExec reads the body of an exec request. A script may also be the whole body.
+// readExec reads the body of an exec request. With the content type application/sql, the whole body is an
+// SQL script.
 func readExec(r *request) (exec, error) {
 	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && media == "application/sql" {
 		text, err := r.body.read(r.Request)
@@ -178,7 +180,8 @@ func readExec(r *request) (exec, error) {
 	return body.exec()
 }
 
-// txExec decodes a statement. Its members override the row format of the transaction.
+// txExec decodes an sql.exec operation of /v1/tx. Row format options in the operation override the options
+// of the whole transaction.
 func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 	if err := h.db.CheckEnabled(); err != nil {
 		return operation{}, err
@@ -194,14 +197,14 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 		result: func(ctx context.Context, res *record.Result) (any, error) {
 			h.statements.Inc()
 			if len(res.SQL) != 1 {
-				return nil, errResults(len(res.SQL))
+				return nil, errResultCount(len(res.SQL))
 			}
 			return h.result(ctx, statement, &res.SQL[0], body.rowFormat), nil
 		},
 	}, err
 }
 
-func errResults(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
+func errResultCount(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
 
 // result returns the result of a statement that writes.
 func (h *sqlHandlers) result(
@@ -218,7 +221,7 @@ func (h *sqlHandlers) result(
 	return result
 }
 
-// resultSet holds rows, after their columns if the rows are arrays.
+// resultSet holds the rows of a response. It also describes the columns if the rows are encoded as arrays.
 type resultSet struct {
 	*columnInfo
 	Rows *sqlRows `json:"rows,omitzero"`

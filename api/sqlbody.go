@@ -11,14 +11,14 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// statementBody is a statement with its parameters. What the members mean depends on others,
-// so they are decoded later.
+// statementBody is a statement with its parameters. Both are kept as raw JSON and decoded later, because
+// their meaning depends on other fields of the request.
 type statementBody struct {
 	SQL    jsontext.Value `json:"sql"`
 	Params jsontext.Value `json:"params"`
 }
 
-// writeBody is a statement that writes.
+// writeBody is the JSON form of a statement that writes.
 type writeBody struct {
 	statementBody
 	ExpectRows wire.OptionalUint `json:"expect_rows"`
@@ -61,13 +61,14 @@ type queryBody struct {
 	transactionMember
 }
 
-// txExecBody is an operation of /v1/tx.
+// txExecBody is the JSON form of an sql.exec operation in /v1/tx.
 type txExecBody struct {
 	writeBody
 	rowFormat
 }
 
-// execBody is one statement, several in one transaction, or a script.
+// execBody is the request body of /v1/sql/exec: one statement, a list of statements that run atomically, or
+// a script.
 type execBody struct {
 	writeBody
 	transactionMember
@@ -76,10 +77,10 @@ type execBody struct {
 	Statements jsontext.Value `json:"statements"`
 }
 
-// exec is a checked execBody.
+// exec is a decoded and validated execBody.
 type exec struct {
 	record.SQLExec
-	several bool // the body has a list of statements
+	several bool // whether the body has a "statements" list
 	format  rowFormat
 	transactionMember
 }
@@ -132,8 +133,8 @@ func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, e
 	return statements, nil
 }
 
-// decodeScript splits a script into statements. params has names and applies to all of
-// them.
+// decodeScript splits the script in text into statements. params, if present, must be an object of named
+// parameters, which all statements share.
 func decodeScript(text []byte, params jsontext.Value) (x record.SQLExec, err error) {
 	if !utf8.Valid(text) {
 		return x, wire.ErrNotUTF8(text)

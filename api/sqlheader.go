@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// The headers of SQL requests. They are no members of the body, because refusals have them too, and
-// because nodes of 0.3 must ignore them.
+// These are the headers of SQL requests and responses. They are not fields of the body, because error
+// responses carry them too, and because nodes of version 0.3 must ignore them.
 const (
 	stepHeader     = "Kiss-Step"
 	draftsHeader   = "Kiss-Drafts"
@@ -37,7 +37,8 @@ func decodeLockWait(r *request) error {
 	return nil
 }
 
-// decodeTimeout decodes how long the SQL of a request may run. tx may be nil. It must be called before r.deadline.
+// decodeTimeout decodes how long the SQL of a request may run. tx may be nil. decodeTimeout must be called
+// before r.deadline, because it may extend the request timeout.
 func decodeTimeout(w *response, r *request, tx *node.SQLTransaction) error {
 	limits := &r.write.SQLLimits
 	if values := r.Header[timeoutHeader]; values != nil {
@@ -52,14 +53,16 @@ func decodeTimeout(w *response, r *request, tx *node.SQLTransaction) error {
 		*limits = tx.Limit(*limits)
 	}
 	if limits.Lifted() {
-		// The request may wait that long for the lock, run that long, and wait twice as long for slower members.
+		// Allow one statement timeout to wait for the lock, one to run, and two to wait for slower cluster
+		// members.
 		r.timeout += 4 * limits.Timeout()
 		w.setWriteDeadline(time.Now().Add(2 * r.timeout))
 	}
 	return nil
 }
 
-// decodeStep decodes which step of its transaction a request follows, and whether it may be a draft.
+// decodeStep copies two headers into tx: Kiss-Step, the position of the transaction's previous statement,
+// and Kiss-Drafts, which allows the node to respond before the statement is replicated.
 func decodeStep(header http.Header, tx *node.SQLTransaction) error {
 	if text := header.Get(stepHeader); text != "" {
 		var ok bool
@@ -78,7 +81,8 @@ func decodeStep(header http.Header, tx *node.SQLTransaction) error {
 	return nil
 }
 
-// setStep sets the headers with the position of a transaction, if it has one.
+// setStep sets Kiss-Step to the position of tx, and Kiss-Drafts to the number of its statements that may
+// not be replicated yet. It omits a header whose value is zero.
 func setStep(w *response, tx *node.SQLTransaction) {
 	if at := tx.After; !at.IsZero() {
 		w.Header()[stepHeader] = []string{fmt.Sprintf("%x-%x-%x", at.Step, at.Time, at.Chain)}

@@ -13,12 +13,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// rowFormat is the format of rows, and the members that choose it. The zero value is one
-// object for each row.
+// rowFormat holds the request fields that choose how rows are encoded. The zero value encodes each row as
+// an object.
 type rowFormat struct {
-	Arrays   rowsOption        `json:"rows"`         // arrays of all columns in order; blobs differ from text
-	Strings  bigIntegersOption `json:"big_integers"` // integers that a float64 cannot represent are strings
-	Infinity infinityOption    `json:"infinity"`     // infinity is 9e999 instead of null
+	// Arrays encodes each row as an array of all its columns, and encodes blobs so that they differ from
+	// text.
+	Arrays rowsOption `json:"rows"`
+	// Strings encodes integers as strings if they are too large for a float64 to represent exactly.
+	Strings bigIntegersOption `json:"big_integers"`
+	// Infinity encodes infinity as 9e999 instead of null.
+	Infinity infinityOption `json:"infinity"`
 }
 
 type (
@@ -45,7 +49,7 @@ func (o *infinityOption) UnmarshalJSON(v []byte) error {
 // columnInfo describes the columns of a result.
 type columnInfo struct {
 	Columns []string  `json:"columns"`
-	Types   []*string `json:"types"` // nil for an expression
+	Types   []*string `json:"types"` // A type is nil if the column is an expression.
 }
 
 func newColumnInfo(columns, types []string) *columnInfo {
@@ -58,7 +62,7 @@ func newColumnInfo(columns, types []string) *columnInfo {
 	return info
 }
 
-// sqlRows is the array of a result's rows.
+// sqlRows encodes the rows of a result as a JSON array.
 type sqlRows struct {
 	result *record.SQLResult
 	format rowFormat
@@ -78,8 +82,8 @@ func (r *sqlRows) MarshalJSONTo(enc *jsontext.Encoder) error {
 	return enc.WriteToken(jsontext.EndArray)
 }
 
-// appendRow appends a row. In an object, the last of several columns with the same name
-// is shown.
+// appendRow appends row to dst as JSON. If the row is encoded as an object and several columns have the
+// same name, only the last of them is included.
 func (f rowFormat) appendRow(dst []byte, names [][]byte, row []record.SQLValue) []byte {
 	if f.Arrays {
 		dst = append(dst, '[')
@@ -104,8 +108,8 @@ func (f rowFormat) appendRow(dst []byte, names [][]byte, row []record.SQLValue) 
 	return append(dst, '}')
 }
 
-// quotedNames returns the member names of a row; nil for a column that is hidden by a
-// later one with the same name.
+// quotedNames returns each column name as a JSON string followed by a colon. An entry is nil if a later
+// column has the same name.
 func quotedNames(columns []string) [][]byte {
 	names := make([][]byte, len(columns))
 	seen := make(map[string]bool, len(columns))
@@ -128,7 +132,7 @@ func (f rowFormat) appendValue(dst []byte, v *record.SQLValue) []byte {
 			if v.Real < 0 {
 				dst = append(dst, '-')
 			}
-			return append(dst, "9e999"...) // as in SQLite's JSON
+			return append(dst, "9e999"...) // SQLite's JSON functions write infinity in the same way.
 		}
 		return appendReal(dst, v.Real)
 	case record.SQLText:
@@ -160,6 +164,6 @@ func appendString[T ~string | ~[]byte](dst []byte, s T) []byte {
 	if err == nil {
 		return out
 	}
-	out, _ = jsontext.AppendQuote(dst, strings.ToValidUTF8(string(s), "\uFFFD")) // fails only for invalid UTF-8
+	out, _ = jsontext.AppendQuote(dst, strings.ToValidUTF8(string(s), "\uFFFD")) // This cannot fail for valid UTF-8.
 	return out
 }

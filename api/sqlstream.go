@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// rowFlushInterval is how long a row may wait to be sent together with others.
+// rowFlushInterval is the longest time that a row is buffered before it is sent.
 const rowFlushInterval = 20 * time.Millisecond
 
 // acceptsNDJSON reports whether a client requests rows as a stream of lines.
@@ -25,17 +25,19 @@ func acceptsNDJSON(header http.Header) bool {
 
 // rowStream sends the rows of a query as they are found, one per line.
 type rowStream struct {
-	policy  streamPolicy
-	format  rowFormat
-	names   [][]byte
-	started bool // there was a row, so the response may have started
+	policy streamPolicy
+	format rowFormat
+	names  [][]byte
+	// started is true once a row has been produced, after which the response header may have been sent.
+	started bool
 
-	mu       sync.Mutex // guards the following fields, which the timer uses, too
-	w        *response  // nil = closed
+	// mu guards the following fields, which the timer's goroutine also uses.
+	mu       sync.Mutex
+	w        *response // the response, or nil after close
 	buf      []byte
 	timer    *time.Timer
-	timerSet bool  // timer will fire
-	err      error // of a write
+	timerSet bool  // whether a flush is scheduled
+	err      error // the first error from writing to the client
 }
 
 // newRowStream sets the headers of w. The caller must close the stream.
@@ -95,7 +97,7 @@ func (s *rowStream) end() error {
 	return s.err
 }
 
-// flushPending is called by the timer.
+// flushPending is the timer's callback. It sends the buffered lines unless the stream is closed.
 func (s *rowStream) flushPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +122,7 @@ func (s *rowStream) flushLocked() {
 	s.buf = s.buf[:0]
 }
 
-// close releases the response.
+// close stops the timer and detaches the stream from the response.
 func (s *rowStream) close() {
 	s.timer.Stop()
 	s.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// beginBody begins an SQL transaction.
+// beginBody is the request body of /v1/sql/begin.
 type beginBody struct {
 	Mode      wire.OptionalText `json:"mode"`
 	TimeoutMS wire.OptionalUint `json:"timeout_ms"`
@@ -78,7 +78,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}
 	setStep(w, tx)
 	id := tx.ID()
-	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() { // Nodes of 0.4 refuse an id with a position.
+	// A client may append a position to a marked id, which nodes of version 0.4 would reject. So the id is
+	// marked only after all nodes have been upgraded.
+	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() {
 		id = draftsMark + id
 	}
 	return w.replyChunked(offset, &struct {
@@ -86,8 +88,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}{id})
 }
 
-// transaction returns the transaction that a body names, or nil, and decodes the timeout of the request. It
-// waits for the drafts that the id names.
+// transaction returns the transaction that m names, or nil if m names none, and decodes the statement
+// timeout of r. If the transaction id includes a position, it waits until the statements up to that
+// position are in the log.
 func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) (*node.SQLTransaction, error) {
 	if m.Transaction == nil {
 		return nil, decodeTimeout(w, r, nil)
@@ -101,13 +104,14 @@ func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) 
 	if err := decodeStep(r.Header, tx); err != nil {
 		return nil, err
 	}
-	if id.floor.IsZero() {
+	if id.lastDraft.IsZero() {
 		return tx, nil
 	}
-	return tx, awaitDrafts(r.deadline(), *tx, id.floor)
+	return tx, awaitDrafts(r.deadline(), *tx, id.lastDraft)
 }
 
-// redo adds a draft to the log.
+// redo serves /v1/sql/redo. A client uses it to add a draft to the log: a statement that a node has
+// answered but may not have replicated.
 func (h *sqlHandlers) redo(w *response, r *request) error {
 	x, err := readExec(r)
 	if err != nil {
@@ -141,7 +145,7 @@ func (h *sqlHandlers) commit(w *response, r *request) error {
 		return err
 	}
 	if parseTransactionID(string(body.Transaction)).marked && tx.After.IsZero() {
-		return refuseBlindCommit(r.deadline(), tx)
+		return refuseCommitWithoutStep(r.deadline(), tx)
 	}
 	offset, err := tx.Commit(r.deadline(), &r.write)
 	if err != nil {
@@ -163,7 +167,7 @@ func (h *sqlHandlers) rollback(w *response, r *request) error {
 	return w.reply(offset, okResult{true})
 }
 
-// abort ends whatever holds the write lock.
+// abort aborts the transaction or statement that holds the SQL write lock.
 func (h *sqlHandlers) abort(w *response, r *request) error {
 	aborted, offset, err := h.db.Abort(r.deadline())
 	if err != nil {

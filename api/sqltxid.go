@@ -12,21 +12,28 @@ import (
 )
 
 const (
-	// draftsMark precedes the id of a transaction whose begin has announced drafts. Nodes of 0.4 read
-	// the id as a number, so they accept it with the mark.
+	// draftsMark is prepended to the id of a transaction that was begun with "Kiss-Drafts: allow". Nodes of
+	// version 0.4 parse the id as a number, so they accept the leading zero.
 	draftsMark = "0"
 
-	// A request that waits for drafts doubles its pauses between these limits, which makes about 2.5 s.
+	// minDraftsPause and maxDraftsPause bound the exponential backoff of awaitDrafts, which waits about 2.5
+	// seconds in total.
 	minDraftsPause = 5 * time.Millisecond
 	maxDraftsPause = 2 * time.Second
 )
 
-// A transactionID is a parsed id of an SQL transaction. The log does not show whether a node has drafts, so
-// the id carries what a node must know to commit all statements or none. See docs/decisions/0045-drafts.md.
+// A transactionID is the parsed id of an SQL transaction. A transaction may have drafts: statements that
+// one node has answered before they are in the log. Other nodes cannot see drafts, so the id carries the
+// information that they need to commit either all statements or none. See docs/decisions/0045-drafts.md.
 type transactionID struct {
-	plain  string             // as node.SQLTransaction.ID returns it
-	marked bool               // there may be drafts, of which only Kiss-Step tells
-	floor  record.SQLPosition // the position of the last draft when the id was passed on; zero = none
+	// plain is the id as node.SQLTransaction.ID returns it.
+	plain string
+	// marked is true if the id began with draftsMark. The transaction may then have drafts, so its commit
+	// needs Kiss-Step.
+	marked bool
+	// lastDraft is the position of the newest draft at the time when the client shared the id. It is zero
+	// if the id includes no position.
+	lastDraft record.SQLPosition
 }
 
 // parseTransactionID parses the forms ID, 0ID and ID.POSITION. Any other text is taken for a plain id.
@@ -35,21 +42,24 @@ func parseTransactionID(text string) transactionID {
 		return transactionID{plain: plain, marked: true}
 	}
 	if plain, position, found := strings.Cut(text, "."); found {
-		if floor, ok := parsePosition(position); ok {
-			return transactionID{plain: plain, floor: floor}
+		if lastDraft, ok := parsePosition(position); ok {
+			return transactionID{plain: plain, lastDraft: lastDraft}
 		}
 	}
 	return transactionID{plain: text}
 }
 
-// awaitDrafts returns when the log has the statements of tx up to floor, which their client is sending. If
-// they do not arrive, the error is fault.DraftsMissing.
-func awaitDrafts(ctx context.Context, tx node.SQLTransaction, floor record.SQLPosition) error {
-	tx.After = floor
+// awaitDrafts waits until the log contains the statements of tx up to the position lastDraft. The client
+// that began the transaction is expected to send them. If they do not arrive in time, the error is
+// fault.DraftsMissing.
+func awaitDrafts(ctx context.Context, tx node.SQLTransaction, lastDraft record.SQLPosition) error {
+	tx.After = lastDraft
 	for pause := minDraftsPause; ; pause *= 2 {
 		_, err := tx.Flush(ctx)
 		if fault.Is(err, fault.TransactionEnded) {
-			return nil // The request is refused in turn, unless it repeats one that has succeeded.
+			// Let the request proceed. It fails with the same error, unless it is a retry of a request that
+			// succeeded.
+			return nil
 		}
 		if !fault.Is(err, fault.DraftsMissing) || pause > maxDraftsPause || !task.Sleep(ctx, pause) {
 			return err
@@ -57,9 +67,10 @@ func awaitDrafts(ctx context.Context, tx node.SQLTransaction, floor record.SQLPo
 	}
 }
 
-// refuseBlindCommit returns the error of a commit that has a marked id and no position. Only the log can tell
-// whether the transaction is still open.
-func refuseBlindCommit(ctx context.Context, tx *node.SQLTransaction) error {
+// refuseCommitWithoutStep returns the error for a commit that lacks Kiss-Step although its transaction may
+// have drafts. It first calls Flush, which goes through the log, to find out whether the transaction has
+// already ended.
+func refuseCommitWithoutStep(ctx context.Context, tx *node.SQLTransaction) error {
 	if _, err := tx.Flush(ctx); err != nil {
 		return err
 	}

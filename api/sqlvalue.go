@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// decodeParam decodes a parameter. A number without fraction and exponent is an integer
-// if it is in range; others are reals. A BLOB is an object: {"blob": base64}.
+// decodeParam decodes an SQL parameter. A number becomes an INTEGER if it has no fraction or exponent and
+// fits in an int64, and a REAL otherwise. A BLOB is written as {"blob": base64}.
 func decodeParam(v jsontext.Value) (record.SQLValue, error) {
 	switch v.Kind() {
 	case 'n':
@@ -33,7 +33,7 @@ func decodeParam(v jsontext.Value) (record.SQLValue, error) {
 	if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
 		return record.SQLValue{Type: record.SQLInteger, Int: n}, nil
 	}
-	f, _ := strconv.ParseFloat(string(v), 64) // out of range, it is infinite, as in SQLite
+	f, _ := strconv.ParseFloat(string(v), 64) // A number that is out of range becomes infinity, as in SQLite.
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 

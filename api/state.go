@@ -20,11 +20,12 @@ import (
 
 const defaultListLimit = 100
 
-// keyHandlers serves /v1/state, and decodes the operations on keys.
+// keyHandlers serves /v1/state, and decodes the key operations of /v1/tx.
 type keyHandlers struct {
 	store  *node.State
 	writer *keyWriter
-	offset func() uint64 // that the node has applied
+	// offset returns the newest offset that the node has applied.
+	offset func() uint64
 	limits *limits
 }
 
@@ -34,13 +35,13 @@ func (h *keyHandlers) get(w *response, r *request) error {
 		return err
 	}
 	result := newKeyItem(item)
-	if isIndexKey(r.key) { // its revision does not change with its value
+	if isIndexKey(r.key) { // Send no ETag, because the revision of an index key does not change with its value.
 		return w.reply(offset, &result)
 	}
 	return replyRevision(w, r, offset, item.Revision, &result)
 }
 
-// getBatch reads several keys at one offset.
+// getBatch reads several keys from one consistent view of the store.
 func (h *keyHandlers) getBatch(w *response, r *request) error {
 	var body keysBody
 	if err := r.decodeJSON(&body); err != nil {
@@ -50,7 +51,8 @@ func (h *keyHandlers) getBatch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	if r.level.Scope != nil || slices.ContainsFunc(keys, isIndexKey) { // filters run
+	// Checking a token's rules and reading index keys both evaluate filters, so they are charged as a scan.
+	if r.level.Scope != nil || slices.ContainsFunc(keys, isIndexKey) {
 		r.level.Meter = r.write.Meter
 	}
 	items, offset, err := h.store.GetAll(r.deadline(), keys, r.level)
@@ -66,7 +68,8 @@ func (h *keyHandlers) getBatch(w *response, r *request) error {
 	return w.replyChunked(offset, &resultList[*keyItem]{results})
 }
 
-// isIndexKey reports whether a key belongs to the document index, and is computed by a scan.
+// isIndexKey reports whether key belongs to the document index. The value of such a key is computed by a
+// scan.
 func isIndexKey(key string) bool { return strings.HasPrefix(key, doc.KeyPrefix) }
 
 func (h *keyHandlers) list(w *response, r *request) error {
@@ -179,13 +182,14 @@ func (h *keyHandlers) txCheck(in txInput) (operation, error) {
 	}, err
 }
 
-// keyWriter puts and deletes keys, and documents, which are stored as keys.
+// keyWriter puts and deletes keys. It also writes documents, because they are stored as keys.
 type keyWriter struct {
 	store         *node.State
 	puts, deletes prometheus.Counter
 }
 
-// put completes a put from the query and the headers of r, writes it, and sets the ETag.
+// put adds the TTL and the preconditions from the query and headers of r to the given record, writes the
+// record, and sets the ETag.
 func (k *keyWriter) put(w *response, r *request, put record.StatePut) (res record.Result, err error) {
 	if err := r.query.mergeTTL(&put); err != nil {
 		return res, err
@@ -223,7 +227,8 @@ func (k *keyWriter) delete(w *response, r *request, key string) error {
 	return w.reply(res.Offset, &deleteResult{res.Deleted})
 }
 
-// putOperation returns the operation of a transaction for a record that writes key.
+// putOperation returns a transaction operation for rec, which writes key. The result callback builds the
+// operation's response.
 func (k *keyWriter) putOperation(rec node.Operation, key []byte, result func(*record.Result) any) operation {
 	counted := func(_ context.Context, res *record.Result) (any, error) {
 		k.puts.Inc()
@@ -232,7 +237,7 @@ func (k *keyWriter) putOperation(rec node.Operation, key []byte, result func(*re
 	return operation{record: rec, resource: access.Key(string(key)), result: counted}
 }
 
-// deleteOperation returns the operation of a transaction that deletes key.
+// deleteOperation returns a transaction operation that deletes key.
 func (k *keyWriter) deleteOperation(key []byte, ifRevision record.Optional) operation {
 	return operation{
 		record:   &record.StateDelete{Key: key, IfRevision: ifRevision},
@@ -246,7 +251,7 @@ func (k *keyWriter) deleteOperation(key []byte, ifRevision record.Optional) oper
 	}
 }
 
-// putOptions are the optional members of a put of a key or a document.
+// putOptions holds the optional JSON fields for writing a key or a document.
 type putOptions struct {
 	TTL        wire.OptionalUint `json:"ttl_ms"`
 	KeepTTL    wire.OptionalBool `json:"keep_ttl"`
@@ -261,13 +266,13 @@ func (o *putOptions) record(key, value []byte) record.StatePut {
 	}
 }
 
-// putBody is a put whose key is in the path.
+// putBody is the request body of PUT /v1/state/{key}.
 type putBody struct {
 	Value wire.StoredValue `json:"value"`
 	putOptions
 }
 
-// keyPutBody is a put in a batch or a transaction.
+// keyPutBody is the JSON form of a put in a batch or a transaction.
 type keyPutBody struct {
 	Key wire.Text `json:"key"`
 	putBody
@@ -286,7 +291,7 @@ func decodeKeyPut(v jsontext.Value) (record.StatePut, error) {
 	return body.record(body.Key, body.Value), nil
 }
 
-// checkPut checks a put as far as this is possible without the store.
+// checkPut performs the validation of put that does not depend on the stored data.
 func checkPut(put *record.StatePut, l *limits) error {
 	if err := cmp.Or(l.checkWritableKey(string(put.Key)), l.json.CheckSize("value", put.Value)); err != nil {
 		return err
@@ -294,7 +299,7 @@ func checkPut(put *record.StatePut, l *limits) error {
 	return record.Validate(put)
 }
 
-// keyBody is an operation on a key without a value.
+// keyBody is the JSON form of the state.delete and state.check operations.
 type keyBody struct {
 	Key        wire.Text         `json:"key"`
 	IfRevision wire.OptionalUint `json:"if_revision"`
@@ -310,7 +315,7 @@ func decodeKey(in txInput, l *limits) (body keyBody, err error) {
 	return body, l.checkWritableKey(string(body.Key))
 }
 
-// keyItem is a key in a response.
+// keyItem is the JSON form of a key and its value in a response.
 type keyItem struct {
 	Key   string   `json:"key"`
 	Value wire.Raw `json:"value"`
@@ -326,10 +331,10 @@ type putResult struct {
 	version
 }
 
-// version holds the last members of items and of the results of puts.
+// version holds the revision and the expiry time of a key, as they appear in responses.
 type version struct {
 	Revision  uint64  `json:"revision"`
-	ExpiresAt *uint64 `json:"expires_at_ms"` // nil = never
+	ExpiresAt *uint64 `json:"expires_at_ms"` // Nil means that the key never expires.
 }
 
 func newVersion(revision, expiresAt uint64) version {

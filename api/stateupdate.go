@@ -30,7 +30,8 @@ func addResult(key string, res *record.Result) *keyItem {
 
 func (h *keyHandlers) add(w *response, r *request) error {
 	body := defaultAdd()
-	// Without a body, a page of any origin could send this request, unchecked by CORS.
+	// Browsers must send a JSON body. Otherwise a page of any origin could send this request without a CORS
+	// preflight.
 	if r.ContentLength != 0 || r.Header["Origin"] != nil {
 		if err := r.decodeJSON(&body); err != nil {
 			return err
@@ -51,9 +52,10 @@ func (h *keyHandlers) txAdd(in txInput) (operation, error) {
 		addBody
 	}{addBody: defaultAdd()}
 	err := in.decodeStrict(&body)
+	// checkWrite is needed because a token's per-item rules cannot authorize an add.
 	return h.writer.putOperation(new(body.record(body.Key)), body.Key, func(res *record.Result) any {
 		return addResult(string(body.Key), res)
-	}), cmp.Or(err, body.check(h.limits), in.bearer.checkWrite(access.Key(string(body.Key)))) // rules allow no add
+	}), cmp.Or(err, body.check(h.limits), in.bearer.checkWrite(access.Key(string(body.Key))))
 }
 
 type touchBody struct {
@@ -77,7 +79,8 @@ func (h *keyHandlers) touch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := mergePrecondition(r, h.store, r.key, &touch.IfRevision); err != nil { // a touch never creates
+	// The mustExist result is not needed, because a touch never creates a key.
+	if _, err := mergePrecondition(r, h.store, r.key, &touch.IfRevision); err != nil {
 		return err
 	}
 	res, err := h.store.Touch(r.deadline(), touch, &r.write)
@@ -103,7 +106,7 @@ func (h *keyHandlers) txTouch(in txInput) (operation, error) {
 	}), err
 }
 
-// txKey holds the members that every operation on a key has.
+// txKey holds the JSON fields that every transaction operation on a key has.
 type txKey struct {
 	Op  jsontext.Value `json:"op"`
 	Key wire.Text      `json:"key"`

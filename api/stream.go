@@ -13,13 +13,13 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// frameBuffer is how many bytes of events are written at once.
+// frameBuffer is the size in bytes of the buffer in which events are collected before they are written.
 const frameBuffer = 32 << 10
 
-// frameBuffers are shared by all streams, so that an idle one holds none.
+// frameBuffers is a pool that all streams share, so that an idle stream holds no buffer.
 var frameBuffers = sync.Pool{New: func() any { return new([frameBuffer]byte) }}
 
-// streamSource is what a stream needs of a node.
+// streamSource is the part of node.Node that an event stream uses.
 type streamSource interface {
 	ID() string
 	ClusterID() string
@@ -32,24 +32,31 @@ type streamSource interface {
 // stream is an open event stream. It reads from a cursor, so its memory does not depend
 // on how slow the client is.
 type stream struct {
-	source     streamSource
-	log        *event.Log
-	out        eventWriter
-	gaps       prometheus.Counter
-	missingKey func() error // as in authenticator
+	source streamSource
+	log    *event.Log
+	out    eventWriter
+	gaps   prometheus.Counter
+	// missingKey returns an error if the cluster requires an API key, but this node has none configured.
+	missingKey func() error
 
-	bearer   bearer
-	filter   event.Filter
-	live     bool          // it begins with a snapshot, and sends another one instead of a gap
-	progress bool          // the client requests hello, caught_up and progress
-	window   *streamWindow // nil = a live view has all that the filter selects
+	bearer bearer
+	filter event.Filter
+	// live is true for a live view: a stream that begins with a snapshot of the selected data, and sends a
+	// new snapshot instead of reporting a gap.
+	live bool
+	// progress is true if the client has asked for hello, caught_up and progress events.
+	progress bool
+	// window, if not nil, limits a live view to its first documents in a sort order.
+	window *streamWindow
 
-	events     *event.Subscription
-	positioned bool // events continues what was sent; otherwise a snapshot is due
+	events *event.Subscription
+	// positioned is true if the subscription continues right after the data already sent. Otherwise a
+	// snapshot must be sent first.
+	positioned bool
 	tx         txBoundary
-	reported   time.Time // when progress was last sent
-	catchingUp bool      // caught_up was not sent yet
-	target     uint64    // the offset at which it is sent
+	reported   time.Time // the time of the last periodic progress event
+	catchingUp bool      // whether the caught_up event still has to be sent
+	target     uint64    // the offset at which caught_up is sent
 }
 
 // run sends events until ctx ends or an error occurs.
@@ -80,13 +87,13 @@ func (s *stream) run(ctx context.Context, from streamStart, level node.Read) err
 	}
 }
 
-// seek makes the stream continue after an offset.
+// seek makes the stream continue with the events that follow the given offset.
 func (s *stream) seek(after uint64) {
 	s.events.Seek(after)
 	s.positioned = true
 }
 
-// snapshot returns what the filter selects now, of what the bearer may read.
+// snapshot returns a view of the current items that match the stream's filter and that the client may read.
 func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
 	reader := node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent, Pacer: s.out.pacer}
 	var by *filter.Sort
@@ -96,9 +103,9 @@ func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
 	return s.source.LiveSnapshot(ctx, &s.filter, by, reader)
 }
 
-// sendSnapshot sends everything that the filter selects now, and moves to the events
-// after it. Only the end of the snapshot has an id: a client that loses the connection
-// before it starts again.
+// sendSnapshot sends all items that currently match the filter, and positions the stream at the events
+// after the snapshot. Only the final caught_up event has an id, so a client that is disconnected earlier
+// starts over.
 func (s *stream) sendSnapshot(ctx context.Context) error {
 	if s.window != nil {
 		return s.sendWindow(ctx)
@@ -129,14 +136,14 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// errHistoryGone ends deliver if a snapshot must replace the missing events.
+// errHistoryGone is returned by deliver when a live view has missed events and needs a new snapshot.
 var errHistoryGone = errors.New("api: the events are no longer kept")
 
-// deliver sends batches until ctx ends.
+// deliver sends batches of events until ctx ends or an error occurs.
 func (s *stream) deliver(ctx context.Context) error {
 	for {
 		if err := ctx.Err(); err != nil {
-			return err // the cursor does not check ctx if it has events
+			return err // Next does not check ctx as long as events are available.
 		}
 		batch, err := s.events.Next(ctx, 0)
 		if err != nil {
@@ -150,7 +157,7 @@ func (s *stream) deliver(ctx context.Context) error {
 			return errHistoryGone
 		}
 		if err := s.missingKey(); err != nil {
-			return err // the cluster has started to require a key
+			return err // The cluster has started to require an API key.
 		}
 		if s.window != nil {
 			err = s.advanceWindow(batch)
@@ -202,8 +209,8 @@ func (s *stream) send(batch event.Batch) error {
 	return s.out.flush(s.tx.appendEnd(buf, batch.Last))
 }
 
-// reportCaughtUp reports, once, that all events have been sent up to the head at the start
-// of the stream. It does not do so inside a transaction.
+// reportCaughtUp sends the caught_up event once the stream has reached s.target, the newest offset when the
+// stream was opened. It sends the event only once, and never in the middle of a transaction.
 func (s *stream) reportCaughtUp() error {
 	if !s.catchingUp {
 		return nil

@@ -21,10 +21,14 @@ import (
 
 // streamHandler serves /v1/stream and its old name, /v1/events.
 type streamHandler struct {
-	source     streamSource
-	membership func() context.Context // ends when the node is removed
-	withheld   func() error           // is not nil while the node's data may differ from the cluster's
-	halted     context.Context        // ends when the node halts
+	source streamSource
+	// membership returns a context that is canceled when the node is removed from the cluster.
+	membership func() context.Context
+	// withheld returns an error while the node must not serve data, because its data may differ from the
+	// cluster's.
+	withheld func() error
+	// halted is canceled when the node halts.
+	halted     context.Context
 	missingKey func() error
 	limits     *limits
 	policy     streamPolicy
@@ -32,7 +36,7 @@ type streamHandler struct {
 	clients    prometheus.Gauge
 	gaps       prometheus.Counter
 	limiter    *access.Limiter
-	refused    prometheus.Counter // by the rates of tokens
+	refused    prometheus.Counter // the number of requests rejected by rate limits
 }
 
 func (h *streamHandler) serve(w *response, r *request) (err error) {
@@ -70,11 +74,13 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 		r.level.Wait = h.limits.timeout
 	}
 	if member := h.membership(); member.Err() != nil {
-		return context.Cause(member) // it would wait forever
+		return context.Cause(member) // A removed node gets no events, so the stream would wait forever.
 	}
 	if err := h.withheld(); err != nil {
 		if r.Header.Get("Accept") == "text/event-stream" {
-			panic(http.ErrAbortHandler) // so that an EventSource reconnects; see run
+			// Drop the connection, because an EventSource reconnects after that, but gives up after an
+			// error status.
+			panic(http.ErrAbortHandler)
 		}
 		return err
 	}
@@ -84,8 +90,9 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 	return h.run(w, r, s, from)
 }
 
-// checkWork refuses a live view whose snapshot would break off, while there is still a status to tell
-// why. A view that meets such a document later loses its connection, and is refused when it resumes.
+// checkWork rejects a live view whose filter is too expensive to evaluate on one of the documents. It runs
+// before the header is sent, while the error can still be reported with an HTTP status. A view that meets
+// such a document later is disconnected, and rejected when it reconnects.
 func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 	if !s.live || s.filter.Content() == nil {
 		return nil
@@ -99,7 +106,9 @@ func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 	defer cancel()
 	snapshot, err := s.snapshot(atOnce)
 	if err != nil {
-		return nil // the node is installing a snapshot, and the stream waits for that after its header
+		// The node is installing a Raft snapshot. Skip the check; the stream waits after it has sent its
+		// header.
+		return nil
 	}
 	return snapshot.CheckWork(r.deadline())
 }
@@ -110,12 +119,12 @@ func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 // connection it reconnects, perhaps to another node.
 func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart) error {
 	w.streaming = true
-	w.buf, r.body.buf, r.vectors = bytes.Buffer{}, nil, vectors{} // not needed while the stream lasts
+	w.buf, r.body.buf, r.vectors = bytes.Buffer{}, nil, vectors{} // Free the buffers that a stream does not use.
 	w.setReadDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	w.meter.release()
-	s.out.ctx, w.meter = ctx, nil // the pacer takes over
+	s.out.ctx, w.meter = ctx, nil // From here on, the pacer enforces the rate limits instead of the meter.
 	stop := func() {
 		cancel()
 		w.interrupt()
@@ -133,12 +142,13 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	header["Content-Type"] = eventStreamType
 	header["Cache-Control"] = noCache
 	header["X-Accel-Buffering"] = noBuffering
-	// Before the client learns of the stream, so that the log keeps what it needs for all later events.
+	// Subscribe before the header is sent, so that the event log retains what the stream needs for every
+	// write that the client makes afterwards.
 	s.events = s.log.Subscribe(s.log.Head(), s.filter, s.out.pacer)
 	defer s.events.Close()
 	head := s.log.Head()
 	if from.now {
-		from.after = head // the stream has all later events
+		from.after = head // The stream delivers every event after the offset in its header.
 	}
 	w.setOffset(head)
 	w.WriteHeader(http.StatusOK)
@@ -151,7 +161,7 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	}
 	w.log.Debug("stream ended", "request_id", w.requestID, "cause", err)
 	switch {
-	case r.Context().Err() != nil: // the client has gone
+	case r.Context().Err() != nil: // The client has disconnected.
 	case authorized.Err() != nil:
 		s.out.expire()
 	default:
@@ -199,14 +209,14 @@ func parseStreamFilter(r *request, live bool, l *limits) (event.Filter, error) {
 	for name := range strings.SplitSeq(types, ",") {
 		name = strings.TrimSpace(name)
 		if _, known := record.ParseEventType(name); name != "" && !known {
-			r.names.ignore(name) // not an error: a newer version may define it
+			r.names.ignore(name) // An unknown event type is not an error, because a newer version may define it.
 		}
 	}
 	return parsed, nil
 }
 
-// parseContentFilter returns the filter on documents and metadata in compact JSON; nil if
-// there is none.
+// parseContentFilter returns the stream's filter on documents and vector metadata as compact JSON, or nil
+// if the query has no such filter.
 func parseContentFilter(q query, l *limits) ([]byte, error) {
 	var where compactFilter
 	for _, name := range []string{"filter", "filters"} {

@@ -8,22 +8,27 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 )
 
-// Estimates of work, by which a streamPacer decides.
+// A streamPacer compares the estimated duration of work with these thresholds.
 const (
-	freeWork   = 50 * time.Microsecond // needs no turn: it costs about as much as being woken
-	turnWork   = time.Millisecond      // is done in one turn, unless a single step takes longer
-	mediumWork = 50 * time.Millisecond // is the most for access.MediumFilters
+	// freeWork is how much work may run without a concurrency slot. Waking the stream costs about as much.
+	freeWork = 50 * time.Microsecond
+	// turnWork is how much work may run before the slot is released. A single step may take longer.
+	turnWork = time.Millisecond
+	// mediumWork is the longest estimate that is assigned to the access.MediumFilters pool.
+	mediumWork = 50 * time.Millisecond
 )
 
-// streamPacer limits what the streams of a bearer use together: they take turns on some of the cores, and
-// if the token has a rate, they are slowed down to its bytes and time. It implements event.Pacer.
+// streamPacer limits the resources that all event streams of one bearer use together. The streams take
+// turns on a share of the CPU cores. If the token is rate-limited, they are also throttled to its byte rate
+// and its time budget. streamPacer implements event.Pacer.
 type streamPacer struct {
 	limiter *access.Limiter
 	token   *access.Token
-	pause   func(context.Context, time.Duration) error // may return early
+	// pause sleeps for at most the given duration.
+	pause func(context.Context, time.Duration) error
 
 	turn turn
-	work time.Duration // of the turn, or since the last rest
+	work time.Duration // the estimated work done since the last call to Rest
 }
 
 // Work implements event.Pacer.
@@ -38,12 +43,13 @@ func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 	}
 	p.Rest()
 	if estimate == event.UnknownWork && !p.token.Limited() {
-		return nil // like the find of a request
+		return nil // Without a rate limit, a scan needs no slot, just as in a find request.
 	}
 	return p.awaitTurn(ctx, estimate)
 }
 
-// awaitTurn waits until the bearer has a turn and has paid for the earlier ones.
+// awaitTurn waits until the token has a free concurrency slot and its time budget for streams is no longer
+// overdrawn.
 func (p *streamPacer) awaitTurn(ctx context.Context, estimate time.Duration) error {
 	for {
 		leave, err := p.limiter.Enter(ctx, p.token, poolFor(estimate))
@@ -55,7 +61,7 @@ func (p *streamPacer) awaitTurn(ctx context.Context, estimate time.Duration) err
 			p.turn, p.work = turn{leave, time.Now()}, estimate
 			return nil
 		}
-		leave() // because pause writes to the client
+		leave() // Release the slot first, because pause may block on writing to the client.
 		if err := p.pause(ctx, wait); err != nil {
 			return err
 		}
@@ -80,7 +86,8 @@ func (p *streamPacer) Rest() {
 	p.turn.end(func(took time.Duration) { p.limiter.ChargeTime(p.token, access.Streams, took) })
 }
 
-// send rests, and waits until the token's rate allows the stream to send n more bytes.
+// send releases the concurrency slot, and waits until the token's byte rate allows the stream to send n
+// more bytes.
 func (p *streamPacer) send(ctx context.Context, n int) error {
 	p.Rest()
 	for p.token.Limited() && n > 0 {

@@ -14,32 +14,35 @@ import (
 )
 
 const (
-	// headTimeout limits one request for the leader's offset.
+	// headTimeout is the timeout for asking the leader for its newest offset.
 	headTimeout = 5 * time.Second
-	// headBackoff is the pause between two such requests. A follower may have applied and
-	// sent an event that the leader is just applying, so an unknown offset must be
-	// confirmed.
+	// headBackoff is the pause between two requests for the leader's offset. A follower may have already
+	// sent an event that the leader is still applying, so the leader is asked twice before an offset is
+	// considered unknown.
 	headBackoff = 250 * time.Millisecond
 )
 
-// streamStart is where a stream begins.
+// streamStart describes where an event stream begins.
 type streamStart struct {
 	after    uint64
-	now      bool   // after the newest event
-	oldest   bool   // at the oldest event
-	snapshot bool   // with a snapshot
-	cluster  string // the id of the cluster that after came from; empty = unknown
+	now      bool // whether to start after the newest event
+	oldest   bool // whether to start at the oldest retained event
+	snapshot bool // whether to start with a snapshot
+	// cluster is the id of the cluster from which the client got its offset, or empty if that is unknown.
+	cluster string
 
-	// idBeforeHello keeps the position off hello. Released JavaScript clients, which all send the
-	// parameter strict, would pass a hello with an id to their program as an event.
+	// idBeforeHello sends the starting offset in a separate message instead of as the id of the hello
+	// event. Released JavaScript clients would pass a hello with an id to the application as a data event.
+	// They are recognized by the "strict" parameter, which they all send.
 	idBeforeHello bool
 }
 
-// parseStart returns the position from Last-Event-ID, or lastEventId for clients that
-// cannot set headers, or since. An id that is not a number is ignored: browsers resend
-// the last id that any server has sent, and could not recover from an error.
+// parseStart returns the starting position of a stream. It uses the Last-Event-ID header, or else the
+// lastEventId parameter (for clients that cannot set headers), or else the since parameter. An id that is
+// not a number is ignored, because browsers resend the last id that any server has sent, and could not
+// recover from an error.
 //
-// A live stream resumes from an id too, and otherwise starts with a snapshot.
+// A live view also resumes from an id. Without an id, it starts with a snapshot.
 func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	since, given := q.get("since")
 	from := streamStart{snapshot: live, cluster: r.Header.Get("Kiss-Cluster")}
@@ -69,8 +72,8 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	return from, nil
 }
 
-// open waits until the node has applied what the client requires, and moves to the
-// events after its position. If the stream must begin with a snapshot, that is left to run.
+// open waits until the node satisfies the consistency level, and then positions the stream at from. If the
+// stream must begin with a snapshot, open leaves it unpositioned, and run sends the snapshot.
 func (s *stream) open(ctx context.Context, from streamStart, level node.Read) error {
 	wait, cancel := context.WithTimeout(ctx, level.Wait)
 	defer cancel()
@@ -82,7 +85,7 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 		return err
 	}
 	if unrelated {
-		level.MinOffset = 0 // it is an offset of the other cluster, too
+		level.MinOffset = 0 // The minimum offset also refers to the other cluster.
 		from.snapshot, from.oldest = s.live, !s.live
 	}
 	if err := s.await(wait, level, from.snapshot || s.window != nil); err != nil || from.snapshot {
@@ -110,9 +113,10 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 	return s.reportCaughtUp()
 }
 
-// greet sends the header together with hello, if the client requests it. A stream that starts now
-// adds its position: without it, a client would reconnect at a later "now". The token's rate does
-// not apply, because it could separate the position from the header.
+// greet sends the response header, and the hello event if the client has asked for it. With since=now it
+// also sends the starting offset as an event id; otherwise a client that reconnects would start at a later
+// "now" and miss events. greet bypasses the token's rate limit, which could delay the id until after the
+// header.
 func (s *stream) greet(from streamStart) error {
 	var greeting []byte
 	var fields []string
@@ -148,8 +152,8 @@ func (s *stream) isUnrelated(ctx context.Context, from streamStart) (bool, error
 	}
 }
 
-// await waits for the conditions of level, and keeps the connection alive. If the stream
-// reads the stores, it also waits until the node has replayed its log.
+// await waits until the node satisfies level, and sends keepalives meanwhile. If readsStores is true, it
+// also waits until the node has replayed its log.
 func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) error {
 	for readsStores || level.Linearizable || level.MinOffset > s.log.Head() {
 		level.Wait = max(min(s.out.untilKeepalive(), headTimeout), time.Millisecond)
@@ -166,9 +170,10 @@ func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) e
 	return nil
 }
 
-// locate returns the offset after which the stream starts. If this node has not reached
-// after yet, it asks the leader. If the leader has not reached it either, the offset
-// belongs to another history, and the stream starts with the oldest event.
+// locate checks the offset that the client wants to resume after, and returns the offset to use. If this
+// node has not reached the client's offset yet, it asks the leader. If the leader has not reached it
+// either, the offset belongs to another history: known is false, and the stream starts with the oldest
+// event.
 func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known bool, err error) {
 	for misses := 0; after > s.log.Head(); {
 		wait, cancel := context.WithTimeout(ctx, headTimeout)
@@ -187,7 +192,8 @@ func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known b
 	return after, true, nil
 }
 
-// resumeTransaction notes if the client resumes inside a transaction, whose end must then be marked.
+// resumeTransaction checks whether the client resumes in the middle of a transaction. If so, it records the
+// transaction's last offset, so that the stream can mark the end of the transaction.
 func (s *stream) resumeTransaction(ctx context.Context, after uint64) (err error) {
 	if s.tx.enabled {
 		s.tx.last, err = s.log.TransactionEnd(ctx, after)

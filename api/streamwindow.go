@@ -13,11 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// streamWindow limits a live view to its first documents in an order.
+// streamWindow limits a live view to the first limit documents in a sort order.
 type streamWindow struct {
-	sort  *filter.Sort // nil = by id
+	sort  *filter.Sort // the sort order, or nil to sort by id
 	limit int
-	rows  *node.Window // since the last snapshot
+	rows  *node.Window // the documents in the window, rebuilt with each snapshot
 }
 
 // parseWindow sets s.window if the request asks for one.
@@ -26,7 +26,7 @@ func (s *stream) parseWindow(r *request, l *limits) error {
 	limit, err := r.query.optionalUint("limit")
 	if _, limited := r.query.get("limit"); !sorted && (!limited || !s.live) {
 		if limited {
-			r.names.ignore("limit") // plain streams have always accepted it
+			r.names.ignore("limit") // For compatibility, an ordinary stream ignores limit instead of rejecting it.
 		}
 		return nil
 	}
@@ -68,7 +68,8 @@ func (s *stream) parseWindow(r *request, l *limits) error {
 	return nil
 }
 
-// parseSortParam parses paths that are separated by commas, or a JSON array as in a find.
+// parseSortParam parses the sort parameter: field paths separated by commas, or a JSON array as in a find
+// request.
 func parseSortParam(text string) (*filter.Sort, error) {
 	paths := strings.Split(text, ",")
 	for i := range paths {
@@ -92,7 +93,7 @@ func parseSortParam(text string) (*filter.Sort, error) {
 	return filter.ParseSort(paths)
 }
 
-// sendWindow is sendSnapshot for a view with a window.
+// sendWindow sends the snapshot of a live view that has a window.
 func (s *stream) sendWindow(ctx context.Context) error {
 	snapshot, err := s.snapshot(ctx)
 	if err != nil {
@@ -109,11 +110,12 @@ func (s *stream) sendWindow(ctx context.Context) error {
 		appendEvent(nil, "caught_up", caughtUpData{all.Offset}, idField(all.Offset)))
 }
 
-// advanceWindow is send for a view with a window.
+// advanceWindow applies batch to the window and sends the resulting changes.
 func (s *stream) advanceWindow(batch event.Batch) error {
-	group, err := s.window.rows.Advance(s.out.ctx, batch) // a heartbeat must not interrupt it
+	// Use the context of the whole stream, so that the heartbeat timeout cannot interrupt Advance.
+	group, err := s.window.rows.Advance(s.out.ctx, batch)
 	if offset := s.window.rows.Offset(); offset > batch.Last {
-		s.seek(offset) // a find has overtaken the events
+		s.seek(offset) // The window was refilled from newer data, so skip the events that it already reflects.
 	}
 	if err != nil || group == nil {
 		return err
@@ -121,7 +123,8 @@ func (s *stream) advanceWindow(batch event.Batch) error {
 	return s.sendGroup(nil, group, appendProgress(nil, group.Offset))
 }
 
-// sendGroup sends the events of a group between two others.
+// sendGroup sends the encoded event first, then the deletions and updates in g, and then the encoded event
+// last.
 func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)

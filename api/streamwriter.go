@@ -20,13 +20,13 @@ type eventWriter struct {
 	policy    streamPolicy
 	keepalive time.Duration
 	pacer     *streamPacer
-	ctx       context.Context // of the stream
+	ctx       context.Context // the stream's context
 
-	flushed  time.Time // when something was last sent
-	extended time.Time // when the write deadline was last extended
+	flushed  time.Time // the time of the last flush
+	extended time.Time // the time when the write deadline was last extended
 }
 
-// write writes b, which ends with an event, as soon as the token's rate allows it.
+// write writes b, which must consist of whole events, as soon as the token's byte rate allows it.
 func (ew *eventWriter) write(b []byte) error {
 	if err := ew.pacer.send(ew.ctx, len(b)); err != nil {
 		return err
@@ -40,7 +40,9 @@ func (ew *eventWriter) writeNow(b []byte) error {
 		ew.extended = now
 		ew.w.setWriteDeadline(now.Add(deadlineRefresh + ew.policy.writeTimeout))
 		if err := ew.policy.draining.Err(); err != nil {
-			return err // the deadline that ends the stream may have been overwritten
+			// The server is draining, and the call above may have overwritten the short deadline that ends
+			// the stream.
+			return err
 		}
 	}
 	if len(b) == 0 {
@@ -50,7 +52,7 @@ func (ew *eventWriter) writeNow(b []byte) error {
 	return err
 }
 
-// flush writes b and sends everything.
+// flush writes b and flushes the response to the client.
 func (ew *eventWriter) flush(b []byte) error {
 	if err := ew.write(b); err != nil {
 		return err
@@ -62,7 +64,7 @@ func (ew *eventWriter) flush(b []byte) error {
 // untilKeepalive returns the time until a keepalive is due.
 func (ew *eventWriter) untilKeepalive() time.Duration { return ew.keepalive - time.Since(ew.flushed) }
 
-// keepAlive sends a comment if one is due.
+// keepAlive sends an SSE comment if the stream has been idle for the keepalive interval.
 func (ew *eventWriter) keepAlive() error {
 	if ew.untilKeepalive() > 0 {
 		return nil
@@ -83,7 +85,7 @@ func (ew *eventWriter) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// pause sends what was written, and sleeps for d, or until a keepalive is due.
+// pause flushes the response, and then sleeps for d or until a keepalive is due, whichever comes first.
 func (ew *eventWriter) pause(ctx context.Context, d time.Duration) error {
 	if err := ew.w.flush(); err != nil {
 		return err
@@ -100,17 +102,17 @@ func (ew *eventWriter) expire() {
 	ew.w.setWriteDeadline(time.Time{})
 }
 
-// abort closes the connection like a failure. After a normal end, many clients do not
-// reconnect.
+// abort drops the connection instead of ending the response normally, because many clients do not reconnect
+// after a normal end.
 func (ew *eventWriter) abort() {
 	ew.w.interrupt()
 	if _, err := ew.w.Write([]byte("retry: 1000\n\n")); err == nil {
-		_ = ew.w.flush() // the connection is closed either way
+		_ = ew.w.flush() // The connection is closed whether or not this fails.
 	}
 	panic(http.ErrAbortHandler)
 }
 
-// The data of the events that a stream adds to those of the log.
+// These are the payloads of the control events that a stream sends in addition to the events from the log.
 type (
 	helloData struct {
 		Cluster string `json:"cluster"`
@@ -118,7 +120,8 @@ type (
 		Head    uint64 `json:"head"`
 		Oldest  uint64 `json:"oldest"`
 	}
-	offsetData struct { // of snapshot and progress
+	// offsetData is the payload of the snapshot and progress events.
+	offsetData struct {
 		Offset uint64 `json:"offset"`
 	}
 	caughtUpData struct {
@@ -126,7 +129,8 @@ type (
 	}
 )
 
-// appendEvent appends an event. fields are its other lines, such as an id.
+// appendEvent appends a server-sent event with the given name and JSON data to dst. fields holds any
+// additional lines, such as the id.
 func appendEvent(dst []byte, name string, data any, fields ...string) []byte {
 	dst = fmt.Appendf(dst, "event: %s\n", name)
 	for _, field := range fields {
@@ -137,17 +141,17 @@ func appendEvent(dst []byte, name string, data any, fields ...string) []byte {
 
 func idField(offset uint64) string { return fmt.Sprint("id: ", offset) }
 
-// appendProgress appends the position of a stream. The event has an id, so that a client can
-// resume from there even if its filter has not matched for a long time.
+// appendProgress appends a progress event for offset to dst. The event has an id, so that a client can
+// resume from that offset even if its filter has not matched for a long time.
 func appendProgress(dst []byte, offset uint64) []byte {
 	return appendEvent(dst, "progress", offsetData{offset}, idField(offset))
 }
 
-// txBoundary marks the end of a transaction with a progress event if the stream shows some
-// of its events, but not the last.
+// txBoundary marks the end of a transaction with a progress event when a stream has sent some of the
+// transaction's events, but filters out its last event.
 type txBoundary struct {
 	enabled bool
-	last    uint64 // of the open transaction; 0 = none
+	last    uint64 // the last offset of the partly sent transaction, or 0 if there is none
 }
 
 // track records that e is sent.
@@ -158,7 +162,7 @@ func (b *txBoundary) track(e *event.Event) {
 	}
 }
 
-// appendEnd appends progress if the open transaction ends at or before offset.
+// appendEnd appends a progress event to dst if the partly sent transaction ends at or before offset.
 func (b *txBoundary) appendEnd(dst []byte, offset uint64) []byte {
 	if b.last == 0 || b.last > offset {
 		return dst

@@ -9,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// withSpan returns a handler that calls respond within a span, a child of the one in the
-// request's traceparent.
+// withSpan returns a handler that calls respond within a tracing span. The span's parent is taken from the
+// request's traceparent header.
 func withSpan(tracer trace.Tracer, rt *route, respond func(*response, *request)) handler {
 	name := rt.method + " " + rt.pattern
 	attributes := trace.WithAttributes(
@@ -27,7 +27,7 @@ func withSpan(tracer trace.Tracer, rt *route, respond func(*response, *request))
 					attribute.Int("http.response.status_code", w.status),
 					attribute.String("kissvdb.request_id", w.requestID),
 				)
-				if w.status == 0 || w.status >= http.StatusInternalServerError { // 0: the handler panics
+				if w.status == 0 || w.status >= http.StatusInternalServerError { // The status is 0 after a panic.
 					span.SetStatus(codes.Error, "")
 				}
 				span.End()

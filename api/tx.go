@@ -19,42 +19,43 @@ import (
 // operation is a decoded operation of a transaction.
 type operation struct {
 	record node.Operation
-	// resource is what a token must be allowed to write, or to read if readOnly is set. If
-	// it is not set, only the pattern * grants it.
+	// resource is the resource to which a token needs write access, or read access if readOnly is set. The
+	// zero value requires access to everything (the pattern *).
 	resource access.Resource
 	readOnly bool
-	// result returns what the operation's own route would send, and updates the same metrics.
+	// result builds the same response, and updates the same metrics, as the equivalent standalone route.
 	result func(context.Context, *record.Result) (any, error)
 }
 
 func (op *operation) authorize(r *request) error {
 	resource := cmp.Or(op.resource, access.Everything)
-	err := r.checkItemWrite(resource) // adds the rules, which limit a read, too
+	// Call this for reads too: it adds the token's rules to the record, and the rules also restrict reads.
+	err := r.checkItemWrite(resource)
 	if op.readOnly {
 		return r.bearer.checkRead(resource)
 	}
 	return err
 }
 
-// txInput is an operation before it is decoded.
+// txInput holds the raw JSON of a transaction operation and the context needed to decode it.
 type txInput struct {
 	object  jsontext.Value
 	bearer  bearer
-	vectors *vectors  // of the body
-	rows    rowFormat // of the transaction
-	points  int       // in the batches of the earlier operations
+	vectors *vectors  // the decoder for the vectors in the request body
+	rows    rowFormat // the transaction's default format for SQL rows
+	points  int       // the number of points in the earlier vector.upsert_batch operations
 }
 
 // decode decodes the operation into the struct that out points to.
 func (in txInput) decode(out any) error { return wire.DecodeObject(in.object, "an operation", out) }
 
-// txCollection holds the members that every operation on a collection has.
+// txCollection holds the JSON fields that every transaction operation on a collection has.
 type txCollection struct {
 	Op         jsontext.Value `json:"op"`
 	Collection jsontext.Value `json:"collection"`
 }
 
-// decodeStrict is decode that refuses unknown members. The struct must have op, too.
+// decodeStrict is like decode, but rejects unknown fields. The struct must therefore have a field for "op".
 func (in txInput) decodeStrict(out any) error {
 	err := json.Unmarshal(in.object, out, json.RejectUnknownMembers(true))
 	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
@@ -64,7 +65,7 @@ func (in txInput) decodeStrict(out any) error {
 	return wire.TranslateError(err)
 }
 
-// collection returns the checked member collection.
+// collection validates and returns the "collection" field of the operation.
 func (in txInput) collection(l *limits) ([]byte, error) {
 	name, err := wire.LookupText(in.object, "collection")
 	if err != nil {
@@ -73,15 +74,16 @@ func (in txInput) collection(l *limits) ([]byte, error) {
 	return name, l.checkCollection(string(name))
 }
 
-// operationTable holds the types of operations by name.
+// operationTable describes each kind of transaction operation, keyed by its name.
 type operationTable map[string]struct {
-	// decode checks an operation like a request to its own route.
+	// decode decodes and validates the operation in the same way as the equivalent standalone route.
 	decode func(txInput) (operation, error)
-	// shape has the members besides op; nil = decode refuses unknown ones itself.
+	// shape lists the operation's fields other than "op". It is nil if decode rejects unknown fields
+	// itself.
 	shape *wire.Shape
 }
 
-// shape returns the shape of an operation of any type.
+// shape returns a wire.Shape that selects the known fields of an operation by its "op" field.
 func (t operationTable) shape() *wire.Shape {
 	byOp := map[string]*wire.Shape{}
 	for name, op := range t {
@@ -94,7 +96,7 @@ func (t operationTable) shape() *wire.Shape {
 	return &wire.Shape{ByOp: byOp}
 }
 
-// operationName returns the member op of an operation.
+// operationName returns the "op" field of the operation v.
 func operationName(v jsontext.Value) ([]byte, error) {
 	if err := wire.CheckObject(v, "an operation"); err != nil {
 		return nil, err
@@ -107,8 +109,8 @@ type txBody struct {
 	Operations jsontext.Value `json:"operations"`
 }
 
-// decodeTx decodes the body of a transaction. An error is about the first invalid operation,
-// and is returned with the operations before it.
+// decodeTx decodes the body of a transaction. If an operation is invalid, decodeTx returns its error
+// together with the operations that precede it.
 func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vectors) ([]operation, error) {
 	var body txBody
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
@@ -144,8 +146,8 @@ type txHandler struct {
 	maxDim     int
 }
 
-// transact runs a transaction. If several operations are refused before the log, the error
-// is that of the first, whichever check has found it.
+// transact runs a transaction. If several operations fail validation or authorization, it reports the error
+// of the earliest operation, regardless of which check found it.
 func (h *txHandler) transact(w *response, r *request) error {
 	body, err := r.readVectors("operations", h.maxDim)
 	if err != nil {

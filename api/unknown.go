@@ -16,19 +16,21 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// commonParams are accepted by every route.
+// commonParams are the query parameters that every route accepts.
 var commonParams = []string{"min_offset", "wait_ms", "consistency", "strict"}
 
 // maxIgnored is the maximum number of names in Kiss-Ignored.
 const maxIgnored = 16
 
-// nameChecker finds the parameters and members of a request that its route does not
-// declare. They are ignored and listed in Kiss-Ignored. A strict request is refused
+// nameChecker finds the query parameters and JSON fields of a request that its route does not declare. By
+// default they are ignored and listed in the Kiss-Ignored header. In strict mode the request is rejected
 // instead, so that a misspelled filter does not select everything.
 type nameChecker struct {
-	route   *route
-	strict  bool
-	ignored []string // percent-encoded, so that each remains one entry of the header
+	route  *route
+	strict bool
+	// ignored holds the names for Kiss-Ignored. They are percent-encoded, so that a comma cannot split a
+	// name.
+	ignored []string
 }
 
 // checkQuery determines whether the request is strict, and checks its parameters.
@@ -51,7 +53,7 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {
-		if c.route.narrower != "" {
+		if c.route.dropAdvice != "" {
 			return c.route.errDrop(r, fmt.Sprintf("parameter %q", wire.Clip(name)))
 		}
 		if !c.strict {
@@ -67,27 +69,28 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 	return nil
 }
 
-// checkBody is wire.Parse for the body of the route. It checks the members in the same pass.
+// checkBody validates body like wire.Parse, and checks it for unknown fields in the same pass.
 func (c *nameChecker) checkBody(body []byte) (jsontext.Value, error) {
 	before := c.ignored
 	err := c.checkText(body, c.route.body)
 	if err == nil {
 		return bytes.Trim(body, wire.Space), nil
 	}
-	if _, invalid := wire.Parse(body); invalid != nil { // takes precedence
+	if _, invalid := wire.Parse(body); invalid != nil { // A syntax error takes precedence over an unknown field.
 		c.ignored = before
 		return nil, invalid
 	}
 	return nil, err
 }
 
-// checkUnusedBody checks the body, JSON or a form, of a request whose route takes none.
+// checkUnusedBody checks the field names in a JSON or form body that was sent to a route that expects no
+// body.
 func (c *nameChecker) checkUnusedBody(body []byte) error {
 	empty := &wire.Shape{Members: []string{}}
 	if v, err := wire.Parse(wire.TrimBOM(body)); err == nil {
 		return c.checkText(v, empty)
 	}
-	form, _ := url.ParseQuery(string(body)) // it may be any text
+	form, _ := url.ParseQuery(string(body)) // Ignore the error, because the body need not be a form.
 	for _, name := range (query{form}).names() {
 		if err := c.checkCondition("member", name, form.Get(name), empty); err != nil {
 			return err
@@ -96,7 +99,7 @@ func (c *nameChecker) checkUnusedBody(body []byte) error {
 	return nil
 }
 
-// checkText checks a text that must be a single JSON value.
+// checkText checks that text is a single JSON value, and checks its fields against s.
 func (c *nameChecker) checkText(text []byte, s *wire.Shape) error {
 	d := wire.NewDecoder(text)
 	defer d.Release()
@@ -113,7 +116,7 @@ func (c *nameChecker) checkValue(d *wire.Decoder, s *wire.Shape) error {
 		if err != nil || s == nil || s.ByOp == nil {
 			return err
 		}
-		op, _ := operationName(v) // the handler reports the error
+		op, _ := operationName(v) // The handler reports an invalid "op" later.
 		return c.checkText(v, s.ByOp[string(op)])
 	}
 	_, err := d.ReadToken()
@@ -140,7 +143,7 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
 		_, err = d.ReadValue()
 		return err
 	}
-	unknown := string(name) // the next read invalidates name
+	unknown := string(name) // Copy name, because the next read invalidates it.
 	value, err := d.ReadValue()
 	if err != nil {
 		return err
@@ -148,7 +151,7 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
 	return c.unknownMember(unknown, value, s)
 }
 
-// checkInner is checkValue for an object or an array of objects.
+// checkInner reads a nested object or array of objects, and checks each object against s.
 func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 	if d.PeekKind() != '[' {
 		return c.checkValue(d, s)
@@ -165,9 +168,9 @@ func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 	return err
 }
 
-// unknownMember ignores or refuses a member that s does not have. Programs write back the
-// items that they have read, with all their members, so in an inner object a strict request
-// refuses only misspellings.
+// unknownMember ignores or rejects a JSON field that s does not list. In a nested object, strict mode
+// rejects only likely misspellings, because programs often write back items that they have read, including
+// their extra fields.
 func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
@@ -184,8 +187,9 @@ func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.S
 	return nil
 }
 
-// checkCondition refuses an unknown name that is meant to limit a write, which would otherwise
-// happen unconditionally, or outside its SQL transaction. text is its value, if that is a string.
+// checkCondition rejects an unknown parameter or field that looks like a misplaced condition or transaction
+// id. Ignoring it would make the write happen unconditionally, or outside its SQL transaction. text is the
+// value that was given for name, if that value is a string.
 func (c *nameChecker) checkCondition(what, name, text string, s *wire.Shape) error {
 	deletes := s.Deletes || c.route.method == http.MethodDelete
 	switch {
@@ -242,8 +246,8 @@ func resembles(name, known string) bool {
 
 func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
 
-// nearest returns the name that name abbreviates, or else the one with the smallest edit
-// distance to it.
+// nearest returns the first element of names that name abbreviates, or else the element with the smallest
+// edit distance from name.
 func nearest(name string, names []string) string {
 	best, least := "", -1
 	for _, candidate := range names {

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// collectionHandlers serves the collections of vectors.
+// collectionHandlers serves the routes that manage vector collections.
 type collectionHandlers struct {
 	store  *node.Vectors
 	limits *limits
@@ -103,7 +103,7 @@ func (h *collectionHandlers) list(w *response, r *request) error {
 	return w.replyChunked(offset, &list)
 }
 
-// collectionSpec holds what is fixed when a collection is created.
+// collectionSpec holds the properties that are fixed when a collection is created.
 type collectionSpec struct {
 	Name   string `json:"collection"`
 	Dim    int    `json:"dim"`
@@ -112,7 +112,8 @@ type collectionSpec struct {
 
 func specOf(c *vector.Info) collectionSpec { return collectionSpec{c.Name, c.Dim, c.Metric.String()} }
 
-// indexState counts the points that are in no graph, and the memory of a collection.
+// indexState reports how many points of a collection are not in a graph index, and how much memory the
+// collection uses.
 type indexState struct {
 	Unindexed     uint64 `json:"unindexed"`
 	Scanned       uint64 `json:"scanned"`
@@ -124,7 +125,7 @@ func indexStateOf(c *vector.Info) indexState {
 	return indexState{c.Unindexed, c.Scanned, c.ScannedReason, c.Memory}
 }
 
-// describedCollection is a collection in the response of its own route.
+// describedCollection is the response of GET /v1/vector/{collection}.
 type describedCollection struct {
 	collectionSpec
 	Count     uint64 `json:"count"`
@@ -135,7 +136,7 @@ type describedCollection struct {
 	indexState
 }
 
-// listedCollection is a collection in the list.
+// listedCollection is one collection in the response of GET /v1/vector.
 type listedCollection struct {
 	collectionSpec
 	Live      uint64 `json:"live_count"`

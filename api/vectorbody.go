@@ -15,23 +15,24 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// vectors decodes the vectors of a request body. Usually, a body is parsed in two parts:
-// wire.AppendFloats parses the arrays of numbers, and jsontext the rest, with the index of each
-// vector in its place. The rest is valid exactly if the body is. If it is not, or the body
-// has an unusual form, the original body is parsed, so that errors are the same in both
-// cases.
+// vectors decodes the vectors of a request body. On the fast path, wire.AppendFloats parses the arrays of
+// numbers, and jsontext parses a copy of the body in which each array is replaced by its index. The copy is
+// valid JSON if and only if the body is. If the copy is invalid, or the body has an unusual form, the
+// original body is parsed instead, so that errors do not depend on the path taken.
 type vectors struct {
 	maxDim    int
-	extracted bool   // all vectors were taken out of the body
-	rest      []byte // the body without them
-	ends      []int  // end of each vector in values
-	values    []byte // of all vectors, as float32 in little endian
+	extracted bool   // whether the fast path has extracted all vectors from the body
+	rest      []byte // the body, with each vector replaced by its index
+	ends      []int  // the end of each vector in values
+	values    []byte // the concatenated vectors, as little-endian float32
 }
 
-// parse returns the value of a body with vectors of up to maxDim values. They are in the
-// member vector of the body if list is empty, and otherwise of the objects in the member
-// list; the operations of a transaction may also have them in their items. check is wire.Parse,
-// or something stricter.
+// parse validates body with check, which is wire.Parse or a stricter function, and returns the JSON value
+// to decode. The body may contain vectors of up to maxDim values.
+//
+// If list is empty, the vector is the top-level "vector" field. Otherwise list names an array of objects
+// that each may have a "vector" field. The operations of a transaction may also have vectors in their
+// "items".
 func (v *vectors) parse(
 	body []byte, list string, maxDim int, check func([]byte) (jsontext.Value, error),
 ) (jsontext.Value, error) {
@@ -47,13 +48,13 @@ func (v *vectors) parse(
 	return check(body)
 }
 
-// array returns the values of a member named vector. If it is not an array of numbers, the
-// error is fault.Unprocessable.
+// array returns the numbers of a "vector" field as little-endian float32. If the field is not an array of
+// numbers, the error is fault.Unprocessable.
 func (v *vectors) array(member jsontext.Value) ([]byte, error) {
 	if !v.extracted {
 		return v.parseArray(member)
 	}
-	i, _ := strconv.Atoi(string(member)) // written by the extractor
+	i, _ := strconv.Atoi(string(member)) // The extractor has replaced the array with its index.
 	start, end := 0, v.ends[i]
 	if i > 0 {
 		start = v.ends[i-1]
@@ -61,7 +62,7 @@ func (v *vectors) array(member jsontext.Value) ([]byte, error) {
 	return v.values[start:end:end], nil
 }
 
-// parseArray parses an array slowly, with exact errors.
+// parseArray is the slow path of array. It reports precisely what is wrong with an invalid vector.
 func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
 	if member.Kind() != '[' {
 		return nil, wire.Unprocessable("vector must be an array of numbers, not %s", wire.Clip(member))
@@ -89,7 +90,7 @@ func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
 	return v.values[start:len(v.values):len(v.values)], refused
 }
 
-// base64 returns the values of a member named vector_b64.
+// base64 returns the numbers of a "vector_b64" field as little-endian float32.
 func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 	if member.Kind() != '"' {
 		return nil, wire.MustBe("a string", member)
@@ -132,13 +133,13 @@ func (v *vectors) recycle() vectors {
 	return vectors{rest: v.rest, ends: v.ends, values: v.values}
 }
 
-// extractor copies a body without its vectors. It only checks the syntax as far as
-// necessary to find them. Its methods return false to give up.
+// extractor copies a request body and replaces each vector with its index. It checks the syntax only as far
+// as is necessary to find the vectors. Its methods return false to fall back to the slow path.
 type extractor struct {
 	*vectors
 	body   []byte
 	i      int
-	copied int // the body up to here is in rest
+	copied int // the number of bytes of body that have been transferred to rest
 }
 
 func (x *extractor) extract(list string) bool {
@@ -149,7 +150,7 @@ func (x *extractor) extract(list string) bool {
 	return true
 }
 
-// expect moves past white space and c.
+// expect skips white space, and consumes the next byte if it is c. It reports whether it did.
 func (x *extractor) expect(c byte) bool {
 	x.i = wire.SkipSpace(x.body, x.i)
 	if x.i == len(x.body) || x.body[x.i] != c {
@@ -159,8 +160,8 @@ func (x *extractor) expect(c byte) bool {
 	return true
 }
 
-// object moves past an object. It extracts the member vector if hasVector is set, and the vectors
-// in the member list unless list is empty.
+// object consumes a JSON object. If hasVector is true, it extracts the "vector" field. If list is not
+// empty, it extracts the vectors from the array field of that name.
 func (x *extractor) object(hasVector bool, list string) bool {
 	if !x.expect('{') {
 		return false
@@ -189,7 +190,8 @@ func (x *extractor) object(hasVector bool, list string) bool {
 	}
 }
 
-// name moves past a member's name and the colon. It gives up if the name has an escape.
+// name consumes a field name and the colon after it. It returns false if the name contains an escape
+// sequence.
 func (x *extractor) name() ([]byte, bool) {
 	if !x.expect('"') {
 		return nil, false
@@ -203,7 +205,7 @@ func (x *extractor) name() ([]byte, bool) {
 	return name, bytes.IndexByte(name, '\\') < 0 && x.expect(':')
 }
 
-// vector extracts an array.
+// vector parses an array of numbers into x.values, and writes the vector's index to x.rest in its place.
 func (x *extractor) vector() bool {
 	x.i = wire.SkipSpace(x.body, x.i)
 	values, n := wire.AppendFloats(x.values, x.body[x.i:], x.maxDim)
@@ -218,7 +220,8 @@ func (x *extractor) vector() bool {
 	return true
 }
 
-// items moves past the member list, which is an array of objects with vectors.
+// items consumes an array of objects and extracts their vectors. list is the name of the field that holds
+// the array.
 func (x *extractor) items(list string) bool {
 	nested := ""
 	if list == "operations" {
@@ -238,7 +241,7 @@ func (x *extractor) items(list string) bool {
 	return false
 }
 
-// skip moves past any value.
+// skip consumes any JSON value.
 func (x *extractor) skip() bool {
 	x.i = wire.SkipSpace(x.body, x.i)
 	for depth := 0; x.i < len(x.body); {
@@ -266,7 +269,7 @@ func (x *extractor) skip() bool {
 	return false
 }
 
-// scalar moves past a number, true, false or null.
+// scalar consumes a number, true, false or null.
 func (x *extractor) scalar() bool {
 	start := x.i
 	for x.i < len(x.body) && strings.IndexByte(",]}"+wire.Space, x.body[x.i]) < 0 {
@@ -275,7 +278,7 @@ func (x *extractor) scalar() bool {
 	return x.i > start
 }
 
-// string moves past the string that starts here.
+// string consumes the JSON string that starts at x.i.
 func (x *extractor) string() bool {
 	start := x.i
 	for {

@@ -52,12 +52,12 @@ func readPointFind(r *request, l *limits) (q *vector.FindQuery, err error) {
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
 		return nil, err
 	}
-	if len(q.After) > l.id.Max { // Every id is a valid position, even if keys must be shorter.
+	if len(q.After) > l.id.Max { // Accept every valid id, even if MAX_KEY_LEN is below MAX_ID_LEN.
 		if err := l.key.CheckLength("after", len(q.After)); err != nil {
 			return nil, err
 		}
 	}
-	if string(where) == "{}" { // As a filter, it would omit the points that have no metadata.
+	if string(where) == "{}" { // Treat {} as no filter, because it would not match points that have no metadata.
 		return q, nil
 	}
 	q.Filter, err = where.parse("filter", l)

@@ -11,16 +11,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Points and searches are decoded member by member instead of into structs, because an
-// invalid value must not end the decoding; see refusal.
+// Points and searches are decoded field by field instead of with json.Unmarshal, because decoding must
+// continue after an invalid value. The refusal type explains why.
 
-// refusal is the first error about a value of an object. It does not end the decoding,
-// because errors about the structure of the body take precedence, and because other
-// points of a batch may be valid.
+// refusal remembers the first invalid value in a JSON object. Decoding continues after such a value,
+// because errors about the structure of the body take precedence, and because other points of a batch may
+// be valid.
 type refusal struct{ refused *fault.Error }
 
-// postpone records an error about a value and returns nil. It returns errors about the
-// structure.
+// postpone saves err for later and returns nil if err is about an invalid value. It returns any other
+// error, such as a structural error, unchanged.
 func (r *refusal) postpone(err error) error {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Code == fault.Unprocessable {
@@ -40,13 +40,13 @@ func (r *refusal) err() error {
 	return r.refused
 }
 
-// vectorMember is the vector of an object, from its member vector or vector_b64.
+// vectorMember holds the vector from the JSON field "vector" or "vector_b64".
 type vectorMember struct {
-	values  []byte // as float32 in little endian
+	values  []byte // the vector as little-endian float32
 	present bool
 }
 
-// decode decodes one of the two members.
+// decode decodes v, the value of the field name, which is "vector" or "vector_b64".
 func (m *vectorMember) decode(name []byte, v jsontext.Value, vectors *vectors) (err error) {
 	if wire.IsNull(v) {
 		return nil
@@ -64,34 +64,34 @@ func (m *vectorMember) decode(name []byte, v jsontext.Value, vectors *vectors) (
 	return err
 }
 
-// point is a point in a request.
+// point is a vector with its id and metadata, as decoded from a request.
 type point struct {
 	refusal
 	id      wire.Text
 	vector  vectorMember
-	meta    []byte // compact; empty = null
-	hasMeta bool   // meta is set, perhaps to null
-	patch   []byte // compact merge patch for meta; empty = none
+	meta    []byte // the metadata in compact JSON, or empty for null
+	hasMeta bool   // whether the "meta" field is present, even if it is null
+	patch   []byte // a merge patch for the metadata in compact JSON, if any
 	ttl     wire.OptionalUint
 }
 
-// pointShape returns the shape of a point, after some other members.
+// pointShape returns the known JSON fields of a point, preceded by the fields in others.
 func pointShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
 }
 
-// pointBatchShape returns the shape of a batch of points, after some other members.
+// pointBatchShape returns the known JSON fields of a batch of points, preceded by the fields in others.
 func pointBatchShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "items")...).With("items", pointShape())
 }
 
-// updateShape returns the shape of an update, after some other members.
+// updateShape returns the known JSON fields of a point update, preceded by the fields in others.
 func updateShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
 }
 
-// update returns the record of an update. It contains this node's size limit, so that all
-// nodes decide alike.
+// update returns the log record that updates the point. The record carries this node's size limit, so that
+// all nodes enforce the same limit when they apply it.
 func (p *point) update(collection []byte, l *limits) record.VectorPatch {
 	u := record.VectorUpdate{
 		Collection: collection, ID: p.id,
@@ -145,7 +145,7 @@ func decodePoint(object jsontext.Value, what string, vectors *vectors, l *limits
 	return p, err
 }
 
-// decodeUpdate is decodePoint for the changes to a point.
+// decodeUpdate is like decodePoint, but rejects an update that has both "meta" and "meta_patch".
 func decodeUpdate(object jsontext.Value, what string, vectors *vectors, l *limits) (point, error) {
 	p, err := decodePoint(object, what, vectors, l)
 	if err == nil && p.hasMeta && p.patch != nil {
@@ -154,12 +154,12 @@ func decodeUpdate(object jsontext.Value, what string, vectors *vectors, l *limit
 	return p, err
 }
 
-// decodeFullPoint is decodePoint for a point that must have a vector.
+// decodeFullPoint is like decodePoint, but requires a vector and rejects "meta_patch".
 func decodeFullPoint(object jsontext.Value, what string, vectors *vectors, l *limits) (point, error) {
 	p, err := decodePoint(object, what, vectors, l)
 	switch {
 	case err != nil:
-	case p.patch != nil: // to ignore it would erase the metadata
+	case p.patch != nil: // If meta_patch were ignored, the write would erase the metadata.
 		err = p.postpone(fault.New(fault.InvalidArgument, "meta_patch has no effect here: it belongs to an update"))
 	case !p.vector.present:
 		err = wire.ErrMissing("vector")
@@ -182,7 +182,8 @@ func readPoint(
 	return p, p.err()
 }
 
-// decodeVectorBatch decodes a body whose member name is an array of points, ids or searches.
+// decodeVectorBatch calls decode for each element of the array in the named field of body. The elements are
+// points, ids or searches.
 func decodeVectorBatch[T any](
 	body jsontext.Value, name string, l *limits, decode func(jsontext.Value) (T, error),
 ) ([]T, error) {
@@ -192,7 +193,7 @@ func decodeVectorBatch[T any](
 	return wire.DecodeList(wire.Lookup(body, name), name, l.vectorBatch, decode)
 }
 
-// pointResult is a point in a response.
+// pointResult is the JSON form of a point in a response.
 type pointResult struct {
 	ID        string     `json:"id"`
 	Vector    floatArray `json:"vector,omitzero"`
@@ -204,7 +205,7 @@ func newPointResult(p *vector.Point) *pointResult {
 	return &pointResult{p.ID, p.Vector, wire.Raw(p.Meta), int64(p.ExpiresAt)}
 }
 
-// floatArray is a vector whose numbers are encoded as in events.
+// floatArray is a vector whose numbers are formatted in the same way as in the event stream.
 type floatArray []float32
 
 // MarshalJSONTo implements json.MarshalerTo.

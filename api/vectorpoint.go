@@ -18,14 +18,15 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// pointHandlers serves the points of a collection, and decodes the operations on them.
+// pointHandlers serves the points of a vector collection, and decodes the vector operations of /v1/tx. A
+// point is a vector with its id and metadata.
 //
-// A batch of points is a single record, but its points are independent: if one is refused,
-// the others are still written. Only an invalid body or an unknown collection refuses the
-// whole batch.
+// A batch of points is a single log record, but its points are independent: if one point is rejected, the
+// rest are still written. The whole batch fails only if the body is invalid or the collection is unknown.
 type pointHandlers struct {
-	store  *node.Vectors
-	offset func() uint64 // that the node has applied
+	store *node.Vectors
+	// offset returns the newest offset that the node has applied.
+	offset func() uint64
 	limits *limits
 	policy streamPolicy
 	ops    prometheus.Counter
@@ -46,9 +47,9 @@ func (h *pointHandlers) get(w *response, r *request) error {
 	return w.reply(offset, newPointResult(&p))
 }
 
-// list sends all points of a collection in byte order of their ids, one per line. The ids
-// are those at the offset of the response. A point that is changed meanwhile may be sent in
-// its new state, and one that is deleted may be missing.
+// list sends all points of a collection in byte order of their ids, one per line. The set of ids is fixed
+// at the offset of the response. A point that changes during the download may be sent in its new state, and
+// a point that is deleted may be missing.
 func (h *pointHandlers) list(w *response, r *request) error {
 	ids, offset, err := h.store.IDs(r.deadline(), r.collection, r.level)
 	if err != nil {
@@ -102,7 +103,7 @@ func (h *pointHandlers) update(w *response, r *request) error {
 	var res record.Result
 	if u := p.update([]byte(r.collection), h.limits); u.Patch != nil {
 		res, err = h.store.Patch(r.deadline(), u, &r.write)
-	} else { // older members understand it, too
+	} else { // Without a patch, use the plain update record, which older nodes understand too.
 		res, err = h.store.Update(r.deadline(), u.VectorUpdate, &r.write)
 	}
 	if err != nil {
@@ -203,8 +204,8 @@ type pointStatus struct {
 	Error  *errorSummary `json:"error,omitzero"`
 }
 
-// writeBatch calls write for the valid points, if there are any, and sends the results of
-// all. success is the status of those that were written.
+// writeBatch calls write if valid, the number of valid points, is not zero. It then sends a result for each
+// of the points. success is the status to report for the points that were written.
 func (h *pointHandlers) writeBatch(
 	w *response, points []point, valid int, success string, write func() (record.Result, error),
 ) (err error) {
@@ -272,7 +273,7 @@ func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {
 	}, nil
 }
 
-// decodeTxPoints decodes the member items of an operation. It fails at the first invalid item.
+// decodeTxPoints decodes the "items" field of an operation. It fails at the first invalid item.
 func decodeTxPoints(in txInput, l *limits) ([]record.VectorPut, error) {
 	decode := func(v jsontext.Value) (record.VectorPut, error) {
 		p, err := decodeFullPoint(v, "an item", in.vectors, l)
@@ -301,7 +302,7 @@ func (h *pointHandlers) txUpdate(in txInput) (operation, error) {
 	return h.writeOperation(new(p.update(collection, h.limits)), collection), p.err()
 }
 
-// writeOperation returns the operation of a record that writes a point.
+// writeOperation returns a transaction operation for rec, which writes a point in collection.
 func (h *pointHandlers) writeOperation(rec node.Operation, collection []byte) operation {
 	return operation{
 		record:   rec,

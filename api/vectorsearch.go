@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	maxEf      = 1 << 16 // limit of ef
-	maxGroupBy = 1 << 10 // size limit of the path in group_by
-	// maxBatchValues limits the values in the vectors that a batch of searches returns. Those that
-	// are read from disk stay in memory until the response is sent.
+	maxEf      = 1 << 16 // the maximum value of a search's "ef" field
+	maxGroupBy = 1 << 10 // the maximum length in bytes of the path in "group_by"
+	// maxBatchValues limits the total number of vector components that a batch of searches returns, because
+	// vectors that are read from disk stay in memory until the response is sent.
 	maxBatchValues = 1 << 24
 )
 
-// searchHandlers serves the searches for vectors.
+// searchHandlers serves vector searches.
 type searchHandlers struct {
 	store   *node.Vectors
 	limits  *limits
@@ -54,7 +54,7 @@ func (h *searchHandlers) search(w *response, r *request) error {
 	return w.replyChunked(offset, s.result(hits))
 }
 
-// searchBatch runs several searches at the same offset.
+// searchBatch runs several searches on one consistent view of the collection.
 func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	body, err := r.readVectors("searches", h.limits.vectorDim)
 	if err != nil {
@@ -82,7 +82,8 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	return w.replyChunked(offset, &resultList[*searchResult]{results})
 }
 
-// batchQueries checks the searches of a batch. includeVector is that member of the batch, or nil.
+// batchQueries validates the searches of a batch and converts them to queries. includeVector is the batch's
+// top-level "include_vector" field, or nil if it is absent.
 func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([]*vector.Query, error) {
 	queries, values := make([]*vector.Query, len(searches)), 0
 	for i := range searches {
@@ -108,7 +109,7 @@ func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([
 	return queries, nil
 }
 
-// search is a search in a request.
+// search is a vector search as decoded from a request.
 type search struct {
 	refusal
 	vector             vectorMember
@@ -183,7 +184,7 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 	return wire.NameError(err, name)
 }
 
-// decodeMember decodes a member of a search that describes its text, and ignores other members.
+// decodeMember decodes v into m if name is one of the full-text fields of a search. It ignores other names.
 func (m *textMembers) decodeMember(name []byte, v jsontext.Value) (err error) {
 	switch string(name) {
 	case "text":
@@ -204,8 +205,7 @@ func (m *textMembers) decodeMember(name []byte, v jsontext.Value) (err error) {
 	return err
 }
 
-// decodeOptions decodes the member options, in which clients of RustKissVDB send some members
-// of a search.
+// decodeOptions decodes the "options" object, in which RustKissVDB clients send some of the search fields.
 func (s *search) decodeOptions(options jsontext.Value) error {
 	if err := wire.CheckObject(options, "options"); err != nil {
 		return err
@@ -221,7 +221,8 @@ func (s *search) decodeOptions(options jsontext.Value) error {
 	return nil
 }
 
-// decodeInclude decodes a flag that has several places in a request, and is set by any of them.
+// decodeInclude decodes a flag that may appear in several places of a request. *include becomes true if any
+// occurrence is true.
 func decodeInclude(include *wire.OptionalBool, v jsontext.Value) error {
 	var here wire.OptionalBool
 	err := here.UnmarshalJSON(v)
@@ -248,7 +249,7 @@ func decodeTextWeight(v jsontext.Value) (*float64, error) {
 	return &weight, nil
 }
 
-// query checks the values of the search.
+// query validates the search and converts it to a vector.Query.
 func (s *search) query(l *limits) (*vector.Query, error) {
 	switch k := s.k.Value; {
 	case k == 0 || k > uint64(l.k):
@@ -316,9 +317,9 @@ func (s *search) result(hits []vector.Hit) *searchResult {
 	return result
 }
 
-// score is encoded as the shortest number that reads back as the same value. Only a score
-// that is not a float32 needs the digits of a float64. It is above 1e38 or below 1e-37, so
-// its exponent has two digits in either format.
+// score is encoded as the shortest number that parses back to the same value. Most scores are exact float32
+// values. The exceptions, which need the digits of a float64, are above 1e38 or below 1e-37, so strconv
+// never pads their exponent with a zero.
 type score float64
 
 // MarshalJSONTo implements json.MarshalerTo.

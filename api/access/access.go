@@ -1,9 +1,9 @@
-// Package access decides what the bearer of a token may read and write. It is
-// independent of HTTP: package api queries it about resources.
+// Package access decides what the bearer of a token, the client that presents it, may read and write, and
+// enforces the token's rate limits. It is independent of HTTP: package api queries it about resources.
 //
-// A resource is named like its path in the API, without /v1: state/KEY, doc/COLLECTION,
-// vector/COLLECTION, sql, cluster, metrics. Documents can also be reached as keys, doc:...
-// and docidx:..., so those keys belong to the resource of their collection.
+// A resource is named like its path in the API, without /v1: state/KEY, doc/COLLECTION, vector/COLLECTION,
+// sql, cluster, metrics. Documents can also be reached through the keys doc:... and docidx:..., so these
+// keys belong to the resource of their collection.
 package access
 
 import (
@@ -19,8 +19,10 @@ import (
 
 // Resource is something to which a token can give access.
 type Resource struct {
-	kind string // with a slash if a name follows
-	name string // decoded
+	// kind is the type of the resource, such as "sql" or "doc/". It ends with a slash if a name follows.
+	kind string
+	// name is the key or the collection name, without percent-encoding.
+	name string
 }
 
 // Everything is the resource of operations on all data, such as a backup. Only the pattern
@@ -42,7 +44,7 @@ func Documents(collection string) Resource { return Resource{kindDoc, collection
 // Vectors returns the resource of a collection of vectors.
 func Vectors(collection string) Resource { return Resource{kindVector, collection} }
 
-// documentPrefixes begin the keys that belong to documents.
+// documentPrefixes are the prefixes of the keys that belong to documents and to their index.
 var documentPrefixes = [...]string{record.DocumentPrefix, doc.KeyPrefix}
 
 // Key returns the resource of a key.
@@ -56,7 +58,7 @@ func Key(key string) Resource {
 	return Resource{kindState, key}
 }
 
-// Named returns the resource of a kind, such as sql or vector/, with a name.
+// Named returns the resource with the given kind, such as "sql" or "vector/", and the given name.
 func Named(kind, name string) Resource {
 	if kind == kindState {
 		return Key(name)
@@ -64,7 +66,7 @@ func Named(kind, name string) Resource {
 	return Resource{kind, name}
 }
 
-// Event returns the resource that a change belongs to.
+// Event returns the resource that the event e has changed.
 func Event(e *record.Event) Resource {
 	switch e.Type {
 	case record.StateUpdated, record.StateDeleted, record.StateTouched:
@@ -78,43 +80,46 @@ func Event(e *record.Event) Resource {
 	return Everything
 }
 
-// String returns the resource as it is written in a token, but not encoded.
+// String returns the resource as it is written in a token, but without percent-encoding.
 func (r Resource) String() string { return r.kind + r.name }
 
-// pattern selects resources: one, or all that begin with text.
+// pattern selects either the single resource named text, or all resources whose names begin with text.
 type pattern struct {
-	text string // decoded
-	open bool   // it ended with *
+	// text is the pattern without percent-encoding and without a trailing *.
+	text string
+	// wildcard is true if the pattern ended with *, so that text is a prefix.
+	wildcard bool
 }
 
-// parsePattern parses a pattern of a token. It is written like a path, so a name may be
-// percent-encoded. Only a * at the end has a meaning.
+// parsePattern parses a resource pattern from a token. A pattern is written like a path, so a name may be
+// percent-encoded. A * is a wildcard only at the end.
 func parsePattern(text string) pattern {
-	text, open := strings.CutSuffix(text, "*")
+	text, wildcard := strings.CutSuffix(text, "*")
 	if decoded, err := url.PathUnescape(text); err == nil && utf8.ValidString(decoded) {
 		text = decoded
 	}
-	return pattern{text, open}
+	return pattern{text, wildcard}
 }
 
-// within returns the part of the pattern that selects names of a kind.
+// within strips kind from p and returns the remaining pattern, which matches resource names. ok is false if
+// p cannot match any resource of that kind.
 func (p pattern) within(kind string) (names pattern, ok bool) {
 	if name, ok := strings.CutPrefix(p.text, kind); ok {
-		return pattern{name, p.open}, true
+		return pattern{name, p.wildcard}, true
 	}
-	return pattern{open: true}, p.open && strings.HasPrefix(kind, p.text)
+	return pattern{wildcard: true}, p.wildcard && strings.HasPrefix(kind, p.text)
 }
 
 func (p pattern) matches(r Resource) bool {
 	if r == Everything {
-		return p == pattern{open: true}
+		return p == pattern{wildcard: true}
 	}
 	names, ok := p.within(r.kind)
-	return ok && (r.name == names.text || names.open && strings.HasPrefix(r.name, names.text))
+	return ok && (r.name == names.text || names.wildcard && strings.HasPrefix(r.name, names.text))
 }
 
-// CheckPattern returns an error if a pattern cannot match anything, or has a * that looks as
-// if it had a meaning.
+// CheckPattern returns an error if the pattern in text cannot match any resource, or has a * before its
+// end, where it would not act as a wildcard.
 func CheckPattern(text string) error {
 	if strings.Contains(strings.TrimSuffix(text, "*"), "*") {
 		return fmt.Errorf(
@@ -125,11 +130,12 @@ func CheckPattern(text string) error {
 	var valid bool
 	switch kind + "/" {
 	case kindState:
-		valid = (name != "" || p.open) && Key(name).kind == kindState
+		valid = (name != "" || p.wildcard) && Key(name).kind == kindState
 	case kindDoc, kindVector:
-		valid = record.CollectionName(name) || name == "" && p.open
+		valid = record.CollectionName(name) || name == "" && p.wildcard
 	default:
-		valid = p == pattern{open: true} || !p.open && slices.Contains([]string{"sql", "cluster", "metrics"}, p.text)
+		valid = p == pattern{wildcard: true} ||
+			!p.wildcard && slices.Contains([]string{"sql", "cluster", "metrics"}, p.text)
 	}
 	if !valid {
 		return fmt.Errorf("%q is not a valid resource: "+

@@ -216,7 +216,7 @@ func TestPrincipal(t *testing.T) {
 
 func TestCacheIsBounded(t *testing.T) {
 	v := NewVerifier(key)
-	for i := range 2 * maxCached {
+	for i := range 2 * maxCachedTokens {
 		text, err := Sign(key, Claims{Read: []string{fmt.Sprintf("state/%d", i)}, RegisteredClaims: in(time.Hour)})
 		if err != nil {
 			t.Fatal(err)
@@ -225,7 +225,7 @@ func TestCacheIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(v.parsed) > maxCached {
+	if len(v.parsed) > maxCachedTokens {
 		t.Errorf("%d tokens are kept", len(v.parsed))
 	}
 }

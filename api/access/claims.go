@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// minMilliseconds is the value from which a date is assumed to be in milliseconds. In seconds
-	// it is the year 33658.
+	// minMilliseconds is the smallest timestamp that is assumed to be in milliseconds by mistake. Read as
+	// seconds, it would be in the year 33658.
 	minMilliseconds = 1e12
-	// leeway is how far the clock of the signer may be ahead for nbf.
+	// leeway is the clock skew that is tolerated when the nbf (not before) claim is checked.
 	leeway = time.Minute
 )
 
-// Claims are the content of a token. Other names in it have no meaning.
+// Claims are the JWT claims of a token. Any other claims in a token are ignored.
 type Claims struct {
 	Read  []string `json:"read,omitempty"`
-	Write []string `json:"write,omitempty"` // includes reading
+	Write []string `json:"write,omitempty"` // Write access implies read access.
 	Rules []Rule   `json:"rules,omitempty"`
 	Rate  Rate     `json:"rate,omitzero"`
 	jwt.RegisteredClaims
@@ -30,8 +30,9 @@ type Claims struct {
 // payload holds the claims of a token by their exact names. Decoding into a struct would
 // ignore case.
 type payload struct {
-	jwt.RegisteredClaims // empty; implements jwt.Claims
-	raw                  map[string]json.RawMessage
+	// RegisteredClaims stays empty. It is embedded only to implement jwt.Claims.
+	jwt.RegisteredClaims
+	raw map[string]json.RawMessage
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -48,8 +49,9 @@ func (id *identifier) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*json.Number)(id))
 }
 
-// validate returns the claims if they are valid for an audience; empty = for any. Whether
-// the token has expired is left to the caller. An error names the claim.
+// validate decodes and checks the claims. If audience is not empty and the token has an aud claim, that
+// claim must contain audience. The caller must check whether the token has expired. An error names the
+// invalid claim.
 func (p *payload) validate(audience string) (*Claims, error) {
 	var (
 		c             Claims
@@ -95,7 +97,8 @@ func (p *payload) validate(audience string) (*Claims, error) {
 	return &c, nil
 }
 
-// parseDate returns the time of a claim; nil if it is absent.
+// parseDate converts n, the value of the named claim in Unix seconds, to a time. It returns nil if n is
+// empty.
 func parseDate(name string, n json.Number) (*jwt.NumericDate, error) {
 	if n == "" {
 		return nil, nil

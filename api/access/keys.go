@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// Keys returns the keys that the bearer may read, in order. This lets a list skip all
-// others without reading them.
+// Keys returns the sorted ranges of keys that the token may read. A listing uses them to skip all other
+// keys without reading them.
 func (t *Token) Keys() []state.Span {
 	if t == nil {
 		return state.AllKeys
@@ -16,7 +16,7 @@ func (t *Token) Keys() []state.Span {
 	return t.keys
 }
 
-// keySpans returns the keys that patterns select.
+// keySpans returns the ranges of keys that match any of the patterns, sorted and merged.
 func keySpans(patterns []pattern) []state.Span {
 	spans := []state.Span{}
 	for _, p := range patterns {
@@ -29,8 +29,8 @@ func keySpans(patterns []pattern) []state.Span {
 		}
 		if names, ok := p.within(kindDoc); ok {
 			for _, prefix := range documentPrefixes {
-				spans = append(spans, pattern{prefix + names.text, names.open}.span())
-				if !names.open {
+				spans = append(spans, pattern{prefix + names.text, names.wildcard}.span())
+				if !names.wildcard {
 					spans = append(spans, state.Prefix(prefix+names.text+":"))
 				}
 			}
@@ -48,15 +48,15 @@ func keySpans(patterns []pattern) []state.Span {
 	return merged
 }
 
-// span returns the keys that match.
+// span returns the range of keys that match p.
 func (p pattern) span() state.Span {
-	if p.open {
+	if p.wildcard {
 		return state.Prefix(p.text)
 	}
 	return state.Span{From: p.text, To: p.text + "\x00"}
 }
 
-// subtract returns spans without the keys of out.
+// subtract returns what remains of spans after the key range out is removed.
 func subtract(spans []state.Span, out state.Span) (rest []state.Span) {
 	for _, s := range spans {
 		rest = append(rest, s.Without(out)...)

@@ -7,26 +7,33 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Pool is a kind of work of which one bearer may do only so much at a time. Each bearer has its own, so
-// it never waits for another one.
+// Pool identifies a kind of work whose concurrency is limited for each bearer of a token. A "turn" is one
+// of the concurrency slots of a pool. Each bearer has its own pools, so one bearer never waits for another.
 type Pool int
 
-// The pools.
+// These are the kinds of work that have a concurrency limit.
 const (
-	Scans       Pool = iota // of requests that search the data
-	StreamScans             // of live views that do
-	Queries                 // SQL queries, until their client has read the rows
-	LargeBodies             // request bodies that take from the node's memory for them
-	Patches                 // writes that may store one large item
-	BulkWrites              // writes that may store or examine many
+	// Scans is the pool for requests that search the data.
+	Scans Pool = iota
+	// StreamScans is the pool for live views that search the data.
+	StreamScans
+	// Queries is the pool for SQL queries. A query keeps its turn until the client has read the rows.
+	Queries
+	// LargeBodies is the pool for requests that use the node's memory quota for large bodies.
+	LargeBodies
+	// Patches is the pool for writes that may store one large item.
+	Patches
+	// BulkWrites is the pool for writes that may store or examine many items.
+	BulkWrites
 
-	// The filters of streams, by how long they take, so that a quick one never waits for a slow one.
+	// QuickFilters, MediumFilters and SlowFilters are the pools for evaluating the filters of event
+	// streams. They are separate so that a quick filter never waits for a slow filter.
 	QuickFilters
 	MediumFilters
 	SlowFilters
 )
 
-// size returns how many turns a bearer may have at a time.
+// size returns how many operations one bearer may run concurrently in the pool.
 func (p Pool) size() int64 {
 	switch p {
 	case LargeBodies:
@@ -36,7 +43,8 @@ func (p Pool) size() int64 {
 	case Queries, Patches:
 		return 8
 	}
-	return int64(max(runtime.GOMAXPROCS(0)/2, 1)) // the others use a core each
+	// Work in the remaining pools is CPU-bound, so a bearer gets half of the cores.
+	return int64(max(runtime.GOMAXPROCS(0)/2, 1))
 }
 
 type poolID struct {
@@ -44,14 +52,15 @@ type poolID struct {
 	pool    Pool
 }
 
-// queue is the pool of a bearer, while that uses it.
+// queue is the semaphore for one pool of one bearer. It exists only while it has users.
 type queue struct {
 	turns *semaphore.Weighted
-	users int // that have a turn or wait for one; guarded by Limiter.mu
+	// users counts the callers that hold the semaphore or wait for it. It is guarded by Limiter.mu.
+	users int
 }
 
-// Enter waits for a turn in the bearer's pool; leave ends it. Turns are given in the order of the
-// calls. The error is that of ctx. The token may be nil.
+// Enter blocks until the bearer of t has a free slot in pool p. The caller must call leave to release the
+// slot. Callers are served in FIFO order. If ctx ends first, Enter returns ctx.Err(). t may be nil.
 func (l *Limiter) Enter(ctx context.Context, t *Token, p Pool) (leave func(), err error) {
 	id := poolID{accountID(t.Bearer()), p}
 	q := l.joinQueue(id)
@@ -86,8 +95,8 @@ func (l *Limiter) leaveQueue(id poolID, q *queue) {
 	}
 }
 
-// OpenStream counts an event stream until closed is called. ok is false, and nothing is counted, if the
-// bearer has as many as its rate allows. The token may be nil.
+// OpenStream counts an event stream as open for the bearer of t until closed is called. If the bearer has
+// already reached t.Rate.Streams, ok is false and nothing is counted. t may be nil.
 func (l *Limiter) OpenStream(t *Token) (closed func(), ok bool) {
 	if t == nil {
 		return func() {}, true

@@ -11,21 +11,23 @@ import (
 )
 
 const (
-	// maxAccounts is how many bearers a Limiter tracks at most. Beyond it, some start afresh.
+	// maxAccounts is the maximum number of bearers that a Limiter tracks. Beyond that number, the recorded
+	// usage of some bearers is forgotten.
 	maxAccounts = 1 << 17
-	// timeBurst is how many seconds a bearer with a rate may spend at once on each Use.
+	// timeBurst is how many seconds of processing time a rate-limited bearer may spend on each Use in one
+	// burst, before it has to wait.
 	timeBurst = 1
 )
 
-// Rate is what a bearer may use of a node. A field that is 0 has no limit.
+// Rate holds the rate limits of a token, which apply on each node separately. A zero field means no limit.
 type Rate struct {
-	Requests float64 `json:"requests,omitempty"` // in a second
-	Bytes    float64 `json:"bytes,omitempty"`    // in a second
-	Streams  int64   `json:"streams,omitempty"`  // that are open at a time
+	Requests float64 `json:"requests,omitempty"` // requests per second
+	Bytes    float64 `json:"bytes,omitempty"`    // bytes per second
+	Streams  int64   `json:"streams,omitempty"`  // concurrently open event streams
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It refuses what would lift a limit by mistake: an
-// unknown name, or a value that is not positive.
+// UnmarshalJSON implements json.Unmarshaler. It rejects unknown names and values that are not positive,
+// because either could disable a limit by mistake.
 func (r *Rate) UnmarshalJSON(b []byte) error {
 	var members map[string]float64
 	if err := json.Unmarshal(b, &members); err != nil {
@@ -41,10 +43,10 @@ func (r *Rate) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// accountID identifies the tokens that share a rate.
+// accountID identifies the tokens whose usage counts against the same rate limits.
 type accountID string
 
-// newAccountID returns the id of a subject, or of a single token if it has none.
+// newAccountID derives an account id from a token's subject, or from its signature if subject is empty.
 func newAccountID(subject string, signature []byte) accountID {
 	name := append([]byte("token "), signature...)
 	if subject != "" {
@@ -54,7 +56,8 @@ func newAccountID(subject string, signature []byte) accountID {
 	return accountID(sum[:])
 }
 
-// Bearer returns what is equal for the tokens that are counted together; "" for the API key.
+// Bearer returns an opaque id that is equal for all tokens whose usage is counted together. It returns ""
+// for a nil Token, which stands for the API key.
 func (t *Token) Bearer() string {
 	if t == nil {
 		return ""
@@ -62,11 +65,12 @@ func (t *Token) Bearer() string {
 	return string(t.account)
 }
 
-// bucket is a token bucket that holds one second of its rate, and may be overdrawn. Its value
-// is the time at which it is full again, in seconds.
+// bucket is a token bucket whose capacity is one second's worth of its rate. It may be overdrawn. Its value
+// is the time, in seconds, at which it will be full again.
 type bucket float64
 
-// wait returns the seconds until the bucket has n units. If it holds fewer, full suffices.
+// wait returns the number of seconds until the bucket holds n units, or until it is full if n exceeds its
+// capacity.
 func (b bucket) wait(now, n, rate float64) float64 {
 	if rate == 0 {
 		return 0
@@ -80,19 +84,20 @@ func (b *bucket) take(now, n, rate float64) {
 	}
 }
 
-// Use is what a bearer spends time on.
+// Use is a category of processing time that is charged to the bearer of a token.
 type Use int
 
-// The uses.
+// Each of these categories has its own time budget.
 const (
-	Requests Use = iota // their scans
-	Streams             // their filters
-	Writes              // their records in apply
+	Requests Use = iota // the time that requests spend scanning data
+	Streams             // the time that event streams spend evaluating filters
+	Writes              // the time that the state machine spends applying writes
 	uses
 )
 
-// share returns the part of the time that a bearer with a rate may spend. That of writes is small,
-// because each node counts only its own requests, and applies those of all.
+// share returns the fraction of wall-clock time that a rate-limited bearer may spend on u. The share for
+// writes is small, because a node counts only the writes that it has received, but applies the writes
+// received by all nodes.
 func (u Use) share() float64 {
 	if u == Writes {
 		return 0.1
@@ -100,35 +105,37 @@ func (u Use) share() float64 {
 	return 0.25
 }
 
-// account is what a bearer has used. Its streams have buckets of their own, so that they cannot starve
-// its requests.
+// account tracks the usage of one bearer. Event streams have separate buckets, so that they cannot starve
+// the bearer's requests.
 type account struct {
 	requests, bytes, streamBytes bucket
 	seconds                      [uses]bucket
 }
 
-// timeOwed returns the seconds until the bearer may spend time again.
+// timeOwed returns how many seconds the bearer must wait until its time budget for use is no longer
+// overdrawn.
 func (a *account) timeOwed(use Use, now float64) float64 {
 	return float64(a.seconds[use]) - now - timeBurst/use.share()
 }
 
-// fullAt returns when the account is like a new one.
+// fullAt returns the time at which all buckets of the account will be full again.
 func (a *account) fullAt() float64 {
 	return float64(max(a.requests, a.bytes, a.streamBytes, slices.Max(a.seconds[:])))
 }
 
-// Limiter enforces the rates of tokens. It is safe for concurrent use.
+// Limiter enforces the rate limits of tokens. It is safe for concurrent use.
 type Limiter struct {
-	now func() float64 // in seconds
+	// now returns a monotonic time in seconds.
+	now func() float64
 
 	mu       sync.Mutex
 	accounts map[accountID]account
-	sweepAt  int // the number of accounts at which the full ones are dropped
+	sweepAt  int // the number of accounts that triggers the next sweep
 	queues   map[poolID]*queue
-	streams  map[accountID]int64 // that are open
+	streams  map[accountID]int64 // the number of open event streams of each account
 }
 
-// NewLimiter returns a Limiter that has counted nothing.
+// NewLimiter returns a Limiter with no recorded usage.
 func NewLimiter() *Limiter {
 	start := time.Now()
 	return &Limiter{
@@ -139,19 +146,27 @@ func NewLimiter() *Limiter {
 	}
 }
 
-// Limited reports whether the token has a rate.
+// Limited reports whether the token has any rate limit.
 func (t *Token) Limited() bool { return t != nil && t.Rate != Rate{} }
 
-// Request is what is known of a request when it arrives.
+// Request describes an incoming request to Admit.
 type Request struct {
-	Bytes  int64 // of its body
-	Scans  bool  // it searches the data, and so waits for the time that the bearer's scans owe
-	Writes bool  // it waits for the time that the bearer's writes owe
-	Renews bool  // it keeps something from expiring, and so waits neither for that nor for bytes
+	// Bytes is the size of the request body.
+	Bytes int64
+	// Scans is true if the request searches the data. It is refused while the bearer's time budget for
+	// scans is overdrawn.
+	Scans bool
+	// Writes is true if the request may write. It is refused while the bearer's time budget for writes is
+	// overdrawn.
+	Writes bool
+	// Renews is true if the request keeps something, such as a lock, from expiring. It is admitted even if
+	// the bearer has exceeded its byte rate or its time budget for writes.
+	Renews bool
 }
 
-// Admit counts a request, and returns 0. If the bearer has exceeded its rate, it counts nothing and
-// returns how long to wait. The size of a request never prevents its admission: it delays the next ones.
+// Admit charges r to the bearer of t and returns 0. If the bearer has exceeded a rate limit, Admit charges
+// nothing and returns how long to wait before a retry. A request is never refused for its own size; a large
+// request delays later requests instead.
 func (l *Limiter) Admit(t *Token, r Request) time.Duration {
 	return l.update(t, func(a *account, now float64) float64 {
 		wait := a.requests.wait(now, 1, t.Rate.Requests)
@@ -172,7 +187,7 @@ func (l *Limiter) Admit(t *Token, r Request) time.Duration {
 	})
 }
 
-// Charge counts more bytes of a request that was admitted: received, stored or sent.
+// Charge charges the bearer of t for n more bytes that an admitted request has received, stored or sent.
 func (l *Limiter) Charge(t *Token, n int64) {
 	l.update(t, func(a *account, now float64) float64 {
 		a.bytes.take(now, float64(n), t.Rate.Bytes)
@@ -180,7 +195,8 @@ func (l *Limiter) Charge(t *Token, n int64) {
 	})
 }
 
-// ChargeTime counts time that the bearer has just spent, if the token has a rate.
+// ChargeTime charges the bearer of t for work of duration took that has just ended. It does nothing if t
+// has no rate limit.
 func (l *Limiter) ChargeTime(t *Token, use Use, took time.Duration) {
 	if !t.Limited() || took <= 0 {
 		return
@@ -191,7 +207,7 @@ func (l *Limiter) ChargeTime(t *Token, use Use, took time.Duration) {
 	})
 }
 
-// TimeOwed returns how long the bearer must wait before it may spend time again.
+// TimeOwed returns how long the bearer of t must wait until its time budget for use is no longer overdrawn.
 func (l *Limiter) TimeOwed(t *Token, use Use) time.Duration {
 	if !t.Limited() {
 		return 0
@@ -199,7 +215,8 @@ func (l *Limiter) TimeOwed(t *Token, use Use) time.Duration {
 	return l.update(t, func(a *account, now float64) float64 { return a.timeOwed(use, now) })
 }
 
-// AdmitStream is Admit for n bytes of an event stream.
+// AdmitStream charges n bytes of an event stream to the bearer of t and returns 0. If the bearer's streams
+// have exceeded the byte rate, it charges nothing and returns how long to wait.
 func (l *Limiter) AdmitStream(t *Token, n int) time.Duration {
 	return l.update(t, func(a *account, now float64) float64 {
 		wait := a.streamBytes.wait(now, 1, t.Rate.Bytes)
@@ -210,7 +227,8 @@ func (l *Limiter) AdmitStream(t *Token, n int) time.Duration {
 	})
 }
 
-// update calls change with the account of a token, and converts the seconds that it returns.
+// update calls change with the account of t, under the lock. It returns the wait that change reports in
+// seconds, converted to a Duration.
 func (l *Limiter) update(t *Token, change func(a *account, now float64) (wait float64)) time.Duration {
 	const maxWait = 24 * time.Hour
 	l.mu.Lock()
@@ -228,7 +246,8 @@ func (l *Limiter) update(t *Token, change func(a *account, now float64) (wait fl
 	return time.Duration(min(wait, maxWait.Seconds())*float64(time.Second)) + 1
 }
 
-// sweep drops the accounts whose buckets are full, which are like new ones.
+// sweep evicts the accounts whose buckets are all full, since they are equivalent to new accounts. It keeps
+// at most maxAccounts/2 of the remaining accounts.
 func (l *Limiter) sweep(now float64) {
 	kept := map[accountID]account{}
 	for id, a := range l.accounts {

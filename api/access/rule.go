@@ -16,15 +16,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Rule is an element of the claim rules. It allows operations on the documents or vectors that
+// Rule is an element of a token's "rules" claim. It allows operations on the documents or vectors that
 // match a filter.
 type Rule struct {
 	Resource string         `json:"resource"`
 	Allow    []string       `json:"allow"`
-	Where    jsontext.Value `json:"where,omitempty"` // nil = all items
+	Where    jsontext.Value `json:"where,omitempty"` // A nil filter matches all items.
 }
 
-// UnmarshalJSON refuses unknown members, because a misspelled where would allow all items.
+// UnmarshalJSON rejects unknown fields, because a misspelled "where" would allow access to all items.
 func (r *Rule) UnmarshalJSON(b []byte) error {
 	type members Rule
 	return json.Unmarshal(b, (*members)(r), json.RejectUnknownMembers(true))
@@ -49,13 +49,15 @@ var verbs = map[string]record.Verbs{
 	"read": record.Read, "create": record.Create, "update": record.Update, "delete": record.Delete,
 }
 
-// rule is a valid Rule.
+// rule is a Rule that has been parsed and validated.
 type rule struct {
 	pattern pattern
 	allow   record.Verbs
-	where   []byte // compact; nil = all items
+	// where is the rule's filter in compact JSON. Nil matches all items.
+	where []byte
 
-	readable *filter.Filter // by all rules that cover pattern
+	// readable is the union of the filters of all read rules whose patterns cover this rule's pattern.
+	readable *filter.Filter
 }
 
 func (r *Rule) parse() (parsed rule, err error) {
@@ -95,7 +97,7 @@ func parseWhere(where []byte) (*filter.Filter, error) {
 	return f, err
 }
 
-// rules are those of a token, sorted, so that their order in the claim does not matter.
+// rules holds the rules of a token. They are sorted, so that their order in the claim does not matter.
 type rules []rule
 
 func parseRules(claim []Rule) (rs rules, err error) {
@@ -120,11 +122,11 @@ func parseRules(claim []Rule) (rs rules, err error) {
 }
 
 func (r *rule) String() string {
-	return fmt.Sprintf("%q %t %d %s", r.pattern.text, r.pattern.open, r.allow, r.where)
+	return fmt.Sprintf("%q %t %d %s", r.pattern.text, r.pattern.wildcard, r.allow, r.where)
 }
 
-// union returns the filter of the items on which the selected rules allow a verb; nil = all. ok is
-// false if none allows it.
+// union joins with $or the filters of the rules that allow verb and whose pattern satisfies selects. A nil
+// result matches all items. ok is false if there is no such rule.
 func (rs rules) union(verb record.Verbs, selects func(pattern) bool) (where []byte, ok bool) {
 	var filters [][]byte
 	for _, r := range rs {
@@ -145,8 +147,8 @@ func (rs rules) union(verb record.Verbs, selects func(pattern) bool) (where []by
 	return fmt.Appendf(nil, `{"$or":[%s]}`, bytes.Join(filters, []byte(","))), true
 }
 
-// readable returns the filter of the items of a collection that may be read; nil = all. ok is false
-// if none may.
+// readable returns a filter for the items of collection that the rules allow reading. A nil filter matches
+// all items. ok is false if no item may be read.
 func (rs rules) readable(collection Resource) (where *filter.Filter, ok bool) {
 	var narrowest *rule
 	for i := range rs {
@@ -162,11 +164,11 @@ func (rs rules) readable(collection Resource) (where *filter.Filter, ok bool) {
 
 // covers reports whether p matches everything that other matches.
 func (p pattern) covers(other pattern) bool {
-	return p == other || p.open && strings.HasPrefix(other.text, p.text)
+	return p == other || p.wildcard && strings.HasPrefix(other.text, p.text)
 }
 
-// Scope returns the items that the bearer may read; nil if the token has no rules, and MayRead
-// alone decides.
+// Scope returns the filters that restrict which items the token may read. It returns nil if the token has
+// no rules, in which case MayRead alone decides.
 func (t *Token) Scope() *filter.Scope {
 	if t == nil {
 		return nil
@@ -192,8 +194,8 @@ func (t *Token) newScope() *filter.Scope {
 	}}
 }
 
-// Rules returns the rules that decide writes to the items of a collection which the bearer may not
-// write as a whole; nil = there are none.
+// Rules returns the token's rules for collection, or nil if there are none. If the token has no write
+// access to the whole collection, these rules decide which of its items may be written.
 func (t *Token) Rules(collection Resource) (list []record.Rule) {
 	base := record.Rule{Model: record.Documents, Collection: collection.name, Allow: record.Read}
 	if collection.kind == kindVector {
@@ -213,8 +215,8 @@ func (t *Token) Rules(collection Resource) (list []record.Rule) {
 	return list
 }
 
-// Narrow returns a filter that matches the items of where to which the bearer may apply a verb. ok
-// is false if there is no rule for it.
+// Narrow restricts the filter where to the items of collection on which the token allows verb. ok is false
+// if the token has neither write access to the collection nor a rule that allows verb.
 func (t *Token) Narrow(collection Resource, verb record.Verbs, where []byte) (narrowed []byte, ok bool) {
 	if t.MayWrite(collection) {
 		return where, true

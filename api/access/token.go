@@ -17,14 +17,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// MinKey is the minimum length of a key that signs tokens. The bearer of a token
-// could find a short one by brute force.
+// MinKey is the minimum length in bytes of a key that signs tokens. Anyone who has a token could find a
+// shorter key by brute force.
 const MinKey = 32
 
-// maxCached is how many parsed tokens are kept.
-const maxCached = 1024
+// maxCachedTokens is the maximum number of parsed tokens that a Verifier caches.
+const maxCachedTokens = 1024
 
-// Sign returns a token.
+// Sign returns a JWT that contains claims and is signed with key, using HS256.
 func Sign(key string, claims Claims) (string, error) {
 	if len(key) < MinKey {
 		return "", errors.New("the key is too short to sign tokens")
@@ -32,21 +32,23 @@ func Sign(key string, claims Claims) (string, error) {
 	return jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(key))
 }
 
-// Token is a valid token. A nil Token is the API key: it may do everything.
+// Token is a verified token. A nil *Token stands for the API key, which may do everything.
 type Token struct {
-	Expires   time.Time
-	Subject   string
-	Rate      Rate
-	Principal []byte // identifies the bearer: equal for tokens with the same subject, lists and rules
+	Expires time.Time
+	Subject string
+	Rate    Rate
+	// Principal identifies the bearer. It is equal for tokens that have the same subject, read and write
+	// lists, and rules.
+	Principal []byte
 
 	read, write []pattern
 	rules       rules
 	scope       *filter.Scope
-	keys        []state.Span // that may be read
+	keys        []state.Span // the key ranges that the token may read
 	account     accountID
 }
 
-// MayRead reports whether the bearer may read a resource, or the items of it that Scope has.
+// MayRead reports whether the token may read r, either entirely or only the items that Scope selects.
 func (t *Token) MayRead(r Resource) bool {
 	if t == nil || t.readsAll(r) {
 		return true
@@ -57,7 +59,7 @@ func (t *Token) MayRead(r Resource) bool {
 
 func (t *Token) readsAll(r Resource) bool { return matchesAny(t.read, r) || matchesAny(t.write, r) }
 
-// MayWrite reports whether the bearer may change a resource as a whole.
+// MayWrite reports whether the token has write access to all of r. It does not consider per-item rules.
 func (t *Token) MayWrite(r Resource) bool { return t == nil || matchesAny(t.write, r) }
 
 func newToken(claims *Claims) (_ *Token, err error) {
@@ -84,7 +86,7 @@ func newToken(claims *Claims) (_ *Token, err error) {
 		}
 	}
 	t.keys = keySpans(readable)
-	text, _ := json.Marshal(bearer) // strings can always be encoded
+	text, _ := json.Marshal(bearer) // Encoding strings cannot fail.
 	sum := sha256.Sum256(text)
 	t.Principal = sum[:16]
 	if len(t.rules) > 0 {
@@ -93,11 +95,10 @@ func newToken(claims *Claims) (_ *Token, err error) {
 	return t, nil
 }
 
-// Verifier checks tokens. It caches those that it has parsed. It is safe for
-// concurrent use.
+// Verifier verifies tokens and caches the parsed results. It is safe for concurrent use.
 type Verifier struct {
-	// Audience must be in the claim aud of a token that has one; empty = aud is ignored.
-	// Set it before the first use.
+	// Audience must appear in the aud claim of every token that has this claim. If Audience is empty, the
+	// claim is ignored. Set it before the first call to Verify.
 	Audience string
 
 	keys   jwt.VerificationKeySet
@@ -107,8 +108,8 @@ type Verifier struct {
 	parsed map[string]*Token
 }
 
-// NewVerifier returns a Verifier of tokens that one of the keys has signed. Keys shorter
-// than MinKey sign none.
+// NewVerifier returns a Verifier that accepts tokens signed with any of the keys. It ignores keys that are
+// shorter than MinKey.
 func NewVerifier(keys ...string) *Verifier {
 	parser := jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithoutClaimsValidation())
 	v := &Verifier{parsed: map[string]*Token{}, parser: parser}
@@ -120,11 +121,11 @@ func NewVerifier(keys ...string) *Verifier {
 	return v
 }
 
-// IsToken reports whether a text has the form of a token.
+// IsToken reports whether text has the form of a JWT: three parts separated by dots.
 func IsToken(text string) bool { return strings.Count(text, ".") == 2 }
 
-// Verify returns the token in text. The error is fault.Unauthorized, and does not contain
-// the text.
+// Verify checks the token in text and returns it parsed. An error has the code fault.Unauthorized and never
+// quotes text.
 func (v *Verifier) Verify(text string) (*Token, error) {
 	v.mu.RLock()
 	t := v.parsed[text]
@@ -135,7 +136,7 @@ func (v *Verifier) Verify(text string) (*Token, error) {
 			return nil, err
 		}
 		v.mu.Lock()
-		if len(v.parsed) >= maxCached {
+		if len(v.parsed) >= maxCachedTokens {
 			clear(v.parsed)
 		}
 		v.parsed[text] = t

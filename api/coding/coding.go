@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// A Coding is a content coding.
+// A Coding is an HTTP content coding, as named in Content-Encoding.
 type Coding uint8
 
 // The supported codings.
@@ -59,20 +59,22 @@ type Compressor interface {
 	Reset(io.Writer)
 }
 
-// compressors are pooled because each uses some hundred kilobytes.
+// compressors holds a pool of Compressors for each Coding, because each Compressor uses a few hundred
+// kilobytes.
 var compressors = [...]sync.Pool{
 	Gzip: {New: func() any {
-		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // fails for unknown levels only
+		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // This fails only for an unknown level.
 		return w
 	}},
 	Zstd: {New: func() any {
 		w, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(256<<10), zstd.WithLowerEncoderMem(true)) // fails for options out of range only
+			zstd.WithWindowSize(256<<10), zstd.WithLowerEncoderMem(true)) // This fails only for invalid options.
 		return w
 	}},
 }
 
-// Compress declares the coding of a response, and returns the writer of its body. Finish must follow.
+// Compress sets the Content-Encoding header of w and returns a writer that compresses the body. The caller
+// must pass that writer to Finish.
 func (c Coding) Compress(w http.ResponseWriter) Compressor {
 	w.Header().Add("Vary", "Accept-Encoding")
 	w.Header()["Content-Encoding"] = names[c]
@@ -81,14 +83,14 @@ func (c Coding) Compress(w http.ResponseWriter) Compressor {
 	return compressor
 }
 
-// Finish ends the body and releases its compressor.
+// Finish closes compressor, which completes the body, and returns it to its pool.
 func (c Coding) Finish(compressor Compressor) error {
 	defer compressors[c].Put(compressor)
 	return compressor.Close()
 }
 
-// maxWindow is the maximum window size of a compressed body, which determines the
-// memory to decompress it.
+// maxWindow is the largest zstd window that a request body may use. It bounds the memory needed for
+// decompression.
 const maxWindow = 8 << 20
 
 // Decompress returns a reader of the decompressed body.

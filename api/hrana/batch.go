@@ -11,24 +11,28 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// Limits of a group. The pragma for foreign keys may be one more statement.
+// These constants limit a group of writes that is sent as one log record (see batchRun). maxGroup leaves
+// room for one more statement, the pragma that turns foreign keys off.
 const (
 	maxGroup      = node.MaxStatements - 1
-	maxGroupBytes = 1 << 20 // it ends with the statement that exceeds them
+	maxGroupBytes = 1 << 20 // A group ends after the statement that reaches this size.
 )
 
-// batchRun is a running batch.
+// batchRun holds the state of a batch while it runs.
 //
-// Each record costs a round of the log. So writes that each depend only on the success of the
-// previous one form a group, which is tried as one record, and so does a whole transaction of
-// them. A refused group has no effect. It is split, until the error belongs to its first step.
+// Each log record costs a round of replication. To save rounds, consecutive writes that each depend only on
+// the success of the previous write form a group, which is tried as one record. A whole transaction of such
+// writes also forms a group. A group that is rejected has no effect. It is then split and retried until the
+// failing step is the first of its group.
 type batchRun struct {
 	s       *stream
 	steps   []step
 	results []*result
 	errs    []error
-	split   int // no group goes past this step, unless it begins there or later
-	singly  int // the steps before this one form no groups
+	// splitAt is the index of a step that must begin a new group.
+	splitAt int
+	// groupFrom is the index of the first step that may be grouped. Earlier steps run one at a time.
+	groupFrom int
 }
 
 func (s *stream) batch(ctx context.Context, steps []step) *batchResult {
@@ -72,7 +76,8 @@ func (s *stream) sequence(ctx context.Context, t text) error {
 	return err
 }
 
-// run runs the steps. It calls failed for each that fails, and goes on if that returns true.
+// run runs the steps of the batch. It calls failed for each step that fails, and continues only if failed
+// returns true.
 func (b *batchRun) run(ctx context.Context, failed func(step int) bool) {
 	b.results, b.errs = make([]*result, len(b.steps)), make([]error, len(b.steps))
 	for i := range b.steps {
@@ -104,7 +109,7 @@ func (b *batchRun) holds(ctx context.Context, c *condition) bool {
 	return b.s.autocommit(ctx)
 }
 
-// step runs step i, and the following ones of its group.
+// step runs step i, together with any following steps that can be grouped with it.
 func (b *batchRun) step(ctx context.Context, i int) error {
 	st, err := b.s.prepare(ctx, b.steps[i].Stmt)
 	if err != nil {
@@ -118,7 +123,8 @@ func (b *batchRun) step(ctx context.Context, i int) error {
 			return err
 		}
 		if b.s.db.ReadOnly == nil && b.writesBeforeEnd(ctx, i) {
-			st.Mode = record.SQLImmediate // its reads cannot be outdated
+			// Take the write lock at BEGIN, so that no other writer can invalidate the transaction's reads.
+			st.Mode = record.SQLImmediate
 		}
 	}
 	b.results[i], err = b.s.run(ctx, st)
@@ -139,7 +145,7 @@ func (b *batchRun) writesBeforeEnd(ctx context.Context, i int) bool {
 	return false
 }
 
-// writes runs the group that begins with first, which is step i.
+// writes runs the group of writes that begins at step i. first is the prepared statement of that step.
 func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 	for {
 		group, _ := b.gather(ctx, i, []*statement{first}, b.s.Tx.ID != "")
@@ -152,14 +158,15 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 		switch {
 		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
 			return err
-		case b.s.Tx.ID == "" && b.s.ForeignKeysOff: // a part of the group may not pass their check
+		// Do not split the group: a part of it could fail the foreign key check on its own.
+		case b.s.Tx.ID == "" && b.s.ForeignKeysOff:
 			return err
 		case b.s.Tx.ID != "" && b.s.db.ended(ctx, b.s.Tx.ID):
 			return err
 		case f.HasOperation:
-			b.split = i + f.Operation
+			b.splitAt = i + f.Operation
 		default:
-			b.singly = i + len(group)
+			b.groupFrom = i + len(group)
 		}
 	}
 }
@@ -173,7 +180,7 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 	results, err := b.s.write(ctx, group[1:]...)
 	if f, refused := refusal(err); refused {
 		if f.HasOperation && !b.s.ForeignKeysOff {
-			b.split = i + 1 + f.Operation
+			b.splitAt = i + 1 + f.Operation
 		}
 		return false, nil
 	}
@@ -183,12 +190,13 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 	return true, err
 }
 
-// gather appends the writes that follow step i to its group. next is the statement that ends the
-// group, if it also depends only on its success.
+// gather appends to group the consecutive writes after step i that each depend only on the success of the
+// previous step. If the statement after them has such a condition too but is not a write, gather returns it
+// as next.
 func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx bool) (_ []*statement, next *statement) {
-	for size := 0; i >= b.singly && len(group) < maxGroup && size < maxGroupBytes; {
+	for size := 0; i >= b.groupFrom && len(group) < maxGroup && size < maxGroupBytes; {
 		j := i + len(group)
-		if j == len(b.steps) || j == b.split || !b.steps[j].Condition.follows(j, inTx) {
+		if j == len(b.steps) || j == b.splitAt || !b.steps[j].Condition.follows(j, inTx) {
 			break
 		}
 		st, err := b.s.prepare(ctx, b.steps[j].Stmt)
@@ -207,20 +215,21 @@ func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx b
 	return group, nil
 }
 
-// follows reports whether c, the condition of step i, holds if and only if the previous step has
-// succeeded. inTx is whether a transaction is open then.
+// follows reports whether c, the condition of step i, holds if and only if the previous step has succeeded.
+// inTx says whether a transaction is open at that step.
 func (c *condition) follows(i int, inTx bool) bool {
 	switch {
 	case c == nil:
 		return false
-	case c.Type == "and" && len(c.Conds) == 2 && inTx: // what clients of version 3 send
+	case c.Type == "and" && len(c.Conds) == 2 && inTx: // Hrana 3 clients send "ok and not is_autocommit".
 		second := &c.Conds[1]
 		return c.Conds[0].follows(i, inTx) && second.Type == "not" && second.Cond.Type == "is_autocommit"
 	}
 	return c.Type == "ok" && int(*c.Step) == i-1
 }
 
-// refusal reports whether err means that statements had no effect because of what they say.
+// refusal reports whether err means that the statements themselves were rejected and had no effect, as
+// opposed to a timeout or a failure of the cluster.
 func refusal(err error) (*fault.Error, bool) {
 	f, ok := errors.AsType[*fault.Error](err)
 	return f, ok && (f.Code == fault.SQLite || f.Code == fault.InvalidArgument || f.Code == fault.Forbidden)

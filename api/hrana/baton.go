@@ -11,42 +11,51 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Limits of the SQL texts that a stream stores. They travel with each of its requests.
+// These constants limit the SQL texts that a stream stores with store_sql. The texts are part of the baton,
+// so the client sends them with every request.
 const (
 	maxStored      = 1024
 	maxStoredBytes = 2 << 20
 	maxBatonBytes  = 5 << 20
 )
 
-// state is what a stream keeps between requests. A baton is its JSON in base64.
+// state is what a stream keeps between requests. It is encoded as JSON in base64 to form the baton, which
+// the client sends back with its next request.
 //
-// Batons are not signed, because they grant nothing: a client can reach every state by requests,
-// rights are checked for each statement, and a transaction obeys only the principal that began it.
+// Batons are not signed, because forging a baton gains nothing: a client can reach every state through
+// ordinary requests, permissions are checked for each statement, and only the principal that began a
+// transaction can use it.
 type state struct {
-	Requests       uint64           `json:"n"` // makes each baton differ from the previous one
+	// Requests counts the requests of the stream, so that consecutive batons differ.
+	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
-	// CountersLost is set while last_insert_rowid() and changes() would not reflect the last write
-	// of the stream. They last only as long as its transaction.
+	// CountersLost is set while last_insert_rowid() and changes() would not reflect the stream's last
+	// write. Their values are lost when the transaction of that write ends.
 	CountersLost bool        `json:"counters_lost,omitzero"`
 	Tx           transaction `json:"tx,omitzero"`
 }
 
-// transaction is the transaction that the client believes to be in.
+// transaction describes the transaction that is open from the client's point of view.
 type transaction struct {
-	ID             string             `json:"id"`              // empty = none
-	After          record.SQLPosition `json:"after,omitzero"`  // between requests; see node.SQLTransaction
-	Failed         bool               `json:"failed,omitzero"` // its last statement has, so it may have ended
-	Wrote          bool               `json:"wrote,omitzero"`
-	ForeignKeysOff bool               `json:"foreign_keys_off,omitzero"` // it has been sent that pragma
-	// Savepoints are the open ones if the first has begun the transaction, and so commits it.
+	// ID is empty if no transaction is open.
+	ID string `json:"id"`
+	// After carries node.SQLTransaction.After from one request to the next.
+	After record.SQLPosition `json:"after,omitzero"`
+	// Failed is true if the last statement has failed, which may have ended the transaction.
+	Failed bool `json:"failed,omitzero"`
+	Wrote  bool `json:"wrote,omitzero"`
+	// ForeignKeysOff is true if PRAGMA foreign_keys=OFF is in effect in the transaction.
+	ForeignKeysOff bool `json:"foreign_keys_off,omitzero"`
+	// Savepoints lists the open savepoints, but only if the transaction was begun by a SAVEPOINT statement.
+	// Releasing the first savepoint then commits the transaction.
 	Savepoints []string `json:"savepoints,omitempty"`
 }
 
 var errBaton = fault.New(fault.InvalidArgument,
 	"the baton is not valid on this server: send the baton of the last response, or null for a new stream")
 
-// resume returns the stream of a baton, or a new one if that is empty.
+// resume restores the stream that baton describes. It returns a new stream if baton is empty.
 func (c Client) resume(baton string) (*stream, error) {
 	s := &stream{db: database{Client: c}, room: maxResponseBytes}
 	if baton != "" && s.decode(baton) != nil {
@@ -72,10 +81,13 @@ func (st *state) decode(baton string) error {
 	return err
 }
 
-// suspend ends a request.
+// suspend is called at the end of a request. It returns the baton for the next request, unless the stream
+// is closed.
 func (s *stream) suspend(ctx context.Context) continuation {
 	if errors.Is(ctx.Err(), context.Canceled) && s.Tx.ID != s.resumed {
-		s.close(ctx) // the client has gone, and will never learn of its transaction
+		// The client has disconnected and will never receive the id of the new transaction, so roll it
+		// back.
+		s.close(ctx)
 	}
 	if s.closed {
 		return continuation{}
@@ -87,7 +99,8 @@ func (s *stream) suspend(ctx context.Context) continuation {
 	return continuation{Baton: new(base64.RawURLEncoding.EncodeToString(appendJSON(nil, &s.state)))}
 }
 
-// store stores an SQL text. Its size has no limit if it never gets into a baton.
+// store saves sql under id for later statements. The size limit does not apply if this request closes the
+// stream, because the text then never goes into a baton.
 func (s *stream) store(id int32, sql string) error {
 	if _, used := s.Stored[id]; used {
 		return fault.New(fault.InvalidArgument, "sql_id %d is in use", id)
@@ -96,7 +109,7 @@ func (s *stream) store(id int32, sql string) error {
 	for _, stored := range s.Stored {
 		size += len(stored)
 	}
-	if len(s.Stored) == maxStored || size > maxStoredBytes && !s.closes {
+	if len(s.Stored) == maxStored || size > maxStoredBytes && !s.endsWithClose {
 		return fault.New(fault.PayloadTooLarge,
 			"a stream may store at most %d SQL texts and %d MiB in total", maxStored, maxStoredBytes>>20)
 	}

@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// firstPause and maxPause bound the pause between two attempts, which doubles.
+	// firstPause and maxPause bound the exponential backoff between retries.
 	firstPause = 5 * time.Millisecond
 	maxPause   = 250 * time.Millisecond
-	// maxReserve is how long before the deadline the last attempt begins at the latest. A later one
-	// might turn a refusal into an unknown outcome.
+	// maxReserve caps the period before the request's deadline in which no retry is started. A retry that
+	// is cut off by the deadline could turn a definite failure into an unknown outcome.
 	maxReserve = 2 * time.Second
 )
 
-// database is node.SQL for one request. Clients of this protocol do not retry, so its methods do.
-// A parameter tx is the id of a transaction, or empty.
+// database wraps node.SQL for one request. Its methods retry temporary failures, because Hrana clients do
+// not. Their tx parameter is the id of a transaction, or empty outside a transaction.
 type database struct {
 	Client
 	totals Response
-	open   *node.SQLTransaction // the last one that was used; nil = none
+	open   *node.SQLTransaction // the most recently used transaction, or nil
 }
 
-// errDraftsLost is fault.DraftsMissing for clients that keep no statements.
+// errDraftsLost replaces fault.DraftsMissing. That error asks the client to resend its statements, which
+// Hrana clients cannot do.
 var errDraftsLost = fault.New(fault.TransactionEnded, "the transaction has lost statements with a node that failed")
 
 func (d *database) response(body []byte) *Response {
@@ -44,8 +45,9 @@ func (d *database) transaction(tx string) *node.SQLTransaction {
 	return d.open
 }
 
-// flush adds the drafts of a transaction to the log, since the next request may reach another node. It
-// returns the position of the transaction, by which that request notices if this has failed.
+// flush replicates the drafts of tx, the statements that so far have run only on this node, because the
+// next request may reach another node. It returns the position of the transaction, which lets the next
+// request detect a failed flush.
 func (d *database) flush(ctx context.Context, tx string) record.SQLPosition {
 	t := d.transaction(tx)
 	if t.Drafts > 0 {
@@ -60,7 +62,7 @@ func (d *database) level() node.Read { return node.Read{Linearizable: true, Mete
 func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err error)) error {
 	deadline, limited := ctx.Deadline()
 	last := deadline.Add(-min(time.Until(deadline)/4, maxReserve))
-	var unknown error // an attempt may have taken effect
+	var unknown error // the error of an earlier attempt that may have taken effect
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		offset, err := attempt()
 		if d.Meter != nil {
@@ -83,12 +85,13 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 			case <-ctx.Done():
 			}
 		}
-		return errors.Join(unknown, err) // the first decides the code
+		return errors.Join(unknown, err) // If unknown is set, it determines the error code.
 	}
 }
 
-// once is retry for a write, which takes effect at most once.
-func (d *database) once(
+// retryWrite is like retry, but gives all attempts the same idempotency key, so that the write takes effect
+// at most once.
+func (d *database) retryWrite(
 	ctx context.Context, attempt func(context.Context, *node.Write) (offset uint64, err error),
 ) error {
 	w := node.Write{Meter: d.Meter, SQLLimits: record.SQLLimits{Trusted: d.Trusted}}
@@ -99,7 +102,7 @@ func (d *database) once(
 }
 
 func (d *database) begin(ctx context.Context, mode record.SQLMode) (tx string, err error) {
-	err = d.once(ctx, func(ctx context.Context, w *node.Write) (offset uint64, err error) {
+	err = d.retryWrite(ctx, func(ctx context.Context, w *node.Write) (offset uint64, err error) {
 		d.open, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout, w)
 		return offset, err
 	})
@@ -110,10 +113,10 @@ func (d *database) begin(ctx context.Context, mode record.SQLMode) (tx string, e
 }
 
 func (d *database) commit(ctx context.Context, tx string) error {
-	return d.once(ctx, d.transaction(tx).Commit)
+	return d.retryWrite(ctx, d.transaction(tx).Commit)
 }
 
-// rollback also succeeds if the transaction has ended.
+// rollback rolls back tx. It also succeeds if the transaction has already ended.
 func (d *database) rollback(ctx context.Context, tx string) error {
 	err := d.retry(ctx, func() (uint64, error) { return d.transaction(tx).Rollback(ctx, nil) })
 	if fault.Is(err, fault.TransactionEnded) {
@@ -130,7 +133,7 @@ func (d *database) ended(ctx context.Context, tx string) bool {
 	}), fault.TransactionEnded)
 }
 
-// exec runs statements, all or none, and returns a result for each.
+// exec runs the statements atomically and returns a result for each.
 func (d *database) exec(
 	ctx context.Context, tx string, statements ...record.SQLStatement,
 ) (results []record.SQLResult, err error) {
@@ -139,8 +142,9 @@ func (d *database) exec(
 		t := d.transaction(tx)
 		run, t.MayDraft = t.Exec, true
 	}
-	err = d.once(ctx, func(ctx context.Context, w *node.Write) (uint64, error) {
-		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}, w) // it changes them
+	err = d.retryWrite(ctx, func(ctx context.Context, w *node.Write) (uint64, error) {
+		// Pass a copy, because run modifies the statements.
+		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}, w)
 		results = res.SQL
 		return res.Offset, err
 	})
@@ -164,7 +168,9 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 		if tx != "" {
 			res, offset, err = d.transaction(tx).Query(ctx, q, true)
 		} else if res, offset, err = d.DB.Query(ctx, q, d.level()); sqliteCode(err) == "SQLITE_TOOBIG" {
-			return d.stream(ctx, q, out) // not at once, because only a few queries may stream at a time
+			// Streaming is only the fallback for large results, because few queries may stream
+			// concurrently.
+			return d.stream(ctx, q, out)
 		}
 		if err != nil {
 			return offset, err

@@ -1,12 +1,12 @@
 // Package hrana implements libSQL's protocol, Hrana 2 and 3 in JSON, on top of node.SQL.
 //
 // A client runs statements on a stream, which stands for a connection to SQLite and spans
-// requests. No node keeps streams. Their state travels in the baton, which each response hands to
-// the client for its next request, and their transactions are replicated.
+// requests. Nodes do not store streams. The state of a stream is encoded in the baton, a string
+// that each response gives to the client for its next request. Open transactions are replicated.
 //
 //	hrana.go      pipelines and cursors
-//	request.go    what clients send, and its limits
-//	response.go   what they receive
+//	request.go    request types and their limits
+//	response.go   response types
 //	baton.go      the state of a stream
 //	batch.go      conditions, and several writes in one record
 //	stream.go     statements and transactions
@@ -28,27 +28,34 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// Client is the sender of a request. It must be allowed to read.
+// Client represents the sender of a request. The caller must have checked that the sender may read the SQL
+// database.
 type Client struct {
-	DB        *node.SQL
-	Principal []byte       // owns its transactions
-	ReadOnly  error        // refuses its writes; nil = it may write
-	Log       *slog.Logger // for internal errors
-	Meter     node.Meter   // is told what its statements cost; nil = nobody
-	Trusted   bool         // see record.SQLLimits
+	DB *node.SQL
+	// Principal identifies the client as the owner of the transactions that it begins.
+	Principal []byte
+	// ReadOnly is the error with which the client's writes are rejected, or nil if the client may write.
+	ReadOnly error
+	// Log receives internal errors.
+	Log *slog.Logger
+	// Meter, if not nil, is charged for the cost of the client's statements.
+	Meter node.Meter
+	// Trusted is true unless the client uses a token. See record.SQLLimits.Trusted.
+	Trusted bool
 
-	// Executed is called with statements that write, their transaction, and how they have ended; nil = nothing is.
+	// Executed, if not nil, is called after write statements have run, with their transaction id and their
+	// error.
 	Executed func(tx string, statements []record.SQLStatement, err error)
 }
 
 // Response is the response to a request that was well-formed. Its statements may have failed.
 type Response struct {
 	Body            []byte
-	Offset          uint64 // the highest that a statement has seen
-	Queries, Writes int    // statements that were run
+	Offset          uint64 // the highest offset that any statement has seen
+	Queries, Writes int    // the numbers of read and write statements that were run
 }
 
-// Pipeline runs the requests in the body of a pipeline. After an error, nothing has run.
+// Pipeline runs the requests in the body of a pipeline. If it returns an error, none of them has run.
 func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	var p pipelineRequest
 	if err := parse(body, &p); err != nil {
@@ -58,7 +65,7 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.closes = len(p.Requests) > 0 && p.Requests[len(p.Requests)-1].Type == "close"
+	s.endsWithClose = len(p.Requests) > 0 && p.Requests[len(p.Requests)-1].Type == "close"
 	results := make([]streamResult, len(p.Requests))
 	for i := range p.Requests {
 		if res, err := s.serve(ctx, &p.Requests[i]); err != nil {
@@ -70,8 +77,9 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	return s.db.response(appendJSON(nil, &pipelineResponse{s.suspend(ctx), results})), nil
 }
 
-// Cursor runs the batch in the body of a cursor request, and returns lines of JSON. The first has
-// the baton, which depends on the whole batch, so they cannot be sent earlier.
+// Cursor runs the batch in the body of a cursor request and returns the result as lines of JSON. The lines
+// cannot be streamed, because the first line contains the baton, which is known only after the whole batch
+// has run.
 func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	var r cursorRequest
 	if err := parse(body, &r); err != nil {
@@ -85,9 +93,10 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	return s.db.response(res.appendEntries(appendLine(nil, s.suspend(ctx)))), nil
 }
 
-// parse decodes and checks a body. The protocol requires that unknown members are ignored.
+// parse decodes body into v and validates it. The protocol requires unknown fields to be ignored.
 func parse(body []byte, v checker) error {
-	// JavaScript has strings with lone surrogates. As in its drivers of SQLite, they become U+FFFD.
+	// JavaScript strings may contain lone surrogates. Replace them with U+FFFD, as JavaScript's SQLite
+	// drivers do.
 	err := json.Unmarshal(body, v, jsontext.AllowInvalidUTF8(utf8.Valid(body)))
 	if err == nil {
 		err = v.check()

@@ -15,14 +15,14 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// maxElements limits every array of a request, and the statements of a sequence.
+// maxElements limits the length of every array in a request, and the number of statements in a sequence.
 const maxElements = 1 << 16
 
-// checker is a part of a request that has rules beyond its types.
+// checker is implemented by the parts of a request that need validation after they are decoded.
 type checker interface{ check() error }
 
-// list is an array whose elements are checked as they are decoded. Valid ones are not short, so a
-// request needs only a small multiple of its size in memory.
+// list is a JSON array whose elements are validated as they are decoded. That rejects tiny elements such as
+// {} early, so a decoded request takes only a small multiple of its encoded size in memory.
 type list[T any] []T
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
@@ -96,7 +96,7 @@ func (r *streamRequest) check() error {
 	return fmt.Errorf("%q is not a valid request type", r.Type)
 }
 
-// text is SQL, or the id under which the stream has stored it.
+// text holds either an SQL text or the id of a text that was saved with store_sql.
 type text struct {
 	SQL   *string `json:"sql"`
 	SQLID *int32  `json:"sql_id"`
@@ -125,8 +125,9 @@ func (s *stmt) check() error {
 
 func (s *stmt) wantsRows() bool { return s.WantRows == nil || *s.WantRows }
 
-// bind returns the statement with its arguments by position. Named ones take precedence, and need
-// no prefix. Those that sql does not use are ignored.
+// bind returns sql with the arguments of s as positional parameters. Named arguments take precedence over
+// positional arguments, and may omit the prefix of the name, such as ":". Named arguments that sql does not
+// use are ignored.
 func (s *stmt) bind(sql string) (record.SQLStatement, error) {
 	bound := record.SQLStatement{SQL: []byte(sql), Params: make([]record.SQLValue, len(s.Args))}
 	for i := range s.Args {
@@ -173,7 +174,7 @@ type value struct {
 	Value  jsontext.Value `json:"value"`
 	Base64 *string        `json:"base64"`
 
-	decoded record.SQLValue // set by check
+	decoded record.SQLValue // the decoded value, which check sets
 }
 
 func (v *value) check() (err error) {
@@ -184,10 +185,11 @@ func (v *value) check() (err error) {
 		d.Int, err = strconv.ParseInt(strings.Trim(string(v.Value), `"`), 10, 64)
 	case v.Type == "float" && v.Value.Kind() == '0':
 		d.Type = record.SQLReal
-		d.Real, _ = strconv.ParseFloat(string(v.Value), 64) // infinite if it is out of range
+		d.Real, _ = strconv.ParseFloat(string(v.Value), 64) // A number that is out of range becomes infinity.
 	case v.Type == "text" && v.Value.Kind() == '"':
 		d.Type = record.SQLText
-		d.Bytes, _ = jsontext.AppendUnquote(nil, v.Value) // it has replaced lone surrogates
+		// The only possible error is about lone surrogates, which AppendUnquote has replaced.
+		d.Bytes, _ = jsontext.AppendUnquote(nil, v.Value)
 	case v.Type == "blob" && v.Base64 != nil:
 		d.Type = record.SQLBlob
 		d.Bytes, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(*v.Base64, "="))
@@ -220,7 +222,7 @@ func (b *batch) check() error {
 }
 
 type step struct {
-	Condition *condition `json:"condition"` // nil = true
+	Condition *condition `json:"condition"` // A step without a condition always runs.
 	Stmt      *stmt      `json:"stmt"`
 }
 

@@ -12,17 +12,19 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// maxResponseBytes limits the results of a request. The statement that exceeds it fails if it
-// reads. One that writes is not undone; its rows have a limit of their own.
+// maxResponseBytes limits the total size of the results of a request. A query that exceeds the limit fails.
+// A write that exceeds it is not undone; the rows that a write returns have a separate limit.
 const maxResponseBytes = 32 << 20
 
 var errTooLarge = &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_TOOBIG",
 	Message: "the response has more than " + strconv.Itoa(maxResponseBytes>>20) + " MiB: ask for fewer rows with LIMIT"}
 
-// continuation tells the client how to go on with its stream.
+// continuation tells the client how to continue the stream in its next request.
 type continuation struct {
-	Baton   *string `json:"baton"`    // nil = it is closed
-	BaseURL *string `json:"base_url"` // always nil: any node will do
+	// Baton is nil if the stream is closed.
+	Baton *string `json:"baton"`
+	// BaseURL is always nil, because any node can serve the next request.
+	BaseURL *string `json:"base_url"`
 }
 
 type pipelineResponse struct {
@@ -90,7 +92,7 @@ type result struct {
 	changes
 
 	wantRows bool
-	room     int // remaining bytes of the response
+	room     int // the number of bytes that may still be added to the response
 }
 
 type changes struct {
@@ -123,7 +125,7 @@ func (r *result) Row(values []record.SQLValue) (full bool) {
 	return r.room < 0
 }
 
-// Flush ends a query that has filled the response.
+// Flush is called when Row has reported that the response is full. It fails the query with errTooLarge.
 func (r *result) Flush() error { return errTooLarge }
 
 func appendValue(dst []byte, v *record.SQLValue) []byte {
@@ -133,16 +135,17 @@ func appendValue(dst []byte, v *record.SQLValue) []byte {
 	case record.SQLReal:
 		dst = append(dst, `{"type":"float","value":`...)
 		switch {
-		case math.IsInf(v.Real, 1): // as in SQLite's JSON
+		case math.IsInf(v.Real, 1): // SQLite's JSON functions also write infinity as 9e999.
 			return append(dst, `9e999}`...)
 		case math.IsInf(v.Real, -1):
 			return append(dst, `-9e999}`...)
 		}
 		return append(strconv.AppendFloat(dst, v.Real, 'g', -1, 64), '}')
 	case record.SQLText:
-		dst, _ = jsontext.AppendQuote(append(dst, `{"type":"text","value":`...), v.Bytes) // it replaces invalid UTF-8
+		// The only possible error is about invalid UTF-8, which AppendQuote has replaced.
+		dst, _ = jsontext.AppendQuote(append(dst, `{"type":"text","value":`...), v.Bytes)
 		return append(dst, '}')
-	case record.SQLBlob: // the client for Go reads a padded blob as NULL
+	case record.SQLBlob: // Omit the base64 padding, because libSQL's Go client reads a padded blob as NULL.
 		return append(base64.RawStdEncoding.AppendEncode(append(dst, `{"type":"blob","base64":"`...), v.Bytes), `"}`...)
 	}
 	return append(dst, `{"type":"null"}`...)
@@ -154,7 +157,7 @@ type batchResult struct {
 	Errors  []*failure `json:"step_errors"`
 }
 
-// appendEntries appends the lines of a cursor.
+// appendEntries appends the results to dst in the format of a cursor response, one JSON entry per line.
 func (b *batchResult) appendEntries(dst []byte) []byte {
 	type entry struct {
 		Type  string         `json:"type"`
@@ -185,7 +188,7 @@ func appendLine(dst []byte, v any) []byte { return append(appendJSON(dst, v), '\
 func appendJSON(dst []byte, v any) []byte {
 	encoded, err := json.Marshal(v, jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true))
 	if err != nil {
-		panic(err) // all types of this package can be encoded
+		panic(err) // All types of this package can be encoded.
 	}
 	if dst == nil {
 		return encoded

@@ -14,14 +14,17 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// stream is a stream during one request.
+// stream is a Hrana stream, the equivalent of an SQLite connection, for the duration of one request.
 type stream struct {
 	state
-	db      database
-	resumed string // the transaction in the baton of the request
-	room    int    // remaining bytes of the response
-	closes  bool   // the request ends by closing the stream
-	closed  bool
+	db database
+	// resumed is the id of the transaction that was open when the request began, if any.
+	resumed string
+	// room is the number of bytes that may still be added to the response.
+	room int
+	// endsWithClose is true if the last request of the pipeline closes the stream.
+	endsWithClose bool
+	closed        bool
 }
 
 // statement is a statement that is ready to run.
@@ -36,7 +39,7 @@ var (
 
 	errCounters = refuse("last_insert_rowid() and changes() see only the writes of their own transaction: " +
 		"use a transaction, RETURNING, or the result of the write")
-	errLate = fault.New(fault.RequestTimeout,
+	errTimedOut = fault.New(fault.RequestTimeout,
 		"the statement was not run: the request has taken too long (REQUEST_TIMEOUT_SECS)")
 )
 
@@ -46,7 +49,8 @@ func refuse(format string, args ...any) error {
 	return &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_ERROR", Message: message}
 }
 
-// report returns an error as clients receive it. Like libSQL, it has SQLite's primary code.
+// report converts err to the form in which clients receive it. As in libSQL, the code of an SQLite error is
+// its primary result code.
 func (s *stream) report(err error) *failure {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Code == fault.Internal {
@@ -61,14 +65,14 @@ func (s *stream) report(err error) *failure {
 		primary, _, _ := strings.Cut(name, "_")
 		out.Code = "SQLITE_" + primary
 	} else if f.Code == fault.TransactionEnded {
-		out.Code = "TRANSACTION_CLOSED" // as in @libsql/client
+		out.Code = "TRANSACTION_CLOSED" // @libsql/client uses the same code.
 	}
 	s.room -= len(out.Message)
 	return out
 }
 
-// classify returns the SQL of a text and its class. Once the time or the room of the request is
-// used up, it fails, except for a ROLLBACK.
+// classify returns the SQL that t refers to, and what kind of statement it is. Once the request has timed
+// out or the response is full, classify fails for every statement except ROLLBACK.
 func (s *stream) classify(ctx context.Context, t text) (sql string, class syntax.Class, err error) {
 	if t.SQL == nil || *t.SQL != "ROLLBACK" {
 		if err := s.exhausted(ctx); err != nil {
@@ -85,7 +89,7 @@ func (s *stream) classify(ctx context.Context, t text) (sql string, class syntax
 func (s *stream) exhausted(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
-		return errLate
+		return errTimedOut
 	case s.room < 0:
 		return errTooLarge
 	}
@@ -122,7 +126,7 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 		if st.ReadsCounters && s.CountersLost {
 			return nil, errCounters
 		}
-		err = s.note(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
+		err = s.noteOutcome(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
 	case syntax.VerbForeignKeys:
 		on := record.SQLValue{Type: record.SQLInteger, Int: 1}
 		if s.ForeignKeysOff || s.Tx.ForeignKeysOff {
@@ -149,7 +153,7 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 		}
 		s.ForeignKeysOff = !st.On
 	case syntax.VerbDeferForeignKeys:
-		if open { // it would end with the statement otherwise
+		if open { // Outside a transaction, the pragma would have no lasting effect.
 			_, err := s.exec(ctx, st.SQLStatement)
 			return err
 		}
@@ -171,8 +175,9 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 	return nil
 }
 
-// setForeignKeys turns foreign keys on or off until the end of the transaction. SQLite ignores the pragma
-// there, but migrations send it, and dropping a table would delete the rows that refer to it.
+// setForeignKeys turns foreign keys on or off until the end of the transaction. SQLite itself ignores this
+// pragma inside a transaction, but migration tools send it there. If it were ignored, dropping a table
+// would delete the rows that refer to the table.
 func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
 	if s.ForeignKeysOff || s.Tx.ForeignKeysOff != st.On || s.db.ReadOnly != nil {
 		return nil //nolint:nilerr // a reader has no rows to protect
@@ -181,22 +186,23 @@ func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
 	if err == nil {
 		s.Tx.ForeignKeysOff = !st.On
 	} else if sqliteCode(err) == sqlite.ErrReadOnly.SQLiteCode {
-		return nil // the transaction cannot write
+		return nil // The pragma does not matter in a read-only transaction.
 	}
 	return err
 }
 
-// note records whether a statement of the transaction has failed, and returns its error.
-func (s *stream) note(err error) error {
+// noteOutcome records whether the last statement of the open transaction has failed. It returns err
+// unchanged.
+func (s *stream) noteOutcome(err error) error {
 	s.Tx.Failed = err != nil && s.Tx.ID != ""
 	return err
 }
 
 // autocommit reports whether the stream is outside a transaction.
 //
-// A transaction can end without the client's wish: by its timeout, a limit, or a conflict clause.
-// The stream leaves it only when the client asks, or rolls back. Until then, statements fail, so
-// that the rest of a transaction never takes effect without its beginning.
+// A transaction can end unexpectedly because of its timeout, a limit, or a conflict clause. The stream
+// leaves such a transaction only when the client checks for autocommit or rolls back. Until then,
+// statements fail, so that the rest of a transaction never takes effect without its beginning.
 func (s *stream) autocommit(ctx context.Context) bool {
 	if s.Tx.Failed && s.db.ended(ctx, s.Tx.ID) {
 		s.leave()
@@ -222,18 +228,19 @@ func (s *stream) begin(ctx context.Context, mode record.SQLMode) error {
 }
 
 func (s *stream) commit(ctx context.Context) error {
-	err := s.note(s.db.commit(ctx, s.Tx.ID))
+	err := s.noteOutcome(s.db.commit(ctx, s.Tx.ID))
 	if err == nil {
 		s.leave()
 	}
 	return err
 }
 
-// rollback goes on when the request ends, because others may wait for the transaction.
+// rollback rolls back the open transaction. It continues even if ctx is canceled, because other clients may
+// be waiting for the transaction to end.
 func (s *stream) rollback(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
 	defer cancel()
-	defer s.leave() // if it fails, the timeout of the transaction does the same
+	defer s.leave() // If the rollback fails, the transaction is rolled back when it times out.
 	return s.db.rollback(ctx, s.Tx.ID)
 }
 
@@ -246,8 +253,8 @@ func (s *stream) close(ctx context.Context) {
 	}
 }
 
-// savepoint runs a statement about a savepoint. As in SQLite, one outside a transaction begins
-// one, which its release commits.
+// savepoint runs SAVEPOINT, RELEASE or ROLLBACK TO. As in SQLite, a SAVEPOINT outside a transaction begins
+// a transaction, and releasing that savepoint commits it.
 func (s *stream) savepoint(ctx context.Context, st *statement) error {
 	begins := s.Tx.ID == ""
 	if begins {
@@ -258,7 +265,7 @@ func (s *stream) savepoint(ctx context.Context, st *statement) error {
 			return err
 		}
 	}
-	if _, err := s.db.exec(ctx, s.Tx.ID, record.SQLStatement{SQL: st.SQL}); s.note(err) != nil {
+	if _, err := s.db.exec(ctx, s.Tx.ID, record.SQLStatement{SQL: st.SQL}); s.noteOutcome(err) != nil {
 		if begins {
 			_ = s.rollback(ctx)
 		}
@@ -288,7 +295,7 @@ func (s *stream) savepoint(ctx context.Context, st *statement) error {
 	return nil
 }
 
-// write runs statements that write, all or none.
+// write runs the given write statements atomically.
 func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result, error) {
 	if statements[0].ReadsCounters && s.CountersLost {
 		return nil, errCounters
@@ -319,7 +326,8 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 	return results, nil
 }
 
-// exec is database.exec with the rights and settings of the stream.
+// exec calls database.exec after checking that the client may write, and applies the stream's foreign key
+// setting.
 func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([]record.SQLResult, error) {
 	switch {
 	case s.db.ReadOnly != nil:
@@ -331,12 +339,12 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 			return nil, err
 		}
 		return results[1:], nil
-	default: // not at BEGIN, because it takes the write lock
-		if _, err := s.db.exec(ctx, s.Tx.ID, foreignKeysOff); s.note(err) != nil {
+	default: // The pragma takes the write lock, so it is sent before the first write instead of at BEGIN.
+		if _, err := s.db.exec(ctx, s.Tx.ID, foreignKeysOff); s.noteOutcome(err) != nil {
 			return nil, err
 		}
 		s.Tx.ForeignKeysOff = true
 	}
 	results, err := s.db.exec(ctx, s.Tx.ID, statements...)
-	return results, s.note(err)
+	return results, s.noteOutcome(err)
 }

@@ -22,7 +22,7 @@ type listener struct {
 func (l *listener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
 	if err != nil {
-		return nil, err // net/http retries if the process is out of file descriptors
+		return nil, err // net/http retries if the process is out of file descriptors.
 	}
 	return &conn{Conn: raw, limiter: l.limiter, slot: l.limiter.acquire(raw), errorResponse: l.errorResponse}, nil
 }
@@ -38,13 +38,15 @@ type conn struct {
 	limiter       *limiter
 	slot          *slot
 	errorResponse func(*fault.Error) []byte
-	received      bool // the first bytes have been read
+	// received is true once the first bytes have been read.
+	received bool
 }
 
 // minRequestLen is how many bytes net/http waits for to detect the HTTP version.
 const minRequestLen = len("GET / HTTP/1.1")
 
-// Read implements net.Conn. It refuses first bytes to which net/http would not respond.
+// Read implements net.Conn. It sends an error response in two cases in which net/http would stay silent:
+// plain HTTP on a TLS port, and a first line that is too short to be a request.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.received {
@@ -81,7 +83,7 @@ func (c *conn) refuse(raw net.Conn, format string, args ...any) {
 		return
 	}
 	if half, ok := raw.(halfCloser); ok && half.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, raw) // closing with unread data could discard the response
+		_, _ = io.Copy(io.Discard, raw) // Drain the input: closing with unread data could discard the response.
 	}
 }
 
@@ -97,12 +99,12 @@ func (c *conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// cannedHeaders follow the status line in net/http's own responses, each of which is
-// written in one call. The responses of handlers have a Date, and so never match.
+// cannedHeaders are the headers of the error responses that net/http generates itself, each in a single
+// Write. Responses from handlers never match, because they have a Date header.
 var cannedHeaders = []byte("\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")
 
-// cannedError returns the fault for one of net/http's own responses, or nil if b is
-// something else.
+// cannedError returns the equivalent API error if b is an error response that net/http has generated
+// itself. Otherwise it returns nil.
 func cannedError(b []byte) *fault.Error {
 	line, rest, ok := bytes.Cut(b[:min(len(b), 512)], []byte("\r\n"))
 	status, isResponse := bytes.CutPrefix(line, []byte("HTTP/1.1 "))

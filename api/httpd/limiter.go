@@ -13,45 +13,49 @@ const (
 	// maxPending limits the connections that have not sent a complete request yet,
 	// including those in a TLS handshake. Each uses about 20 KiB.
 	maxPending = 1024
-	// pendingGrace is how long such a connection is safe from eviction by another client.
+	// pendingGrace is how long a new connection has to send its first request before it may be evicted to
+	// make room for another client.
 	pendingGrace = time.Second
 )
 
-// limiter limits the number of connections, because each uses a file descriptor. At the
-// limit, a new connection evicts the one that has been idle for the longest, or else one
-// that has sent no request within pendingGrace. So neither silent clients nor garbage can
-// lock others out.
+// limiter limits the number of connections, because each uses a file descriptor. At the limit, a new
+// connection evicts the connection that has been idle the longest, or else a connection that has sent no
+// request within pendingGrace. So clients that send nothing, or only garbage, cannot lock other clients
+// out.
 //
-// If no connection can be evicted, for example because all are streams, the new one is a
-// spare. Spares have a limit of their own, and evict each other. Once its request has shown
-// who sent it, a connection can take the place of another bearer's; see shares.go.
+// If no connection can be evicted, for example because all carry event streams, the new connection is
+// accepted as a "spare". Spare connections have their own limit and evict each other. Once its request is
+// authenticated, a connection can also displace a connection of a token that uses more than its share; see
+// shares.go.
 type limiter struct {
-	maxClients int // 0 = no limit
+	maxClients int // Zero means no limit.
 	maxSpare   int
 
-	mu      sync.Mutex // guards the following fields and the slots
+	// mu guards the following fields and all slots.
+	mu      sync.Mutex
 	clients int
 	shares  shares
 
-	// Queues of *slot, oldest first. A client is in none while its request is handled.
-	pending   list.List // clients before their first request
-	idle      list.List // clients between two requests
-	idleSpare list.List // spares without a request
-	busySpare list.List // spares with a request
+	// These are queues of *slot, oldest first. A client connection is in no queue while its request is
+	// being handled.
+	pending   list.List // client connections that have not sent a request yet
+	idle      list.List // client connections that are between two requests
+	idleSpare list.List // spare connections with no request in progress
+	busySpare list.List // spare connections with a request in progress
 }
 
-// slot is the place of a connection in the limiter.
+// slot holds the limiter's state for one connection.
 type slot struct {
 	limiter  *limiter
 	conn     io.Closer
 	accepted time.Time
-	queue    *list.List // nil = none
+	queue    *list.List // the queue that contains the slot, or nil
 	element  *list.Element
 	holding  holding
 
-	// Handlers read these without the lock.
-	spare    atomic.Bool // the connection does not count as a client
-	released atomic.Bool // the connection is closed, or about to be
+	// The following fields are atomic, because handlers read them without holding limiter.mu.
+	spare    atomic.Bool // whether the connection is a spare, which does not count against maxClients
+	released atomic.Bool // whether the connection is closed, or about to be
 }
 
 // acquire returns a slot for a new connection. It may close another connection.
@@ -114,8 +118,8 @@ func (l *limiter) releaseLocked(s *slot) {
 	}
 }
 
-// setState records that a connection has become active or idle. An active spare becomes a
-// client if there is room again.
+// setState records that a connection has become active or idle. A spare connection that becomes active is
+// promoted to a regular client connection if there is room again.
 func (l *limiter) setState(s *slot, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return
@@ -138,14 +142,14 @@ func (l *limiter) setState(s *slot, state http.ConnState) {
 	}
 }
 
-// promote makes an active spare a client. It is called with mu held.
+// promote turns an active spare connection into a regular client connection. l.mu must be held.
 func (l *limiter) promote(s *slot) {
 	l.clients++
 	s.spare.Store(false)
 	s.moveTo(nil)
 }
 
-// moveTo moves s to the end of a queue; nil = to none.
+// moveTo removes s from its current queue and appends it to queue, unless queue is nil.
 func (s *slot) moveTo(queue *list.List) {
 	if s.queue != nil {
 		s.queue.Remove(s.element)

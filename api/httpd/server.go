@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	headerTimeout = 10 * time.Second // to receive the header of a request
-	idleTimeout   = 2 * time.Minute  // between two requests on a connection
+	headerTimeout = 10 * time.Second // the time allowed for receiving a request header
+	idleTimeout   = 2 * time.Minute  // the time that a connection may be idle between requests
 )
 
 // Config holds the settings of a Server.
@@ -25,10 +25,14 @@ type Config struct {
 	// ErrorResponse returns the complete HTTP/1.1 response to a malformed request.
 	ErrorResponse func(*fault.Error) []byte
 
-	WriteTimeout   time.Duration // as in http.Server
-	MaxHeaderBytes int           // as in http.Server
-	MaxConns       int           // of clients; 0 = no limit
-	SpareConns     int           // beyond MaxConns, at least 1; see IsSpare
+	// WriteTimeout and MaxHeaderBytes are passed on to http.Server.
+	WriteTimeout   time.Duration
+	MaxHeaderBytes int
+	// MaxConns is the maximum number of client connections. Zero means no limit.
+	MaxConns int
+	// SpareConns is the number of connections that are accepted beyond MaxConns. It must be at least 1. See
+	// IsSpare.
+	SpareConns int
 
 	Logger *slog.Logger
 }
@@ -42,8 +46,8 @@ type Server struct {
 
 // New returns a Server.
 func New(cfg Config) *Server {
-	// HTTP/2 is recognized by its preface even if TLS has negotiated it, because net/http
-	// does not see the TLS connection inside a conn.
+	// The conn wrapper hides the TLS connection from net/http. Enable "unencrypted" HTTP/2, so that
+	// net/http recognizes HTTP/2 by its preface even when TLS has negotiated it.
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -98,10 +102,12 @@ func IsSpare(r *http.Request) bool {
 	return ok && s.spare.Load()
 }
 
-// Claim counts the connection of r for the bearer of a token, until it is idle again; "" is the API key.
-// If connections are short, it closes one of the bearer that has the most. It returns false if that
-// would not be fairer; the handler should then answer briefly and close the connection. After true, the
-// connection is not a spare.
+// Claim counts the connection of r against the share of bearer until the connection is idle again. bearer
+// identifies the holder of a token, and is empty for the API key.
+//
+// If connections are scarce, Claim makes room by closing a connection of the token holder with the most
+// connections. It returns false if that would not make the distribution fairer; the handler should then
+// respond briefly and close the connection. If Claim returns true, the connection is no longer a spare.
 func Claim(r *http.Request, bearer string) bool {
 	s, ok := r.Context().Value(slotKey{}).(*slot)
 	if !ok || s.limiter.maxClients == 0 {

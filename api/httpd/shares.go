@@ -2,17 +2,19 @@ package httpd
 
 import "container/list"
 
-// reserveDivisor divides the client connections for those that tokens leave to the API key.
+// reserveDivisor determines the fraction of the client connections, 1/16, that is reserved for the API key
+// and cannot be used by tokens.
 const reserveDivisor = 16
 
-// shares is the busy connections of each bearer of a token. One with HTTP/2 belongs to the first bearer
-// that uses it. It is guarded by limiter.mu.
+// shares tracks the busy connections of each token holder. An HTTP/2 connection is attributed to the first
+// holder that uses it. shares is guarded by limiter.mu.
 type shares struct {
-	byBearer map[string]*list.List // of *slot, oldest first; never empty
+	// byBearer holds a non-empty list of *slot for each token holder, oldest first.
+	byBearer map[string]*list.List
 	total    int
 }
 
-// holding is the place of a slot in shares. The zero value is none.
+// holding records where a slot is listed in shares. The zero value means that the slot is not listed.
 type holding struct {
 	bearer  string
 	element *list.Element
@@ -29,7 +31,7 @@ func (h *shares) add(s *slot, bearer string) {
 	h.total++
 }
 
-// remove undoes add, if that was called.
+// remove removes s from the list of its token holder. It does nothing if s is not listed.
 func (h *shares) remove(s *slot) {
 	if s.holding.element == nil {
 		return
@@ -50,7 +52,8 @@ func (h *shares) count(bearer string) int {
 	return 0
 }
 
-// newestOfLargest returns the newest slot of the bearer that has the most, if those are more than n.
+// newestOfLargest returns the newest slot of the token holder with the most slots. It returns nil if no
+// holder has more than n slots.
 func (h *shares) newestOfLargest(n int) (newest *slot) {
 	for _, slots := range h.byBearer {
 		if slots.Len() > n {
@@ -60,7 +63,7 @@ func (h *shares) newestOfLargest(n int) (newest *slot) {
 	return newest
 }
 
-// claim is Claim. The caller closes the victim, if there is one.
+// claim implements Claim. If victim is not nil, the caller must close its connection.
 func (l *limiter) claim(s *slot, bearer string) (victim *slot, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package metrics has the metrics of /v1/metrics. Those without a prefix have the names of
-// RustKissVDB, for existing dashboards.
+// Package metrics defines the Prometheus metrics of /v1/metrics. Metrics without the kissvdb_ prefix keep
+// the names that RustKissVDB uses, so that existing dashboards work.
 package metrics
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// A Set holds the metrics that requests update. Those of the node are read at each scrape.
+// A Set holds the metrics that request handlers update. Metrics about the node's state are read at each
+// scrape instead.
 type Set struct {
 	Handler http.Handler
 
@@ -35,7 +36,8 @@ type Set struct {
 	seconds  *prometheus.HistogramVec
 }
 
-// New returns the metrics of a node. certificates has the expiry of each certificate, by its use.
+// New returns the metrics of n. certificates maps the purpose of each TLS certificate to a function that
+// returns its expiry time.
 func New(n *node.Node, version string, certificates map[string]func() time.Time) *Set {
 	m := &Set{
 		StatePuts:    newCounter("state_put_total", "Number of keys written through this node."),
@@ -92,12 +94,12 @@ func newCounter(name, help string) prometheus.Counter {
 	return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 }
 
-// A Route caches the metrics of a route, so that a request need not look them up by
-// label. Each is created when it is first used.
+// A Route caches the metrics of a route, so that a request need not look them up by label. Each metric is
+// created on first use.
 type Route struct {
 	seconds  func() prometheus.Observer
-	requests *prometheus.CounterVec // by status
-	byStatus sync.Map               // int -> prometheus.Counter
+	requests *prometheus.CounterVec // the route's request counters, labeled by HTTP status
+	byStatus sync.Map               // a cache from HTTP status (int) to prometheus.Counter
 }
 
 // Route returns the metrics of a route.
@@ -111,7 +113,7 @@ func (m *Set) Route(method, pattern string) *Route {
 // Observe records the duration of a request.
 func (m *Route) Observe(took time.Duration) { m.seconds().Observe(took.Seconds()) }
 
-// Count counts a response.
+// Count counts a response with the given HTTP status.
 func (m *Route) Count(status int) {
 	counter, ok := m.byStatus.Load(status)
 	if !ok {

@@ -9,11 +9,11 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// scrapeTimeout is how long a scrape waits for the other members.
+// scrapeTimeout is how long a scrape waits for the other cluster members to report their status.
 const scrapeTimeout = 2 * time.Second
 
-// nodeCollector reads the metrics of the node at each scrape. Those of the members are
-// collected like /v1/cluster.
+// nodeCollector reads the metrics of the node at each scrape. It queries the other cluster members in the
+// same way as /v1/cluster does.
 type nodeCollector struct{ node *node.Node }
 
 // Describe implements prometheus.Collector. It describes nothing in advance, so that each
@@ -197,8 +197,8 @@ func (c nodeCollector) collectVectors(out samples) {
 	}
 }
 
-// samples receives the metrics of a scrape. label is empty, or the name and the value of one
-// label.
+// samples receives the metrics of a scrape. The label argument of its methods is either empty, or the name
+// and the value of one label.
 type samples chan<- prometheus.Metric
 
 func (s samples) gauge(name string, value float64, help string, label ...string) {

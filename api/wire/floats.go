@@ -50,8 +50,7 @@ func AppendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	return dst, 0
 }
 
-// SkipSpace returns the index of the first byte from b[i] that is not JSON white space.
-// SkipSpace returns the index of the first byte from i on that is not white space.
+// SkipSpace returns the index of the first byte of b, at or after i, that is not JSON white space.
 func SkipSpace(b []byte, i int) int {
 	for i < len(b) && b[i] <= ' ' && isSpace(b[i]) {
 		i++
@@ -61,9 +60,9 @@ func SkipSpace(b []byte, i int) int {
 
 func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\r' || c == '\t' }
 
-// leadingFloat parses the JSON number at the start of b. It returns the nearest float32
-// and the length of the number; 0 if there is none or it is out of range. It rounds
-// like strconv.ParseFloat: once, ties to even.
+// leadingFloat parses the JSON number at the start of b, and returns the nearest float32 and the length of
+// the number. The length is 0 if there is no number or it is out of range. Like strconv.ParseFloat, it
+// rounds only once, with ties to even.
 func leadingFloat(b []byte) (f float32, length int) {
 	length = leadingNumber(b)
 	if length == 0 {
@@ -77,24 +76,26 @@ func leadingFloat(b []byte) (f float32, length int) {
 }
 
 const (
-	floatWindow = 32 // bytes, a power of two: a sign, a digit, the point, three words, and padding
-	shortDigits = 19 // after the point, when a 0 is before it: they fit into a uint64
+	// floatWindow is the number of bytes that shortFloat may read: a sign, a digit, the decimal point and
+	// three 8-byte words, rounded up to a power of two.
+	floatWindow = 32
+	// shortDigits is the maximum number of digits after "0." that always fit in a uint64.
+	shortDigits = 19
 )
 
-// shortFloat is leadingFloat for numbers with one digit before the point, 1 to
-// shortDigits after it and no exponent, which covers nearly all that clients send. It
-// returns the length 0 for others, and for numbers too close to the midpoint of two
-// float32s.
+// shortFloat is a fast path for leadingFloat. It handles numbers with one digit before the decimal point, 1
+// to shortDigits digits after it and no exponent, which covers nearly all numbers that clients send. It
+// returns the length 0 for other numbers, and for numbers too close to the midpoint of two float32s.
 //
-// The digits become a float64, which is multiplied by a power of ten. Each of the three
-// has an error of at most half a unit in the last place, so that of the product is less
-// than 4 units. Rounding it to float32 has the same result as rounding the exact
-// number, unless a midpoint lies between the two; there, the 29 dropped bits are a 1
-// followed by zeros. See Clinger, How to Read Floating Point Numbers Accurately, 1990.
+// The digits are converted to a float64, which is multiplied by a power of ten. The conversion, the power
+// and the multiplication each have an error of at most half a unit in the last place, so the product is off
+// by less than 4 units. Rounding the product to float32 gives the same result as rounding the exact number,
+// unless a midpoint lies between the two. At a midpoint, the 29 dropped bits are a 1 followed by zeros. See
+// Clinger, How to Read Floating Point Numbers Accurately, 1990.
 func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 	i := 0
 	if b[0] == '-' {
-		i = 1 // without a branch, because signs are random
+		i = 1 // This form compiles without a branch, which matters because signs are unpredictable.
 	}
 	sign := uint32(i) << 31
 	whole := uint64(b[i] - '0')
@@ -133,7 +134,7 @@ func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 	return math.Float32frombits(math.Float32bits(float32(x)) | sign), i
 }
 
-// powers10 and inverse10 are powers of ten.
+// powers10[i] is 10^i, and inverse10[i] is 10^-i.
 var (
 	powers10  = [...]uint64{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
 	inverse10 = [shortDigits + 1]float64{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9,
@@ -150,8 +151,8 @@ func nonDigitMask(word uint64) uint64 {
 	return (word&0x7f7f7f7f7f7f7f7f + 0x7676767676767676 | word) & 0x8080808080808080
 }
 
-// parseEight returns the number whose digits are the bytes of word, the first one in the
-// lowest byte. It combines neighbours into pairs, and then the four pairs.
+// parseEight returns the number whose decimal digits are the bytes of word, with the first digit in the
+// lowest byte. It combines neighboring digits into pairs, and then combines the four pairs.
 func parseEight(word uint64) uint64 {
 	const pairs = 0x000000ff000000ff
 	word = word*10 + word>>8

@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	// skipDuplicateCheck is for texts that have passed the first pass.
+	// skipDuplicateCheck turns off the check for duplicate names, for JSON that has already been validated.
 	skipDuplicateCheck = jsontext.AllowDuplicateNames(true)
 	// EncodeOptions leave stored values as they were sent, and sort the keys of maps.
 	EncodeOptions = json.JoinOptions(
@@ -63,7 +63,7 @@ func NewDecoder(text []byte, opts ...jsontext.Options) *Decoder {
 // Release returns d to the pool.
 func (d *Decoder) Release() { decoders.Put(d) }
 
-// next is ReadValue with a result that remains valid: a slice of the text.
+// next is like ReadValue, but returns a slice of d.text, which remains valid after further reads.
 func (d *Decoder) next() (jsontext.Value, error) {
 	v, err := d.ReadValue()
 	end := int(d.InputOffset())
@@ -91,7 +91,7 @@ func Parse(body []byte) (jsontext.Value, error) {
 			return nil, Unprocessable("a name appears twice in one object: %s", describeSyntax(err))
 		}
 	}
-	if strings.Contains(err.Error(), "exceeded max depth") { // jsontext's own limit, far above ours
+	if strings.Contains(err.Error(), "exceeded max depth") { // jsontext's own limit is far above MaxDepth.
 		return nil, Unprocessable("the body is nested too deep, at most %d is allowed", MaxDepth)
 	}
 	if wideEncoding(body) != "" || !mostlyUTF8(body) {
@@ -130,14 +130,14 @@ func wideEncoding(text []byte) string {
 	case bytes.HasPrefix(text, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(text, []byte{0, 0, 0xfe, 0xff}):
 		return "UTF-32"
 	case bytes.HasPrefix(text, []byte{0xff, 0xfe}), bytes.HasPrefix(text, []byte{0xfe, 0xff}),
-		len(text) > 1 && (text[0] == 0) != (text[1] == 0): // an ASCII character
+		len(text) > 1 && (text[0] == 0) != (text[1] == 0): // An ASCII character in UTF-16 has one zero byte.
 		return "UTF-16"
 	}
 	return ""
 }
 
-// mostlyUTF8 reports whether text is UTF-8 with at most a few errors, whose position is then
-// more useful than a remark about the encoding.
+// mostlyUTF8 reports whether text is valid UTF-8, or has more valid multibyte characters than invalid
+// bytes. For such a text, reporting the position of an error is more useful than blaming the encoding.
 func mostlyUTF8(text []byte) bool {
 	multibyte, invalid := 0, 0
 	for len(text) > 0 {
@@ -152,7 +152,8 @@ func mostlyUTF8(text []byte) bool {
 	return invalid == 0 || multibyte > invalid
 }
 
-// ErrNotUTF8 returns the error for a body in another encoding.
+// ErrNotUTF8 returns the error for a body that is not UTF-8. It names the encoding of text if it recognizes
+// it.
 func ErrNotUTF8(text []byte) error {
 	if encoding := wideEncoding(text); encoding != "" {
 		return fault.New(fault.InvalidArgument,
@@ -169,8 +170,9 @@ func CheckObject(v jsontext.Value, what string) error {
 	return nil
 }
 
-// DecodeObject decodes an object into the struct that out points to, whose fields have the
-// types of member.go. The error is that of the first invalid member.
+// DecodeObject decodes the object v into the struct that out points to, whose fields should use the types
+// in member.go. It returns the error for the first invalid field. Error messages refer to v by the text in
+// what.
 func DecodeObject(v jsontext.Value, what string, out any) error {
 	if err := CheckObject(v, what); err != nil {
 		return err
@@ -178,7 +180,7 @@ func DecodeObject(v jsontext.Value, what string, out any) error {
 	return TranslateError(json.Unmarshal(v, out, skipDuplicateCheck))
 }
 
-// TranslateError returns the fault for an error of json.Unmarshal.
+// TranslateError converts an error from json.Unmarshal to an API error that names the invalid field.
 func TranslateError(err error) error {
 	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
 		return NameError(semantic.Err, semantic.JSONPointer.LastToken())
@@ -229,7 +231,7 @@ func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
 	}
 }
 
-// Split returns the first elements of an array, at most limit, and the number of all.
+// Split returns the first limit elements of array, and the total number of elements.
 func Split(array jsontext.Value, limit int) (first []jsontext.Value, n int) {
 	for v := range Elements(array) {
 		if n < limit {
@@ -240,9 +242,9 @@ func Split(array jsontext.Value, limit int) (first []jsontext.Value, n int) {
 	return first, n
 }
 
-// DecodeList decodes the member name of a batch, which must be an array of 1 to l.max
-// elements. The number is checked first, so that a batch that is too large is not decoded.
-// The error for an element has its index, and is returned with the items before it.
+// DecodeList calls decode for each element of array, which must have 1 to l.Max elements. Error messages
+// refer to the array by name. The length is checked first, so that an oversized batch is not decoded. If an
+// element is invalid, DecodeList returns the preceding items and an error that has the element's index.
 func DecodeList[T any](
 	array jsontext.Value, name string, l Limit, decode func(jsontext.Value) (T, error),
 ) ([]T, error) {
@@ -267,7 +269,7 @@ func DecodeList[T any](
 	return items, nil
 }
 
-// IsNull reports whether a member is null or missing.
+// IsNull reports whether v is JSON null, or nil because the field is missing.
 func IsNull(v jsontext.Value) bool { return v == nil || v.Kind() == 'n' }
 
 // Unquote returns the text of a JSON string. It is a slice of quoted if possible.
@@ -275,7 +277,7 @@ func Unquote(quoted jsontext.Value) []byte {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1]
 	}
-	text, _ := jsontext.AppendUnquote(nil, quoted) // quoted is valid
+	text, _ := jsontext.AppendUnquote(nil, quoted) // This cannot fail, because quoted is valid JSON.
 	return text
 }
 
@@ -283,14 +285,14 @@ func Unquote(quoted jsontext.Value) []byte {
 func Compact(v jsontext.Value) []byte {
 	for _, space := range []byte(Space) {
 		if bytes.IndexByte(v, space) >= 0 {
-			out, _ := jsontext.AppendFormat(nil, v, EncodeOptions) // v is valid
+			out, _ := jsontext.AppendFormat(nil, v, EncodeOptions) // This cannot fail, because v is valid JSON.
 			return out
 		}
 	}
 	return bytes.Clone(v)
 }
 
-// ExcessiveDepth reports whether v is nested deeper than maxDepth, and if so, how deep.
+// ExcessiveDepth reports whether v is nested deeper than MaxDepth, and if so, how deep.
 func ExcessiveDepth(v jsontext.Value) (depth int, excessive bool) {
 	if bytes.Count(v, []byte("{"))+bytes.Count(v, []byte("[")) <= MaxDepth {
 		return 0, false
@@ -298,14 +300,14 @@ func ExcessiveDepth(v jsontext.Value) (depth int, excessive bool) {
 	d := NewDecoder(v, skipDuplicateCheck)
 	defer d.Release()
 	for {
-		if _, err := d.ReadToken(); err != nil { // io.EOF
+		if _, err := d.ReadToken(); err != nil { // v is valid, so the only possible error is io.EOF.
 			return depth, depth > MaxDepth
 		}
 		depth = max(depth, d.StackDepth())
 	}
 }
 
-// Append appends v, whose type must be one that can always be encoded.
+// Append appends the JSON encoding of v to dst. It panics if v cannot be encoded.
 func Append(dst []byte, v any) []byte {
 	buf := bytes.NewBuffer(dst)
 	if err := json.MarshalWrite(buf, v, EncodeOptions); err != nil {
@@ -314,7 +316,7 @@ func Append(dst []byte, v any) []byte {
 	return buf.Bytes()
 }
 
-// Raw is a stored value in a response; empty = null.
+// Raw is stored JSON that is copied into a response as it is. An empty Raw is encoded as null.
 type Raw string
 
 // MarshalJSONTo implements json.MarshalerTo.

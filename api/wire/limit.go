@@ -9,8 +9,9 @@ import (
 
 // Limit is an inclusive maximum.
 type Limit struct {
-	Max     int
-	Setting string // that changes it; empty = it is a constant
+	Max int
+	// Setting is the name of the setting that configures the limit. It is empty if the limit is a constant.
+	Setting string
 }
 
 // String returns the last part of an error message about the limit.

@@ -12,22 +12,24 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The types of the members of request bodies. Unlike Go's basic types, they distinguish a
-// missing member from an empty one, and their errors say what is expected.
+// This file defines types for the JSON fields (members) of request bodies. Unlike Go's basic types, they
+// distinguish a missing field from an empty value, and their errors say what is expected.
 
-// memberError is the error of a member without its name, which NameError adds.
+// memberError is an error about a JSON field whose name is not known yet. NameError inserts the name
+// between before and after.
 type memberError struct{ before, after string }
 
 // Error implements error.
 func (e *memberError) Error() string { return e.before + "the member " + e.after }
 
-// MustBe returns the error for a member that is not what it should be. NameError adds its name.
+// MustBe returns an error that says that a field must be want, but is v. NameError adds the name of the
+// field.
 func MustBe(want string, v jsontext.Value) error {
 	return &memberError{after: fmt.Sprintf("must be %s, not %s", want, Clip(v))}
 }
 
-// NameError turns a memberError into the fault for a named member. Other errors are
-// returned unchanged.
+// NameError converts a memberError or ErrTooManyPaths to an API error that mentions the given field name.
+// It returns other errors unchanged.
 func NameError[T string | []byte](err error, name T) error {
 	if e, ok := errors.AsType[*memberError](err); ok {
 		return Unprocessable("%s%s %s", e.before, string(name), e.after)
@@ -38,17 +40,18 @@ func NameError[T string | []byte](err error, name T) error {
 	return err
 }
 
-// MaxPaths is the number of field paths at which the decoding of a member stops. Each such member has a lower
-// limit of its own, which is checked afterwards.
+// MaxPaths is the maximum number of field paths that are decoded from one list, such as "sort" or "fields".
+// Each such list also has its own, lower limit, which is checked afterwards.
 const MaxPaths = 4096
 
-// ErrTooManyPaths is the error of a member that exceeds MaxPaths. NameError adds its name.
+// ErrTooManyPaths is returned for a list of more than MaxPaths field paths. NameError adds the name of the
+// list.
 var ErrTooManyPaths = fault.New(fault.InvalidArgument, "too many fields are named: more than %d", MaxPaths)
 
-// ErrMissing returns the error for a required member.
+// ErrMissing returns the error for a required field that is missing.
 func ErrMissing(name string) error { return Unprocessable("%s is missing", name) }
 
-// Require returns ErrMissing if the value of a member is nil.
+// Require returns ErrMissing(name) if value is nil.
 func Require(name string, value []byte) error {
 	if value == nil {
 		return ErrMissing(name)
@@ -56,7 +59,7 @@ func Require(name string, value []byte) error {
 	return nil
 }
 
-// Text is a string that must not be null; nil = missing.
+// Text is a JSON string that must not be null. It is nil if the field is missing.
 type Text []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -78,7 +81,7 @@ func LookupText(object jsontext.Value, name string) (t Text, err error) {
 	return t, err
 }
 
-// OptionalText is a string; nil = missing or null.
+// OptionalText is a JSON string. It is nil if the field is missing or null.
 type OptionalText []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -89,7 +92,7 @@ func (t *OptionalText) UnmarshalJSON(v []byte) error {
 	return (*Text)(t).UnmarshalJSON(v)
 }
 
-// OptionalUint is a whole number. null leaves it unset.
+// OptionalUint is an unsigned integer. Decoding null leaves it unset.
 type OptionalUint struct{ record.Optional }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -105,7 +108,7 @@ func (o *OptionalUint) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// SignedInt is an integer. null leaves it unchanged.
+// SignedInt is a signed integer. Decoding null leaves it unchanged.
 type SignedInt int64
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -121,7 +124,7 @@ func (i *SignedInt) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// OptionalBool is a boolean. null leaves it unchanged.
+// OptionalBool is a boolean. Decoding null leaves it unchanged.
 type OptionalBool bool
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -136,7 +139,8 @@ func (b *OptionalBool) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// StoredValue is any value, as it is stored: as it was sent, but compact; nil = missing.
+// StoredValue is any JSON value in the form in which it is stored: as the client sent it, but without
+// insignificant white space. It is nil if the field is missing.
 type StoredValue []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -148,7 +152,7 @@ func (s *StoredValue) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
-// DecodeStored returns v as it is stored, if it is within the limits.
+// DecodeStored returns v in compact form. It fails if v is nested too deeply or its size exceeds l.
 func DecodeStored(v jsontext.Value, name string, l Limit) (stored StoredValue, err error) {
 	if err := stored.UnmarshalJSON(v); err != nil {
 		return nil, NameError(err, name)
@@ -156,7 +160,7 @@ func DecodeStored(v jsontext.Value, name string, l Limit) (stored StoredValue, e
 	return stored, l.CheckSize(name, stored)
 }
 
-// Object is an object in compact JSON; nil = missing or null.
+// Object is an object in compact JSON. It is nil if the field is missing or null.
 type Object []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -170,7 +174,7 @@ func (o *Object) UnmarshalJSON(v []byte) error {
 	return MustBe("an object", v)
 }
 
-// Strings is a string or an array of strings; nil = missing or null.
+// Strings decodes a single string or an array of strings. It is nil if the field is missing or null.
 type Strings []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -202,7 +206,8 @@ func DecodeStrings(v jsontext.Value) ([]string, error) {
 	return all, nil
 }
 
-// DecodeChoice decodes one of two words, and sets isSecond. null leaves it unchanged.
+// DecodeChoice decodes a string that must equal first or second, and sets *isSecond accordingly. If v is
+// null, *isSecond is left unchanged.
 func DecodeChoice(isSecond *bool, v jsontext.Value, first, second string) error {
 	var word OptionalText
 	if err := word.UnmarshalJSON(v); err != nil || word == nil {

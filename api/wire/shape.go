@@ -5,12 +5,18 @@ import (
 	"strings"
 )
 
-// Shape lists the members of an object in a request body, so that unknown ones can be found.
+// Shape lists the known fields of a JSON object in a request body, so that unknown fields can be detected.
 type Shape struct {
-	Members []string          // nil = not checked
-	Inner   map[string]*Shape // of the object or the array of objects in a member
-	ByOp    map[string]*Shape // instead of Members: the shape for each value of the member op
-	Deletes bool              // the object requests a delete
+	// Members lists the names of the known fields. If it is nil, names are not checked against it.
+	Members []string
+	// Inner maps a field name to the shape of the object, or of each object in the array, that the field
+	// holds.
+	Inner map[string]*Shape
+	// ByOp is used instead of Members for transaction operations. It maps each value of the "op" field to a
+	// shape.
+	ByOp map[string]*Shape
+	// Deletes is true if the object requests a deletion.
+	Deletes bool
 }
 
 // NewShape returns the shape of an object with these members.
@@ -31,7 +37,7 @@ func ShapeOfType(t reflect.Type) *Shape {
 	return s
 }
 
-// With sets the shape of the objects in a member, and returns s.
+// With sets inner as the shape of the objects nested in the given member, and returns s.
 func (s *Shape) With(member string, inner *Shape) *Shape {
 	s.Inner = map[string]*Shape{member: inner}
 	return s
