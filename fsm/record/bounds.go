@@ -1,16 +1,18 @@
 package record
 
-// FormatBounds is the format of KindBounds.
-const FormatBounds = 8
-
-// Bounds sets how many bytes the replicated tables may take that are not data. 0 leaves a bound as
-// it is, and no bound rises above the constant of its table. From the first such record on,
-// idempotency keys are charged to their principals. A record gives up only a limited amount; its
-// result has More if it must be repeated. Layout: kind, tombstones, keys, answers.
+// Bounds is a record that sets the memory limits, in bytes, of two replicated tables: the tombstones of
+// deleted keys, and the idempotency table. A zero field leaves its limit unchanged, and no limit rises
+// above the fixed maximum of its table. From the first Bounds record on, idempotency keys are accounted per
+// principal.
+//
+// One record evicts only a limited amount. Its result has More set if the record must be repeated.
+//
+// Layout: kind, tombstones, keys, answers.
 type Bounds struct {
 	Tombstones uint64
-	// Keys is the size of the idempotency table above which it gives up what no client retries any
-	// more. Above Answers, it also gives up large answers that are younger, but not their keys.
+	// Keys is the size above which the idempotency table evicts keys that are too old for a client to
+	// retry. Answers is the size above which the table also evicts large results that are more recent,
+	// while keeping their keys.
 	Keys, Answers uint64
 }
 

@@ -9,37 +9,43 @@ import (
 // Change collects the events of an entry while its records are applied, and assigns
 // their offsets. Only the applying goroutine uses it.
 type Change struct {
-	Time   int64  // the store's time at this entry, Unix ms
+	Time   int64  // the store's time at this entry, in Unix ms
 	Lag    int64  // see Entry.Lag
-	Offset uint64 // of the newest event, including earlier entries
-	Epoch  uint64 // the offset that the newest restored backup began with; 0 = none
-	Format uint64 // whose rules apply to the current record; see Versioned
-	Guard  Guard  // of the current record; nil = it is not restricted
+	Offset uint64 // the offset of the newest event, which may belong to an earlier entry
+	// Epoch is the offset at which the store resumed after the latest restore of a backup. It is zero if no
+	// backup was ever restored.
+	Epoch uint64
+	// Format is the record format by whose rules the current record is applied; see Versioned.
+	Format uint64
+	// Guard checks the access rules of the current record. It is nil if the record is unrestricted.
+	Guard  Guard
 	Events []Event
 
 	SQLLimits SQLLimits // the limits of the current request
 
 	Examined uint64 // how many items the records have compared with a filter
 
-	// Bytes that patches have written in the entry, and in its current record.
+	// entryPatched and recordPatched count the bytes that patches have written in the whole entry and in
+	// the current record.
 	entryPatched, recordPatched int
 
-	outcomes []byte // the input of Digest
+	outcomes []byte // the encoded results of the entry, which Digest hashes
 }
 
-// maxEventsKept limits the memory that is kept for the events of the next entry. It suffices
-// for a delete by filter, of which a large collection takes many.
+// maxEventsKept is the largest capacity at which Change.Events is reused for the next entry. It is enough
+// for the events of one delete by filter, because emptying a large collection takes many such deletes.
 const maxEventsKept = MaxDocDelete * 5 / 4
 
-// maxOutcomesKept limits the bytes that are kept for the results of the next entry.
+// maxOutcomesKept is the largest capacity, in bytes, at which Change.outcomes is reused for the next entry.
 const maxOutcomesKept = 1 << 20
 
-// Reset starts the next entry after the event with this offset.
+// Reset prepares c for the next entry, which has the time timeMS. The entry's first event will follow
+// offset.
 func (c *Change) Reset(timeMS int64, offset uint64) {
 	if cap(c.Events) > maxEventsKept {
 		c.Events = nil
 	}
-	clear(c.Events) // they refer to the memory of the last entry
+	clear(c.Events) // The old events would keep the memory of the previous entry alive.
 	if cap(c.outcomes) > maxOutcomesKept {
 		c.outcomes = nil
 	}
@@ -49,8 +55,8 @@ func (c *Change) Reset(timeMS int64, offset uint64) {
 // AddResult includes a result in the Digest of the entry.
 func (c *Change) AddResult(res *Result) { c.outcomes = res.AppendOutcome(c.outcomes) }
 
-// Digest returns a hash of what the encoded events of the entry do not show: its results, and the values of the
-// SQL rows that it has written.
+// Digest returns a hash of the entry's results and of the values of the SQL rows that the entry has
+// written. Neither is part of the encoded events.
 func (c *Change) Digest() uint64 {
 	var rows uint64
 	for i := range c.Events {
@@ -61,15 +67,16 @@ func (c *Change) Digest() uint64 {
 	return Chain(rows, c.outcomes)
 }
 
-// BeginRecord is called before each record of an entry, but not within a transaction.
+// BeginRecord sets the format of the next record and resets the record's count of patched bytes. It is
+// called before each record of an entry, but not between the operations of a transaction.
 func (c *Change) BeginRecord(format uint64) { c.Format, c.recordPatched = format, 0 }
 
 // maxPatched limits the bytes that the patches of an entry write, because a small patch can
 // write a large item. It must be the same on every node.
 const maxPatched = 64 << 20
 
-// ChargePatch accounts for a patch that writes n bytes, or returns an error if they exceed a
-// limit. items names what it changes, in the plural.
+// ChargePatch accounts for a patch that writes n bytes. It returns an error if the record or the entry
+// would then exceed maxPatched. items is a plural noun for the error message, such as "documents".
 func (c *Change) ChargePatch(n int, items string) *fault.Error {
 	switch {
 	case c.recordPatched+n > maxPatched:
@@ -83,8 +90,9 @@ func (c *Change) ChargePatch(n int, items string) *fault.Error {
 	return nil
 }
 
-// Deadline returns the expiry of an item that the entry writes, or 0 if ttl is not set. It is at
-// least 1, so that a ttl of 0 at time 0 does not mean never, and at most MaxTime.
+// Deadline returns the expiry time, in Unix ms, of an item that the entry writes with the given ttl, or 0
+// if ttl is not set. An expiry time is at most MaxTime, and at least 1 because 0 means that the item never
+// expires.
 func (c *Change) Deadline(ttl Optional) uint64 {
 	if !ttl.Set {
 		return 0

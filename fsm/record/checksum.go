@@ -3,7 +3,7 @@ package record
 // ChecksumVersion selects what a checksum covers. The numbers must not change.
 type ChecksumVersion uint8
 
-// The versions.
+// The checksum versions.
 const (
 	// ChecksumAllColumns hashes SQL tables with their virtual columns, whose expressions can fail.
 	ChecksumAllColumns ChecksumVersion = 0
@@ -11,11 +11,8 @@ const (
 	ChecksumStoredColumns ChecksumVersion = 1
 )
 
-// FormatChecksumVersion is the format from which a Checksum names its version.
-const FormatChecksumVersion = 8
-
-// Checksum requests that every node compute the hash of its state after this entry. If an entry has
-// several, the highest version counts. Layout: kind, and the version unless it is 0.
+// Checksum is a record that makes every node compute the hash of its state after this entry. If an entry
+// has several Checksum records, the highest version is used. Layout: kind, and the version unless it is 0.
 type Checksum struct{ Version ChecksumVersion }
 
 // Append appends the encoded record to dst.

@@ -32,7 +32,7 @@ func appendStrings(dst []byte, list []string) []byte {
 	return dst
 }
 
-// sizeOfStrings returns an upper bound of what appendStrings appends.
+// sizeOfStrings returns an upper bound on the number of bytes that appendStrings appends for list.
 func sizeOfStrings(list []string) int {
 	size := binary.MaxVarintLen32 * (1 + len(list))
 	for _, s := range list {
@@ -52,7 +52,7 @@ type Reader struct {
 // NewReader returns a Reader of b, which it does not change.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
-// Len returns the number of remaining bytes; 0 after an error.
+// Len returns the number of unread bytes, or 0 after an error.
 func (r *Reader) Len() int { return len(r.b) }
 
 func (r *Reader) fail(what string) {
@@ -76,7 +76,7 @@ func (r *Reader) Byte(what string) byte {
 // Uint reads a varint.
 func (r *Reader) Uint(what string) uint64 {
 	v, n := binary.Uvarint(r.b)
-	if n <= 0 || n > 1 && r.b[n-1] == 0 { // incomplete, too large, or not the shortest encoding
+	if n <= 0 || n > 1 && r.b[n-1] == 0 { // The varint is incomplete, too large, or not the shortest encoding.
 		r.fail(what)
 		return 0
 	}
@@ -106,8 +106,8 @@ func (r *Reader) Bytes(what string) []byte {
 	return s
 }
 
-// Count reads the number of items that need at least one byte each, so that a wrong
-// number cannot allocate more than the size of the input.
+// Count reads the length of a list whose items take at least one byte each. It fails if the length exceeds
+// the remaining input, so that a corrupt length cannot cause a huge allocation.
 func (r *Reader) Count(what string) int {
 	n := r.Uint(what)
 	if r.err != nil || n > uint64(len(r.b)) {
@@ -144,10 +144,11 @@ func (r *Reader) optional(flags, bit byte, what string) Optional {
 	return Some(r.Uint(what))
 }
 
-// Failed reports whether there was an error, for loops.
+// Failed reports whether a read has failed, so that a decoding loop can stop early.
 func (r *Reader) Failed() bool { return r.err != nil }
 
-// Done returns the first error, or one if there are bytes left.
+// Done returns the error of the first failed read. If no read has failed, it returns an error if unread
+// bytes remain.
 func (r *Reader) Done(what string) error {
 	if r.err == nil && len(r.b) != 0 {
 		return corrupt(what + ": trailing bytes")
@@ -184,8 +185,8 @@ func (o Optional) append(dst []byte) []byte {
 	return dst
 }
 
-// Chain returns the next value of a hash chain: the hash of the value before it, in little
-// endian, and data.
+// Chain returns the next value of a hash chain whose previous value is before. It hashes before, encoded in
+// little endian, followed by data.
 func Chain(before uint64, data ...[]byte) uint64 {
 	var (
 		d    xxhash.Digest
@@ -226,5 +227,5 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-// hasFlag reports whether a record whose second byte holds its flags has one of mask.
+// hasFlag reports whether any bit of mask is set in the flags of rec, which are its second byte.
 func hasFlag(rec []byte, mask byte) bool { return len(rec) > 1 && rec[1]&mask != 0 }

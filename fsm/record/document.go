@@ -9,7 +9,7 @@ import (
 // DocumentPrefix is the prefix of all documents' keys.
 const DocumentPrefix = "doc:"
 
-// DocumentKey returns the key of a document's item: doc:{collection}:{id}.
+// DocumentKey returns the key under which a document is stored: doc:{collection}:{id}.
 func DocumentKey(collection, id string) string {
 	return DocumentPrefix + collection + ":" + id
 }
@@ -32,9 +32,9 @@ func SplitDocumentKey(key string) (collection, id string, ok bool) {
 // not exist, and if it would become larger than MaxBytes. Layout: kind, flags, key,
 // patch, max bytes, [if_revision].
 type DocPatch struct {
-	Key        []byte // of the document's item
+	Key        []byte // the key under which the document is stored
 	Patch      []byte // compact JSON
-	MaxBytes   uint64 // of the changed document
+	MaxBytes   uint64 // the size limit of the patched document
 	IfRevision Optional
 }
 
@@ -67,22 +67,18 @@ func (p *DocPatch) size() int { return overhead + len(p.Key) + len(p.Patch) }
 // deletes.
 const MaxDocDelete = 10_000
 
-// DeleteStep replaces MaxDocDelete for a DocDelete with Step.
+// DeleteStep is the maximum number of items that a DocDelete deletes if its Step field is set.
 const DeleteStep = 1000
 
-// FormatDeleteStep is the format of DocDelete.Step and DocDelete.ID.
-const FormatDeleteStep = 7
-
-// DocDelete deletes the documents of a collection that match a filter: those with the
-// lowest ids, if there are more than MaxDocDelete. Layout: kind, flags, collection,
-// filter.
+// DocDelete deletes the documents of a collection that match a filter. If more than Limit documents match,
+// the documents with the lowest ids are deleted. Layout: kind, flags, collection, filter.
 type DocDelete struct {
 	Collection []byte
-	Filter     []byte // compact JSON; empty = all documents
-	All        bool   // refuse if there are more than MaxDocDelete
-	Text       bool   // the filter has $text
-	ID         bool   // the filter has $id
-	Step       bool   // delete at most DeleteStep
+	Filter     []byte // compact JSON; an empty filter matches all documents
+	All        bool   // whether to refuse the record if more than Limit documents match
+	Text       bool   // whether the filter uses $text
+	ID         bool   // whether the filter uses $id
+	Step       bool   // whether the limit is DeleteStep instead of MaxDocDelete
 }
 
 // Limit returns how many items the record deletes at most.
@@ -151,8 +147,8 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	return d, r.Done("delete")
 }
 
-// formatOfDelete returns the format function of a kind with the layout of DocDelete, given
-// the format that introduced the kind.
+// formatOfDelete returns the kindInfo.format function for a kind that has the layout of DocDelete. first is
+// the record format that introduced the kind.
 func formatOfDelete(first uint64) func(rec []byte) uint64 {
 	return func(rec []byte) uint64 {
 		switch {

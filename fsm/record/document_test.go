@@ -26,7 +26,8 @@ func docResultSamples() []sample {
 	}
 }
 
-// TestFormatOfFilter: members that do not know $text or $id must not get such a filter.
+// TestFormatOfFilter checks that a filter with $text or $id requires the record format that introduced the
+// operator.
 func TestFormatOfFilter(t *testing.T) {
 	for want, d := range map[[3]uint64]record.DocDelete{{2, 4, 2}: {}, {5, 5, 5}: {Text: true}, {7, 7, 7}: {Text: true, ID: true}} {
 		d.Collection, d.Filter = []byte("notes"), []byte(`{"$text":"a"}`)

@@ -58,19 +58,25 @@ func (d *DocInsert) size() int { return overhead + len(d.Collection) + len(d.Val
 // MaxDocUpdate is the maximum number of documents that a DocUpdate changes.
 const MaxDocUpdate = 1000
 
-// DocUpdate changes the first documents that match a filter. filter.ParseUpdate defines the
-// meaning of its parts. Layout: kind, flags, collection, filter, sort, set, unset, add, limit,
-// max bytes, [expect]; sort and unset are a number and that many byte strings.
+// DocUpdate changes the first Limit documents that match a filter. filter.ParseUpdate defines the meaning
+// of its fields. Layout: kind, flags, collection, filter, sort, set, unset, add, limit, max bytes,
+// [expect]. Sort and unset are each a count followed by that many byte strings.
 type DocUpdate struct {
 	Collection []byte
 	Filter     []byte   // compact JSON
-	Sort       []string // empty = by id
-	Set, Add   []byte   // compact JSON objects; empty = none
+	Sort       []string // the sort fields; if empty, documents are ordered by id
+	Set, Add   []byte   // compact JSON objects; either may be empty
 	Unset      []string
-	Limit      int      // 0 changes nothing; only nodes of record format 7 write that
-	Upsert     bool     // create the document whose id is the filter, if it does not exist
-	MaxBytes   uint64   // of each changed document
-	Expect     Optional // refuse unless so many documents are changed
+	// Limit is the maximum number of documents to change. A limit of zero, which only nodes of record
+	// format 7 write, changes nothing.
+	Limit int
+	// Upsert creates the document if it does not exist. The filter must name the document by its id.
+	Upsert bool
+	// MaxBytes is the size limit of each changed document.
+	MaxBytes uint64
+	// Expect, if set, is the exact number of documents that the update must change. Otherwise it is
+	// refused.
+	Expect Optional
 }
 
 // Flags of DocUpdate.
@@ -115,8 +121,9 @@ func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
 	return u, r.Done("update")
 }
 
-// isSmallUpdate reports whether an update adds at most a few bytes to one document. The claim of a
-// job is one, without which no worker could drain a queue that has filled the store.
+// isSmallUpdate reports whether an update adds at most a few bytes to one document. Such updates are
+// accepted when space is low, because workers claim jobs with them and could otherwise not drain a queue
+// that has filled the store.
 func isSmallUpdate(rec []byte) bool {
 	const maxBytes = 64
 	u, err := DecodeDocUpdate(rec)

@@ -1,14 +1,11 @@
 package record
 
-// The first byte of an entry.
+// The versions of an entry's layout. The version is the first byte of an encoded entry.
 const (
 	entryVersion      = 1
 	entryVersionLag   = 2
 	entryVersionStamp = 3
 )
-
-// FormatLag is the format from which an entry may have a Lag.
-const FormatLag = 7
 
 // Entry is an entry of the Raft log: the leader's time and a batch of records, which
 // are applied in order and become visible together.
@@ -17,10 +14,15 @@ const FormatLag = 7
 // byte string. Version 2 has the lag, which is not 0, after the time. Version 3 has the lag, the
 // stamp and the schedule after the time.
 type Entry struct {
-	Time     int64    // Unix ms, set by the leader; the store's time once it is applied
-	Lag      int64    // ms from Time to when the entry was written; TTLs count from then
-	Stamp    Stamp    // the stamp of the leader's last applied entry; zero before FormatStamps
-	Schedule Schedule // empty unless there is a Stamp
+	// Time is set by the leader, in Unix ms. It becomes the store's time when the entry is applied.
+	Time int64
+	// Lag is the number of milliseconds between Time and the moment when the leader wrote the entry. TTLs
+	// count from Time plus Lag.
+	Lag int64
+	// Stamp is the stamp of the leader's last applied entry. It is zero before FormatStamps.
+	Stamp Stamp
+	// Schedule holds the leader's decisions about SQL requests. It is empty unless the entry has a Stamp.
+	Schedule Schedule
 	Records  [][]byte
 }
 

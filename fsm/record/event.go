@@ -56,8 +56,8 @@ type Reason uint8
 
 // The reasons of a StateDeleted or VectorDeleted event.
 const (
-	Explicit Reason = 1 // a client deleted it
-	TTL      Reason = 2 // it expired
+	Explicit Reason = 1 // a client deleted the item
+	TTL      Reason = 2 // the item expired
 	// Unmatched is never stored. A stream with a filter sends it for an item that no
 	// longer matches.
 	Unmatched Reason = 255
@@ -74,57 +74,58 @@ func (r Reason) String() string {
 	return "explicit"
 }
 
-// Event is one change. Its binary form is what the segments hold and the
-// hash chain runs over; its JSON form is a pure function of it.
+// Event is one change to the data. Its binary form is stored in the segments of the event log and is the
+// input of the hash chain. Its JSON form depends only on the binary form.
 //
-// Layout: version byte, type, offset, time (ms), tx first, tx last (both 0
-// outside a transaction), key, then per type:
-// StateUpdated: value, revision, expires at (0 = never);
-// StateDeleted: reason byte;
-// StateTouched: expires at;
-// VectorCollectionCreated: collection, dim, metric byte;
-// VectorCollectionDeleted: collection;
-// VectorAdded, VectorUpserted, VectorUpdated: collection, id, meta, vector, and expires
-// at, if it expires;
-// VectorDeleted: collection, id, and the reason byte, if it is not Explicit;
-// SQLExecuted: rows affected, number of statements, [changes].
-// Only the events of the state have a key; it is empty in the others.
+// Layout: version byte, type, offset, time (ms), first and last offset of the transaction (both 0 outside a
+// transaction), key, and then, depending on the type:
+//
+//   - StateUpdated: value, revision, expiry time (0 means never)
+//   - StateDeleted: reason byte
+//   - StateTouched: expiry time
+//   - VectorCollectionCreated: collection, dim, metric byte
+//   - VectorCollectionDeleted: collection
+//   - VectorAdded, VectorUpserted, VectorUpdated: collection, id, meta, vector, [expiry time]
+//   - VectorDeleted: collection, id, and the reason byte unless the reason is Explicit
+//   - SQLExecuted: rows affected, number of statements, [changes]
+//
+// The key is empty except in StateUpdated, StateDeleted and StateTouched events.
 type Event struct {
 	Offset          uint64
-	Time            int64 // the store's time, Unix ms
+	Time            int64 // the store's time, in Unix ms
 	Type            EventType
 	TxFirst, TxLast uint64
 
-	// Of the state.
+	// These fields describe the change of a key. Vector events also use ExpiresAt and Reason.
 	Key       []byte
 	Value     []byte // compact JSON
 	Revision  uint64
-	ExpiresAt uint64 // Unix ms; 0 = never; also of vectors
-	Reason    Reason // of vectors, too, where 0 is Explicit
+	ExpiresAt uint64 // the expiry time in Unix ms, or zero if the item never expires
+	Reason    Reason // why the item was deleted; in vector events, zero means Explicit
 
-	// Of vectors.
+	// These fields describe the change of a point or a vector collection.
 	Collection []byte
 	ID         []byte
-	Meta       []byte // compact JSON; empty = null
+	Meta       []byte // compact JSON; empty means null
 	Vector     []byte // float32, little endian
 	Dim        uint64
 	Metric     Metric
 
-	// Of SQL.
-	RowsAffected uint64 // by all statements
+	// These fields describe an SQLExecuted event.
+	RowsAffected uint64 // the total over all statements
 	Statements   uint64
-	Changes      *SQLChanges // nil if the record's format does not capture them
+	Changes      *SQLChanges // the changed rows, or nil if the record predates FormatCaptureRowChanges
 
-	// Old is not encoded. It is only set in events that this node has applied since it
-	// started.
+	// Old is the previous value of the item. It is not encoded, so it is set only in events that this node
+	// has applied since it started.
 	Old Old
 }
 
-// Old is what a change of a key or a vector replaced.
+// Old is the value that a key or a vector had before an event changed it.
 type Old struct {
-	Known bool   // the other fields are set
-	Found bool   // there was an item
-	JSON  string // its value; of a vector the metadata
+	Known bool   // whether Found and JSON are valid
+	Found bool   // whether the item existed
+	JSON  string // the value of the key, or the metadata of the vector
 }
 
 const eventVersion = 1
@@ -257,8 +258,8 @@ func (e *Event) decodeVector(r *Reader) {
 	}
 }
 
-// Document returns the collection and id when the event's key is that of a
-// document.
+// Document returns the collection and the id of the document that the event changes. ok is false if the
+// event's key is not a document key.
 func (e *Event) Document() (collection, id string, ok bool) {
 	return SplitDocumentKey(string(e.Key))
 }

@@ -22,7 +22,7 @@ func AppendVector(dst []byte, v []float32) []byte {
 	return dst
 }
 
-// DecodeVector appends the values in b, from AppendVector, to dst.
+// DecodeVector decodes b, which AppendVector has produced, and appends the values to dst.
 func DecodeVector(dst []float32, b []byte) []float32 {
 	n, values := len(dst), len(b)/4
 	dst = slices.Grow(dst, values)[:n+values]
@@ -40,15 +40,15 @@ func DecodeVector(dst []float32, b []byte) []float32 {
 // compiler evaluates it.
 func littleEndian() bool { return binary.NativeEndian.Uint16([]byte{1, 0}) == 1 }
 
-// bytesOf returns the memory of v.
+// bytesOf returns a byte slice that shares the memory of v.
 func bytesOf(v []float32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), 4*len(v))
 }
 
-// FiniteVector reports whether b, from AppendVector, contains no NaN and no infinity.
+// FiniteVector reports whether the encoded vector b contains no NaN and no infinity.
 func FiniteVector(b []byte) bool {
-	// Both have all exponent bits set. Only then does adding the lowest of these carry
-	// into the sign bit, which the mask has cleared.
+	// NaN and infinity are the only floats with all exponent bits set. Only for them does adding the lowest
+	// exponent bit carry into the sign bit, which the mask has cleared.
 	const exponent, lowest, sign = 0x7f800000_7f800000, 0x00800000_00800000, 0x80000000_80000000
 	if len(b)%4 != 0 {
 		return false
@@ -71,7 +71,7 @@ func AppendFloat32(dst []byte, f float32) []byte {
 		format = 'e'
 	}
 	dst = strconv.AppendFloat(dst, float64(f), format, -1, 32)
-	// Exponents have at least two digits; e-07 becomes e-7.
+	// strconv pads exponents to two digits. Shorten e-07 to e-7.
 	if n := len(dst); format == 'e' && dst[n-4] == 'e' && dst[n-3] == '-' && dst[n-2] == '0' {
 		dst[n-2] = dst[n-1]
 		dst = dst[:n-1]

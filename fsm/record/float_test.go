@@ -22,8 +22,7 @@ func TestVectorBytes(t *testing.T) {
 	}
 }
 
-// TestFiniteVector puts every kind of float at every place of vectors of
-// several lengths.
+// TestFiniteVector puts every class of float at every position in vectors of several lengths.
 func TestFiniteVector(t *testing.T) {
 	for bits, want := range map[uint32]bool{
 		0: true, 1 << 31: true, 1: true, 0x007fffff: true, 0x7f7fffff: true, 0xff7fffff: true, 0x3f800000: true,
@@ -60,7 +59,8 @@ func TestAppendFloat32(t *testing.T) {
 	}
 }
 
-// TestAppendFloat32Twin compares with encoding/json, and reads back.
+// TestAppendFloat32Twin checks that random floats are formatted as by encoding/json, and parse back to the
+// same value.
 func TestAppendFloat32Twin(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 200_000 {

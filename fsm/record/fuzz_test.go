@@ -35,8 +35,8 @@ func FuzzResult(f *testing.F) {
 }
 func FuzzEvent(f *testing.F) { fuzzDecoder(f, samplesOf[record.Event](), decoder(record.DecodeEvent)) }
 
-// FuzzRecord picks the decoder by the kind, as apply does. The table of kinds must accept
-// any bytes, too.
+// FuzzRecord picks the decoder by the record's kind, as apply does. The functions in the kinds table must
+// not panic on any input either.
 func FuzzRecord(f *testing.F) {
 	seeds, byKind := allRecordSamples(), map[record.Kind]sample{}
 	for _, s := range seeds {

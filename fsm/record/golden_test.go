@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files; only for a layout that was never released")
 
-// A sample is a value, its encoding, and what decoding that encoding gives
-// (and encodes to again).
+// A sample is a value with its encoding. Its decode function returns the decoded value and that value
+// encoded again.
 type sample struct {
 	name   string
 	value  any
@@ -30,8 +30,7 @@ type sample struct {
 
 type appender interface{ Append(dst []byte) []byte }
 
-// sampleOf pairs a value with its decoder. A Result's decoder stamps the
-// offset on its fault, so want may differ from what was encoded.
+// sampleOf returns a sample that consists of value, its encoding and its decoder.
 func sampleOf[T any, P interface {
 	*T
 	appender
@@ -223,7 +222,8 @@ func TestEveryKindIsGolden(t *testing.T) {
 	for _, s := range samplesOf[record.Result]() {
 		res := s.value.(record.Result)
 		for _, r := range append(res.Batch, res) {
-			// A refusal has no fields, but it is the only result of KindIdempotent.
+			// A refusal does not count, because it encodes none of the kind's fields. The exception is
+			// KindIdempotent, whose only results are refusals.
 			results[r.Kind] = results[r.Kind] || r.Fault == nil || r.Kind == record.KindIdempotent
 		}
 	}
@@ -237,9 +237,10 @@ func TestEveryKindIsGolden(t *testing.T) {
 	}
 }
 
-// TestFormatOfEveryKind checks that no kind claims a format whose programs do not have it.
+// TestFormatOfEveryKind checks that no record kind claims an older format than the format that introduced
+// it.
 func TestFormatOfEveryKind(t *testing.T) {
-	// The highest kind of each earlier format. All others belong to the next one.
+	// released maps each earlier format to its highest kind. All higher kinds belong to the newest format.
 	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38, 9: 40, 10: 40, 11: 40}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {

@@ -18,7 +18,7 @@ const (
 // Verbs is a set of operations on an item of a collection. The numbers must not change.
 type Verbs uint8
 
-// The verbs.
+// The operations that a Rule can allow.
 const (
 	Read   Verbs = 1 << 0
 	Create Verbs = 1 << 1
@@ -28,21 +28,21 @@ const (
 	Write = Create | Update | Delete
 )
 
-// Rule allows verbs on the items of a collection that match a filter.
+// Rule is an access rule of a token. It allows the operations in Allow on the items of a collection that
+// match the filter Where.
 type Rule struct {
 	Model      Model
 	Collection string
 	Allow      Verbs
-	Where      []byte // compact JSON; empty = all items
+	Where      []byte // a filter in compact JSON; an empty filter matches all items
 }
 
-// FormatGuarded is the format of KindGuarded.
-const FormatGuarded = 7
-
-// Guarded is a record that may change the items of some collections only as their rules allow.
-// Collections without a rule are not restricted. A delete or update by filter must have the rules
-// in its filter. Layout: kind, record as a byte string, number, then for each rule: model, verbs,
-// collection, filter.
+// Guarded wraps a record with the access rules of a token. The record may change items only as the rules of
+// their collection allow; collections without a rule are unrestricted. For a delete or update by filter,
+// the proposer must also include the rules in the filter.
+//
+// Layout: kind, record as a byte string, number of rules, then for each rule: model, verbs, collection,
+// filter.
 type Guarded struct {
 	Record []byte
 	Rules  []Rule
@@ -85,29 +85,32 @@ type Ref struct {
 	Collection, ID string
 }
 
-// RefOfKey returns what a key with DocumentPrefix belongs to. Unlike SplitDocumentKey it accepts
-// any names, so that no such key evades the rules of its collection.
+// RefOfKey returns the collection and the id in key. ok is false unless key begins with DocumentPrefix.
+// Unlike SplitDocumentKey, it accepts invalid names, so that no such key evades the access rules of its
+// collection.
 func RefOfKey(key string) (_ Ref, ok bool) {
 	rest, ok := strings.CutPrefix(key, DocumentPrefix)
 	collection, id, _ := strings.Cut(rest, ":")
 	return Ref{Documents, collection, id}, ok
 }
 
-// Guard evaluates the rules of a Guarded.
+// Guard evaluates the access rules of a Guarded record. In its methods, a version is the JSON of a
+// document, or the metadata of a point, before or after a write.
 type Guard interface {
-	// Allows reports whether the item's collection has no rules, or one that allows verb and
-	// matches all the versions, which are documents or metadata.
+	// Allows reports whether verb is permitted on item. It is permitted if the item's collection has no
+	// rules, or if a single rule allows verb and matches all the given versions of the item.
 	Allows(item Ref, verb Verbs, versions ...string) bool
-	// AmbiguousPath returns a path of the collection's rules that has two readings in a new version.
+	// AmbiguousPath returns a path in the collection's rules that is ambiguous in version, the item's new
+	// JSON. For example, "a.b" could name both a nested field and a field with a dot in its name.
 	AmbiguousPath(item Ref, version string) (path string, ok bool)
-	// Conceals reports whether the existence of an item is a secret: it may not be read, and creating
-	// an item would not reveal it.
+	// Conceals reports whether the existence of item must be hidden from the client. That is the case if
+	// the client may not read the item, and could not discover it by creating an item with the same id.
 	Conceals(item Ref, version string) bool
 }
 
-// Authorize returns an error unless guard allows a write. versions has the item before it, unless
-// verb is Create, and then after it, if that is known. An item that may not be read is reported as
-// not found.
+// Authorize returns an error unless guard allows a write to item. versions holds the item's JSON before the
+// write (omitted if verb is Create), followed by its JSON after the write, if known. An item that the
+// client may not read is reported as not found.
 func Authorize(guard Guard, item Ref, verb Verbs, versions ...string) *fault.Error {
 	switch {
 	case guard.Allows(item, verb, versions...):
@@ -122,7 +125,8 @@ func Authorize(guard Guard, item Ref, verb Verbs, versions ...string) *fault.Err
 	return fault.New(fault.Forbidden, "no rule allows you to update this item both as it is and as it would become")
 }
 
-// checkAmbiguity refuses a new version in which programs may read another value than the rules did.
+// checkAmbiguity refuses a write if a path of the access rules is ambiguous in the item's new JSON, because
+// an application might then read a different value than the rules have checked.
 func checkAmbiguity(guard Guard, item Ref, verb Verbs, versions []string) *fault.Error {
 	if verb != Create && len(versions) == 1 {
 		return nil

@@ -3,9 +3,9 @@ package record
 // Idempotent is a record with an idempotency key, so that it is applied once. Layout:
 // kind, principal, key, record as a byte string.
 type Idempotent struct {
-	Principal []byte // the owner of the key; empty if the API requires no key
-	Key       []byte // from the client, not empty
-	Record    []byte // of any other kind
+	Principal []byte // the owner of Key; empty if the API requires no authentication
+	Key       []byte // the idempotency key that the client sent; never empty
+	Record    []byte // the wrapped record, which has any kind except KindIdempotent
 }
 
 // Append appends the encoded record to dst.
@@ -19,14 +19,18 @@ func (i *Idempotent) Append(dst []byte) []byte {
 func DecodeIdempotent(rec []byte) (Idempotent, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindIdempotent)
-	i := Idempotent{Principal: r.Bytes("principal"), Key: r.Bytes("idempotency key"), Record: r.Bytes("named record")}
+	i := Idempotent{
+		Principal: r.Bytes("principal"),
+		Key:       r.Bytes("idempotency key"),
+		Record:    r.Bytes("idempotent record"),
+	}
 	if len(i.Key) == 0 {
 		r.fail("idempotency key")
 	}
 	if kind := KindOf(i.Record); kind == 0 || kind == KindIdempotent {
-		r.fail("kind of a named record")
+		r.fail("kind of an idempotent record")
 	}
-	return i, r.Done("named record")
+	return i, r.Done("idempotent record")
 }
 
 func (i *Idempotent) validate() error { return nil }

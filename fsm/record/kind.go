@@ -9,7 +9,7 @@ import (
 // Kind is the first byte of a record. The numbers must not change.
 type Kind uint8
 
-// The kinds of records. Each has a row in kinds.
+// The kinds of records. Each has a row in the kinds table.
 const (
 	KindStatePut             Kind = 1
 	KindStateDelete          Kind = 2
@@ -54,52 +54,25 @@ const (
 	KindVectorPutAll         Kind = 41
 )
 
-// Format is the newest record format that this program understands. A format consists
-// of the kinds and flags of records that a release added; 0 is the first release.
-// Members report their format, and a record that needs a newer one than all have is
-// refused before the log.
-//
-//	1: KindSQLScript
-//	2: KindDocPatch, KindDocDelete
-//	3: KindCaptureRowChanges
-//	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
-//	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
-//	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
-//	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
-//	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
-//	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
-//	9: KindNoop, KindSQLAbort, Entry.Stamp, Entry.Schedule
-//	10: the rule of FormatGroups
-//	11: Versioned.SQLLimits
-//	12: KindVectorPutAll
-const Format = 12
-
-// FormatCaptureRowChanges is the format of KindCaptureRowChanges.
-const FormatCaptureRowChanges = 3
-
-// FormatRetryOverloaded is the format from which an idempotency key does not store a
-// refusal with fault.Overloaded, so that a retry can succeed.
-const FormatRetryOverloaded = 2
-
-// kindInfo holds the properties of a kind. The functions take an encoded record of it.
+// kindInfo holds the properties of a record kind. Its functions take an encoded record of that kind.
 type kindInfo struct {
-	// Required.
+	// Every kind must set these fields.
 	name   string
 	format func(rec []byte) uint64 // see FormatOf
-	result resultFields            // what its result encodes
+	result resultFields            // the fields that the record's result encodes
 
-	// Optional.
-	item      Kind                  // of the results in a batch
+	// The remaining fields are optional.
+	item      Kind                  // the kind of the per-item results, if the record is a batch
 	inTx      bool                  // see InTx
 	sql       bool                  // see HasSQL
 	frees     func(rec []byte) bool // see FreesSpace
 	versioned func(rec []byte) bool // see NeedsVersion
-	// split returns the records that it contains, whose properties it inherits.
+	// split returns the records that are nested in rec. The outer record inherits their properties.
 	split func(rec []byte) ([][]byte, error)
 }
 
-// kinds is the table of all kinds. Only the dispatch in package fsm lists them again.
+// kinds holds the properties of every record kind. The only other list of all kinds is the dispatch in
+// package fsm.
 var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindStatePut:    {name: "StatePut", format: formatOfPut, result: withRevision, inTx: true},
 	KindStateDelete: {name: "StateDelete", format: since(0), result: headerOnly, inTx: true, frees: always},
@@ -151,7 +124,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindQueued:            {name: "Queued", format: since(FormatQueued), result: headerOnly, split: splitQueued},
 }
 
-// since returns the format function of a kind whose records all have one format.
+// since returns the kindInfo.format function for a kind whose records all need the given format.
 func since(format uint64) func(rec []byte) uint64 { return func([]byte) uint64 { return format } }
 
 func always([]byte) bool { return true }
@@ -174,7 +147,7 @@ func (k Kind) String() string {
 	return "Kind(" + strconv.Itoa(int(k)) + ")"
 }
 
-// KindOf returns the kind of an encoded record; 0 if it is empty.
+// KindOf returns the kind of an encoded record, or 0 if rec is empty.
 func KindOf(rec []byte) Kind {
 	if len(rec) == 0 {
 		return 0
@@ -185,7 +158,7 @@ func KindOf(rec []byte) Kind {
 // InTx reports whether a record of this kind may be part of a transaction.
 func InTx(kind Kind) bool { return kinds[kind].inTx }
 
-// FormatOf returns the oldest format that can express a record and those in it. For an
+// FormatOf returns the oldest record format that can express rec and the records nested in it. For an
 // unknown kind it returns math.MaxUint64, which no member supports.
 func FormatOf(rec []byte) uint64 {
 	k := &kinds[KindOf(rec)]
@@ -199,9 +172,9 @@ func FormatOf(rec []byte) uint64 {
 	return format
 }
 
-// FreesSpace reports whether a record, with all records in it, does not make the store
-// much larger: it deletes, drops, vacuums, renews, claims or only reads. Such records are accepted
-// even if space is low. It is only used before the log, never in apply.
+// FreesSpace reports whether rec, including the records nested in it, adds little or nothing to the store:
+// it deletes, drops, vacuums, renews a TTL, claims a job or only reads. Such records are accepted even if
+// space is low. FreesSpace is called only before a record is proposed, never in apply.
 func FreesSpace(rec []byte) bool {
 	k := &kinds[KindOf(rec)]
 	if parts := k.parts(rec); parts != nil {
@@ -210,19 +183,20 @@ func FreesSpace(rec []byte) bool {
 	return k.frees != nil && k.frees(rec)
 }
 
-// NeedsVersion reports whether Versioned changes the effect of a record or of one in it.
+// NeedsVersion reports whether the effect of rec, or of a record nested in it, depends on the format in a
+// Versioned wrapper.
 func NeedsVersion(rec []byte) bool {
 	k := &kinds[KindOf(rec)]
 	return k.versioned != nil && k.versioned(rec) || slices.ContainsFunc(k.parts(rec), NeedsVersion)
 }
 
-// HasSQL reports whether a record, or one in it, runs SQL.
+// HasSQL reports whether rec, or a record nested in it, runs SQL.
 func HasSQL(rec []byte) bool {
 	k := &kinds[KindOf(rec)]
 	return k.sql || slices.ContainsFunc(k.parts(rec), HasSQL)
 }
 
-// parts returns the records in rec; nil if it contains none or does not decode.
+// parts returns the records nested in rec. It returns nil if there are none or if rec does not decode.
 func (k *kindInfo) parts(rec []byte) [][]byte {
 	if k.split == nil {
 		return nil

@@ -1,21 +1,27 @@
 package record
 
-// Plan has what the updates and deletes by filter of a request match, as the proposing node has
-// found it beside apply. It travels in a Versioned. Layout: offset, time, number, then for each
-// step: model, collection, complete, ids, writes.
+// Plan lists the items that a request's updates and deletes by filter match. The proposing node searches
+// for them in advance, outside apply, and sends the plan in a Versioned record.
+//
+// Layout: offset, time, number of steps, then for each step: model, collection, complete, ids, writes.
 type Plan struct {
-	Offset uint64 // of the state that was searched
-	Time   int64  // that $now stood for in the filters; 0 = none has it
+	Offset uint64 // the offset of the state that was searched
+	Time   int64  // the value of $now during the search, or zero if no filter uses $now
 	Steps  []PlanStep
 }
 
-// PlanStep belongs to one operation of a transaction, or to a request that is only one.
+// PlanStep is the part of a Plan for one operation. A transaction has one step per operation, and any other
+// request has a single step.
 type PlanStep struct {
-	Collection Ref      // without an id; the zero Ref if the plan does not concern the operation
-	IDs        []string // the first matches in their order, or the item that the operation names
-	Complete   bool     // there are no other matches
-	// Writes is how many of the first IDs the operation is foreseen to write. The later steps have
-	// taken those writes into account.
+	// Collection names the operation's collection; its ID is empty. It is the zero Ref if the operation is
+	// irrelevant to the plan.
+	Collection Ref
+	// IDs lists the first matching items in order, or the single item that the operation names.
+	IDs []string
+	// Complete is set if IDs lists all matching items.
+	Complete bool
+	// Writes is the number of leading IDs that the operation is expected to write. The later steps were
+	// planned on the assumption that these writes happen.
 	Writes int
 }
 
@@ -53,20 +59,20 @@ func DecodePlan(b []byte) (*Plan, error) {
 // IndexOp is what a DocIndex does. The numbers must not change.
 type IndexOp uint8
 
-// The operations.
+// The operations on an index of documents.
 const (
-	BuildIndex  IndexOp = 0 // in the background, unless it exists
-	EnableIndex IndexOp = 1 // updates use it from here on, if it exists
+	BuildIndex  IndexOp = 0 // builds the index in the background, unless it exists
+	EnableIndex IndexOp = 1 // lets later updates use the index, if it exists
 	DropIndex   IndexOp = 2
 )
 
-// DocIndex changes an ordered index of documents, in which updates find their matches. Layout:
-// kind, op, collection, order, bytes.
+// DocIndex builds, enables or drops an ordered index of documents, which updates by filter use to find
+// their matches. Layout: kind, op, collection, order, bytes.
 type DocIndex struct {
 	Op         IndexOp
 	Collection string
-	Order      []string // see filter.Sort.Fields
-	Bytes      uint64   // that it is expected to take
+	Order      []string // the sort fields of the index; see filter.Sort.Fields
+	Bytes      uint64   // the expected memory use of the index
 }
 
 // Append appends the encoded record to dst.

@@ -1,48 +1,56 @@
 package record
 
-// Queued is a request with SQL that may wait for the write lock, or run in the background. If it
-// does, its result has KindQueued, and the final one is delivered later to its waiter.
-// Otherwise it returns the result of the request. Layout: kind, waiter, wait, record as a byte
-// string, and the progress unless it is empty.
+// Queued wraps an SQL request that may have to wait for the SQL write lock or run in the background. In
+// these cases apply returns a result of KindQueued, and the final result is delivered later under the
+// number Waiter. Otherwise apply returns the result of the wrapped request.
+//
+// Layout: kind, waiter, wait, record as a byte string, and the progress unless it is empty.
 type Queued struct {
-	Waiter   uint64 // chosen at random by the node that was asked; not 0
-	WaitMS   int64  // how long it may wait for the lock
-	Record   []byte // of KindVersioned
+	// Waiter is the random, nonzero number under which the proposing node expects the result.
+	Waiter   uint64
+	WaitMS   int64  // how long the request may wait for the write lock
+	Record   []byte // the wrapped request, a record of KindVersioned
 	Progress SQLProgress
 }
 
-// FormatDrafts is the format from which a Queued may have a Progress.
-const FormatDrafts = 8
-
-// SQLProgress is what a step knows about the earlier steps of its transaction. It may differ between
-// the attempts of a request. Layout: if After is set, that, the number of drafts, and of each its
-// position, op and data; then Done if it is set.
+// SQLProgress accompanies a step of an SQL transaction and describes the transaction's earlier steps. It
+// may differ between retries of the same request.
+//
+// Layout, if After is set: After, number of drafts, then the position, op and data of each draft. Done
+// follows if it is set.
 type SQLProgress struct {
-	// Done is set for a commit. It is the Chain of the last step that the proposing node has run within the
-	// limits. For a transaction from before FormatScheduled, it is the number of steps that the node has run.
-	Done   Optional
-	After  SQLPosition // of the last step that the client has a result of; zero = it does not tell
-	Drafts []SQLDraft  // in order; only with After
+	// Done is set for a commit. It is the SQLPosition.Chain of the last step that the proposing node has
+	// run without exceeding a limit. If the transaction began before FormatScheduled, Done is the number of
+	// steps that the node has run.
+	Done Optional
+	// After is the position of the last step whose result the client has received. It is zero if the client
+	// did not send a position.
+	After SQLPosition
+	// Drafts lists, in order, the steps that have run but are not yet in the log. It is empty unless After
+	// is set.
+	Drafts []SQLDraft
 }
 
-// SQLPosition identifies a step of a transaction, and all that its result depends on.
+// SQLPosition identifies a step of an SQL transaction, together with the time and the earlier steps on
+// which the step's result depends.
 type SQLPosition struct {
-	Step  uint64 // counted from 1; 0 = the begin
-	Time  int64  // of the step, in the store's time
-	Chain uint64 // a hash of all steps up to it
+	Step  uint64 // the number of the step, counted from 1; zero stands for the transaction's begin
+	Time  int64  // the store's time of the step
+	Chain uint64 // a hash of all steps up to this step
 }
 
-// IsZero reports whether p is no position.
+// IsZero reports whether p is unset.
 func (p SQLPosition) IsZero() bool { return p == SQLPosition{} }
 
 // IsValid reports whether p can be encoded.
 func (p SQLPosition) IsValid() bool { return !p.IsZero() && 0 <= p.Time && p.Time <= MaxTime }
 
-// SQLDraft is a step that a node has run before it was in the log.
+// SQLDraft is a step of an SQL transaction that one node has run and answered before the step was in the
+// log.
 type SQLDraft struct {
 	SQLPosition
-	Op   SQLStepOp // at most StepRollbackTo
-	Data []byte    // see SQLStep
+	Op   SQLStepOp // StepExec, StepSavepoint, StepRelease or StepRollbackTo
+	Data []byte    // the same content as SQLStep.Data
 }
 
 // Append appends the encoded record to dst.
@@ -94,7 +102,7 @@ func DecodeQueued(rec []byte) (Queued, error) {
 
 func (r *Reader) sqlProgress() (p SQLProgress) {
 	ahead := *r
-	if ahead.Uint("progress"); ahead.Len() > 0 { // it is more than Done
+	if ahead.Uint("progress"); ahead.Len() > 0 { // Done alone is a single varint, so longer input begins with After.
 		p.After, p.Drafts = r.sqlDrafts()
 	}
 	if r.Len() > 0 {

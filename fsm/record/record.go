@@ -7,22 +7,28 @@
 // Integers are unsigned varints (LEB128, as in encoding/binary) unless stated otherwise.
 // A byte string is a varint length and the bytes. Every value has exactly one encoding:
 // an overlong varint, an unknown flag or trailing bytes do not decode, so equal values
-// have equal bytes.
+// have equal bytes. In the comment of a type, "Layout:" lists the encoded fields in order,
+// with optional fields in brackets.
 //
-//	kind.go                             the table of record kinds, and the formats
-//	record.go, validate.go              what all records share; checks before the log
-//	state.go, stateupdate.go            records of keys
-//	document.go, docupdate.go           records of documents
-//	plan.go, selection.go               what updates and deletes by filter match; their indexes
-//	vector.go, vectorbatch.go, float.go records of vectors
-//	sql.go, sqlchanges.go               records of SQL, and the rows that they changed
-//	tx.go, sqltx.go                     transactions over all models, and of SQL
-//	request.go                          the header around an operation
-//	idempotent.go, versioned.go         its parts: idempotency keys, the rules of a format,
-//	guard.go                            and the rules of a token
-//	entry.go, result.go, event.go       entries, results and events
-//	change.go                           the events of the entry being applied
-//	codec.go                            varints, byte strings and the Reader
+//	format.go                        the record formats, and what each has changed
+//	kind.go                          the table of record kinds
+//	record.go, validate.go           the Record interface; validation before a record is proposed
+//	state.go, stateupdate.go         records that write keys
+//	document.go, docupdate.go        records that write documents
+//	plan.go, selection.go            precomputed matches and indexes for updates and deletes by filter
+//	vector.go, float.go              records that write vectors; the encoding of floats
+//	vectorbatch.go, vectorupdate.go  batches and partial updates of vectors
+//	sql.go, sqlchanges.go            SQL records, and the rows that they changed
+//	sqllimits.go, schedule.go        limits on the cost of SQL; the leader's decisions about slow SQL
+//	tx.go, sqltx.go                  transactions across data models; SQL transactions
+//	bounds.go, checksum.go           records that set memory limits and request checksums
+//	request.go                       the header of a request, which consists of wrapper records
+//	queued.go, versioned.go          the wrappers for waiting SQL and for the record format
+//	idempotent.go, guard.go          the wrappers for an idempotency key and for a token's access rules
+//	entry.go, result.go, event.go    entries, results and events
+//	stamp.go                         the running hash by which nodes compare their results
+//	change.go                        the events of the entry being applied
+//	codec.go                         varints, byte strings and the Reader
 package record
 
 // Record is a record that a client can write.
@@ -32,8 +38,9 @@ type Record interface {
 	size() int // upper bound of the encoded size
 }
 
-// Validate returns an error if r must not be proposed, whatever the data is. For a batch, it
-// has the index of the first invalid operation. SQL is checked by package sqlite.
+// Validate returns an error if r is invalid regardless of the stored data, and so must not be proposed. For
+// a batch, the error has the index of the first invalid operation. SQL is checked by package sqlite
+// instead.
 func Validate(r Record) error { return r.validate() }
 
 // Encode returns the encoded record in newly allocated memory.

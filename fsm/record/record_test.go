@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestDecodeRefusesEveryCut cuts every sample at every place, and adds a byte:
-// none of it decodes, all of it says ErrCorrupt.
+// TestDecodeRefusesEveryCut checks that decoding fails with ErrCorrupt if a sample is truncated at any
+// position or has an extra byte.
 func TestDecodeRefusesEveryCut(t *testing.T) {
 	for _, samples := range [][]sample{
 		entrySamples(), recordSamples(), resultSamples(), eventSamples(),
@@ -106,7 +106,8 @@ func TestChange(t *testing.T) {
 	}
 }
 
-// TestFormatOfKeepTTL: members that do not know the flag must not get it, wherever it is.
+// TestFormatOfKeepTTL checks that a put with KeepTTL requires format 6, even if it is nested in another
+// record.
 func TestFormatOfKeepTTL(t *testing.T) {
 	plain := record.StatePut{Key: []byte("k"), Value: []byte("1")}
 	for keep, want := range map[bool]uint64{false: 0, true: 6} {

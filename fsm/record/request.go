@@ -1,28 +1,29 @@
 package record
 
-// Header is what surrounds the operation of a request. Each part that is set is encoded as a record
-// around the following ones: Queued, Versioned, Idempotent, Guarded.
+// Header holds the metadata that accompanies the operation of a request. Each group of fields that is set
+// is encoded as a wrapper record. From the outside in, the wrappers are Queued, Versioned, Idempotent and
+// Guarded.
 type Header struct {
-	Waiter   uint64 // see Queued; 0 = the request cannot wait for the SQL database
+	Waiter   uint64 // see Queued; zero if the request cannot wait for the SQL write lock
 	WaitMS   int64
 	Progress SQLProgress
 
-	Format    uint64 // see Versioned; 0 = the rules of the first release
+	Format    uint64 // see Versioned; zero selects the behavior of the first release
 	Plan      []byte
 	SQLLimits SQLLimits
 
 	Principal []byte // see Idempotent
-	Key       []byte // nil = none
+	Key       []byte // the idempotency key, or nil if the request has none
 
-	Rules []Rule // see Guarded; nil = it is not restricted
+	Rules []Rule // the access rules (see Guarded), or nil if the request is unrestricted
 }
 
-// Request is a record of an entry, and its parts.
+// Request is a top-level record of an entry, split into its header and its operation.
 type Request struct {
 	Header
-	Encoded   []byte // with the whole header
-	Body      []byte // without Queued, which differs between attempts
-	Keyed     []byte // what an idempotency key names: the operation with its rules
+	Encoded   []byte // the complete record, with all wrappers
+	Body      []byte // the record without the Queued wrapper, which differs between retries
+	Keyed     []byte // the part that an idempotency key covers: the operation and its access rules
 	Operation []byte
 }
 
@@ -98,7 +99,8 @@ func Unwrap(rec []byte) (Request, error) {
 	return r, nil
 }
 
-// Idempotent returns the request's idempotency key with what it names.
+// Idempotent returns the request's principal and idempotency key, together with the record that the key
+// covers.
 func (r *Request) Idempotent() *Idempotent {
 	return &Idempotent{Principal: r.Principal, Key: r.Key, Record: r.Keyed}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestWrap: the parts of a header nest in the released order, and Unwrap returns each.
+// TestWrap checks that Wrap nests the wrapper records in the order that released versions expect, and that
+// Unwrap recovers each header field.
 func TestWrap(t *testing.T) {
 	operation := record.Encode(&record.StateDelete{Key: []byte("k")})
 	principal, key, plan := []byte("ann"), []byte("key"), samplePlan().Append(nil)

@@ -6,54 +6,55 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Result is the outcome of applying one record, the same on every node. The table of kinds
-// defines which fields a kind uses. A refusal has only the header and Fault, which names
-// the operation if the record has several. An idempotent record returns the result of the
-// record it wraps; KindIdempotent marks only its own refusals.
+// Result is the outcome of applying one record, and is the same on every node. The kinds table defines
+// which fields each kind uses. The result of a refused record has only the header fields, and its Fault
+// names the failed operation if the record has several. An Idempotent record returns the result of the
+// record that it wraps; a result has KindIdempotent only if the idempotency table itself refused the
+// request.
 //
-// Layout: version byte, kind, flags, offset, then the fields of the kind in the order of
-// resultFields. A refusal has instead the fault's code byte, its message, and with
-// flagOperation the index of the operation, and with flagSQLiteCode that code.
+// Layout: version byte, kind, flags, offset, then the fields of the kind in the order of resultFields. In
+// place of these fields, a refusal has the fault's code byte, its message, the index of the operation if
+// flagOperation is set, and SQLite's result code if flagSQLiteCode is set.
 type Result struct {
-	// The header.
+	// These fields form the header, which every result has.
 	Kind     Kind
-	Offset   uint64       // of the record's last event; the current offset if it caused none
+	Offset   uint64       // the offset of the record's last event, or the current offset if it had no events
 	Fault    *fault.Error // nil on success
-	Replayed bool         // this is the stored result of the same idempotency key
+	Replayed bool         // whether this is the stored result of an earlier request with the same idempotency key
 	Deleted  bool
 
 	Revision  uint64
-	ExpiresAt uint64 // Unix ms; 0 = never
-	Value     []byte // of a patched document or a counter; the id of an inserted document
+	ExpiresAt uint64 // the expiry time in Unix ms, or zero if the item never expires
+	Value     []byte // the patched document, the new value of a counter, or the id of an inserted document
 	Count     uint64
-	More      bool // more items match
+	More      bool // whether more items remain than the record could process
 	Index     uint64
-	Batch     []Result    // one per item of a batch or operation of a transaction
-	SQLTotal  SQLTotal    // of a script
-	SQL       []SQLResult // one per statement; of a script only the first ones
+	Batch     []Result    // one result per item of a batch or operation of a transaction
+	SQLTotal  SQLTotal    // the totals of an SQL script
+	SQL       []SQLResult // one result per statement; a script returns only its first results
 
 	Transaction uint64     // the id of an SQL transaction
-	Documents   []Document // that an update has written
+	Documents   []Document // the documents that an update has written
 }
 
-// resultFields is the set of fields that a result encodes after its header. A new one goes
-// at the end, because the order is that of the layout.
+// resultFields is the set of fields that a result encodes after its header. The fields are encoded in the
+// order of the constants, so a new constant must be added at the end.
 type resultFields uint16
 
 const (
-	borrowed        resultFields = 1 << iota // no result has this kind: the record returns that of another
-	headerOnly                               // no further fields
-	withRevision                             // Revision, ExpiresAt
-	withValue                                // Value
-	withCount                                // Count
-	withMore                                 // More
-	withIndex                                // Index
-	withBatch                                // Batch, of the kind kindInfo.item
-	withOperations                           // Batch, of any kinds that InTx allows
-	withSQLTotal                             // SQLTotal
-	withSQL                                  // SQL
-	withTransaction                          // Transaction
-	withDocuments                            // Documents
+	borrowed        resultFields = 1 << iota // the record returns a result of another kind
+	headerOnly                               // encodes only the header
+	withRevision                             // encodes Revision and ExpiresAt
+	withValue                                // encodes Value
+	withCount                                // encodes Count
+	withMore                                 // encodes More
+	withIndex                                // encodes Index
+	withBatch                                // encodes Batch, whose results have the kind kindInfo.item
+	withOperations                           // encodes Batch, whose results have any kind that InTx allows
+	withSQLTotal                             // encodes SQLTotal
+	withSQL                                  // encodes SQL
+	withTransaction                          // encodes Transaction
+	withDocuments                            // encodes Documents
 )
 
 const (
@@ -159,7 +160,7 @@ func DecodeResult(b []byte) (Result, error) {
 	return res, nil
 }
 
-// decodeResult reads what follows the kind.
+// decodeResult reads the rest of a result whose kind byte was already read.
 func decodeResult(r *Reader, kind Kind) Result {
 	if fields := kinds[kind].result; fields == 0 || fields == borrowed {
 		r.fail("result kind")
@@ -216,8 +217,8 @@ func (res *Result) decodeFields(r *Reader, k *kindInfo) {
 	}
 }
 
-// decodeBatch reads the results in a batch, all of one kind. That is never the kind of a
-// batch, so results do not nest deeper.
+// decodeBatch reads the per-item results of a batch, which must all have the given kind. An item is never a
+// batch itself, so results do not nest deeper.
 func decodeBatch(r *Reader, kind Kind) []Result {
 	n := r.operations("result batch")
 	var batch []Result
@@ -231,7 +232,7 @@ func decodeBatch(r *Reader, kind Kind) []Result {
 	return batch
 }
 
-// decodePart reads a nested result. Only the outermost one can be marked as replayed.
+// decodePart reads a nested result. Only the outermost result may be marked as replayed.
 func decodePart(r *Reader, kind Kind) Result {
 	part := decodeResult(r, kind)
 	if part.Replayed {

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestEveryResultDecodes: results of all kinds decode with values at the edges of what apply writes.
+// TestEveryResultDecodes checks that results of all kinds decode, with boundary values in their fields.
 func TestEveryResultDecodes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, kind := range Kinds() {

@@ -1,27 +1,33 @@
 package record
 
-// FormatScheduled is the format from which one node measures what SQL costs, and the log records its decision.
-const FormatScheduled = 9
-
-// Schedule lists the SQL requests that the leader has rehearsed for an entry, in the order in which it ran them.
-// It is valid only for the state that the Stamp of the entry names. Layout: number of turns, then the waiter and
-// the verdict of each turn.
+// Schedule lists the SQL requests that the leader has rehearsed for an entry, in the order in which it ran
+// them. To rehearse a request is to run it and roll it back, in order to learn whether it is quick enough
+// to run within apply. A schedule is valid only for the state that the entry's Stamp identifies.
+//
+// Layout: number of turns, then the waiter and the verdict of each turn.
 type Schedule []Turn
 
-// Turn is the leader's decision about one request.
+// Turn is an element of a Schedule: the leader's decision about one SQL request.
 type Turn struct {
 	Waiter  uint64 // identifies the request; see Queued
 	Verdict Verdict
 }
 
-// Verdict is the outcome of a rehearsal. The numbers must not change.
+// Verdict is the outcome of the leader's rehearsal (trial run) of an SQL request. The numbers must not
+// change.
 type Verdict uint8
 
-// The verdicts.
+// The possible outcomes of a rehearsal.
 const (
-	VerdictKept    Verdict = 0 // the request is quick, and the later turns were rehearsed with its changes
-	VerdictRefused Verdict = 1 // the request is quick, and the later turns were rehearsed without its changes
-	VerdictSlow    Verdict = 2 // the request has to run in the lane
+	// VerdictKept means that the request is quick, and that the leader kept its changes while rehearsing
+	// the later requests of the schedule.
+	VerdictKept Verdict = 0
+	// VerdictRefused means that the request is quick, and that the leader rehearsed the later requests of
+	// the schedule without its changes.
+	VerdictRefused Verdict = 1
+	// VerdictSlow means that the request must run in the SQL lane, the goroutine that runs SQL outside
+	// apply.
+	VerdictSlow Verdict = 2
 )
 
 func (s Schedule) append(dst []byte) []byte {
@@ -44,9 +50,9 @@ func (r *Reader) schedule() (s Schedule) {
 	return s
 }
 
-// SQLAbort refuses a slow request that the leader could not finish, usually because it exceeded a limit there. From
-// FormatSQLLimits on, an operator can also end any holder of the lock with it.
-// Layout: kind, transaction, step, result as a byte string.
+// SQLAbort refuses a slow SQL request that the leader could not finish, usually because the request
+// exceeded a limit on the leader. From FormatSQLLimits on, an operator can also use it to end any
+// transaction that holds the SQL write lock. Layout: kind, transaction, step, result as a byte string.
 type SQLAbort struct {
 	Transaction uint64
 	Step        uint64 // how many SQL records of the request precede the refused record

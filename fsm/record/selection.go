@@ -1,13 +1,13 @@
 package record
 
-// Selection is what nodes of record format 7 propose before a delete by filter, so that it need not
-// scan. It has no effect, and apply ignores it. Layout: kind, delete as a byte string, offset, last,
-// number, ids.
+// Selection lists the matches of a delete by filter. Nodes of record format 7 propose it ahead of the
+// delete, so that the delete need not scan. It does not affect results, and this version ignores it.
+// Layout: kind, delete as a byte string, offset, last, number of ids, ids.
 type Selection struct {
 	Delete []byte // a record of KindDocDelete or KindVectorDeleteMatching
 	Offset uint64
-	Last   string   // IDs is complete up to this id; empty = for the whole collection
-	IDs    []string // in ascending order
+	Last   string   // the last id that was searched, or empty if the whole collection was searched
+	IDs    []string // the matching ids, in ascending order
 }
 
 // Append appends the encoded record to dst.

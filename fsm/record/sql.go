@@ -26,16 +26,18 @@ type SQLValue struct {
 	Type  SQLType
 	Int   int64
 	Real  float64 // never NaN, which SQL represents as NULL
-	Bytes []byte  // of text, which need not be UTF-8 in a result, and of blob
+	Bytes []byte  // the content of a text or a blob; text in a result need not be valid UTF-8
 }
 
-// SQLStatement is one statement with its parameters, by position.
+// SQLStatement is one statement with its positional parameters.
 type SQLStatement struct {
 	SQL    []byte
 	Params []SQLValue
-	Action SQLAction // other than SQLRun only in a script, and then without parameters
+	// Action is always SQLRun outside a script. A statement with any other action has no parameters.
+	Action SQLAction
 
-	ExpectRows Optional // how many rows it must change
+	// ExpectRows, if set, is the number of rows that the statement must change.
+	ExpectRows Optional
 }
 
 // SQLAction is the effect of a statement in a script. Statements that SQLite ignores or
@@ -43,31 +45,33 @@ type SQLStatement struct {
 // error messages. The numbers must not change.
 type SQLAction uint8
 
-// The actions.
+// The actions of statements in a script.
 const (
-	SQLRun             SQLAction = 0
-	SQLSkip            SQLAction = 1 // nothing
-	SQLForeignKeysOff  SQLAction = 2 // from here on; the record is refused if a violation remains at its end
+	SQLRun  SQLAction = 0
+	SQLSkip SQLAction = 1 // does nothing
+	// SQLForeignKeysOff turns off foreign key enforcement for the following statements. The record is
+	// refused if a violation remains at its end.
+	SQLForeignKeysOff  SQLAction = 2
 	SQLForeignKeysOn   SQLAction = 3
-	SQLDeferForeignKey SQLAction = 4 // up to the end of the record
+	SQLDeferForeignKey SQLAction = 4 // defers foreign key checks to the end of the record
 )
 
-// SQLExec runs statements in order, all or none. Like any record, it contains only the
-// client's request: the time and the random seed of a statement derive from the entry and
-// its position in it. Layout: kind, number, then of each statement: text, number of
-// parameters, parameters.
+// SQLExec runs statements in order and atomically. Like any record, it contains only the client's request:
+// the time and the random seed of a statement derive from the entry and from the statement's position in
+// the entry. Layout: kind, number of statements, then for each statement: text, number of parameters,
+// parameters.
 //
-// A script allows more statements and more kinds of them, and returns totals and the
-// first results. Its kind is KindSQLScript, and each statement begins with its action.
+// A script may have more statements and more kinds of statements, and returns only totals and the first
+// results. Its kind is KindSQLScript, and each encoded statement begins with its action.
 //
-// If a statement has ExpectRows, the record is preceded by KindSQLExpect, the number of such
-// statements, and of each its index and ExpectRows.
+// If any statement has ExpectRows, the record has a prefix: KindSQLExpect, the number of such statements,
+// then the index and ExpectRows of each.
 type SQLExec struct {
 	Statements []SQLStatement
 	Script     bool
 }
 
-// MaxScript is the maximum number of statements in a script. It is checked before the log.
+// MaxScript is the maximum number of statements in a script. It is checked before the script is proposed.
 const MaxScript = 1 << 20
 
 // Kind returns KindSQLExec or KindSQLScript, which is also the kind of the result.
@@ -109,7 +113,8 @@ func (x *SQLExec) appendExpected(dst []byte) []byte {
 	return append(AppendUint(append(dst, byte(KindSQLExpect)), n), pairs...)
 }
 
-// expectedRows reads the prefix of KindSQLExpect, if there is one: ExpectRows by statement.
+// expectedRows reads the optional KindSQLExpect prefix of an SQL record. It returns a map from the index of
+// a statement to its ExpectRows.
 func (r *Reader) expectedRows() (expected map[uint64]uint64) {
 	if KindOf(r.b) != KindSQLExpect {
 		return nil
@@ -208,16 +213,18 @@ func deletes(sql []byte) bool {
 	}
 }
 
-// SQLResult is the result of one statement. Columns is nil unless it has a result set, as
-// with RETURNING, even an empty one; each row then has a value per column. Layout: rows
-// affected, last insert id (zigzag varint), number of columns, their names; if there are
+// SQLResult is the result of one statement. Columns is nil unless the statement has a (possibly empty)
+// result set, for example through RETURNING. Each row has one value per column.
+//
+// Layout: rows affected, last insert id (zigzag varint), number of columns, their names; if there are
 // columns, number of rows and their values.
 type SQLResult struct {
 	RowsAffected uint64
 	LastInsertID int64
 	Columns      []string
-	Types        []string // declared types; not encoded, and so not set for all writes
-	Rows         [][]SQLValue
+	// Types holds the declared types of the columns. It is not encoded, so a decoded result lacks it.
+	Types []string
+	Rows  [][]SQLValue
 }
 
 // SQLTotal sums up the results of a script. Layout: statements, rows affected, last
@@ -225,7 +232,7 @@ type SQLResult struct {
 type SQLTotal struct {
 	Statements   uint64
 	RowsAffected uint64
-	LastInsertID int64 // of the last one
+	LastInsertID int64 // the LastInsertID of the script's last statement
 }
 
 func (t *SQLTotal) append(dst []byte) []byte {

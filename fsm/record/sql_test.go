@@ -14,7 +14,7 @@ func sqlSamples() []sample {
 	return slices.Concat(sqlRecordSamples(), sqlResultSamples(), sqlEventSamples())
 }
 
-// scriptSamples are of format 1.
+// scriptSamples returns samples of SQL scripts, which record format 1 added.
 func scriptSamples() []sample {
 	total := record.SQLTotal{Statements: 100_000, RowsAffected: 99_990, LastInsertID: -1}
 	refused := fault.New(fault.SQLite, "statement 3, INSERT INTO t: no such table: t").At(9)
@@ -36,7 +36,7 @@ func scriptSamples() []sample {
 	}
 }
 
-// changesSamples are of format 3.
+// changesSamples returns SQL events with changed rows, which record format 3 added.
 func changesSamples() []sample {
 	event := func(name string, changes record.SQLChanges) sample {
 		return sampleOf(name, record.Event{Type: record.SQLExecuted, Offset: 9, Time: 1, RowsAffected: 3, Statements: 1, Changes: &changes}, record.DecodeEvent)
@@ -50,7 +50,7 @@ func changesSamples() []sample {
 	}
 }
 
-// keySamples are of format 7.
+// keySamples returns samples with the primary keys of changed rows, which record format 7 added.
 func keySamples() []sample {
 	var all []byte
 	for _, v := range sqlValues() {
@@ -111,7 +111,7 @@ func sqlEventSamples() []sample {
 	}
 }
 
-// TestDecodeSQLRefuses: what Append never writes does not decode.
+// TestDecodeSQLRefuses checks that encodings which Append never produces fail to decode.
 func TestDecodeSQLRefuses(t *testing.T) {
 	exec, result := decoder(record.DecodeSQLExec), decoder(record.DecodeResult)
 	for _, tc := range []struct {
@@ -136,7 +136,7 @@ func TestDecodeSQLRefuses(t *testing.T) {
 	}
 }
 
-// TestSQLNaN: SQL has no NaN; it is written as the NULL that it means.
+// TestSQLNaN checks that NaN is encoded as NULL, because SQL has no NaN.
 func TestSQLNaN(t *testing.T) {
 	x := record.SQLExec{Statements: []record.SQLStatement{{Params: []record.SQLValue{{Type: record.SQLReal, Real: math.NaN()}}}}}
 	got, err := record.DecodeSQLExec(x.Append(nil))

@@ -8,7 +8,7 @@ import (
 // SQLOp is the type of a row change. The numbers must not change.
 type SQLOp uint8
 
-// The changes of a row.
+// The ways in which a row can change.
 const (
 	SQLInsert SQLOp = 1
 	SQLUpdate SQLOp = 2
@@ -26,33 +26,34 @@ func (o SQLOp) String() string {
 	return "delete"
 }
 
-// Limits of the rows that an event lists.
+// Limits on the changed rows that one SQL event lists.
 const (
 	MaxSQLChanges  = 1000
-	MaxSQLKeyBytes = 128 << 10 // of all their encoded keys
+	MaxSQLKeyBytes = 128 << 10 // the total size of the rows' encoded primary keys
 )
 
-// SQLChanges is what an SQL record changed. Layout: number of tables, their names, more
-// as a byte, number of rows, then of each: change, index of its table, flags, and those that
-// it has of row id (zigzag varint), key and old key.
+// SQLChanges lists the tables and rows that an SQL record has changed.
+//
+// Layout: number of tables, their names, More as a byte, number of rows, then for each row: op, index of
+// its table, flags, [row id as a zigzag varint], [key], [old key].
 type SQLChanges struct {
-	Tables []string    // all, in byte order
-	Rows   []SQLChange // see AddRow
-	More   bool        // Rows has only the first ones
+	Tables []string    // the names of all changed tables, in byte order
+	Rows   []SQLChange // the changed rows, up to the limits that AddRow enforces
+	More   bool        // whether more rows have changed than Rows lists
 
 	// Digest is a hash of the values of all written rows, from FormatStamps on. It is not part of the layout.
 	Digest uint64
 
-	keyBytes int // of Rows
+	keyBytes int // the total size of the encoded keys in Rows
 }
 
 // SQLChange is the change of a row.
 type SQLChange struct {
-	Table  string // one of Tables
+	Table  string // the name of the row's table, an element of SQLChanges.Tables
 	Op     SQLOp
-	RowID  Optional // as an int64; not set for a table WITHOUT ROWID
-	Key    SQLKey   // empty before FormatSQLKeys
-	OldKey SQLKey   // empty unless an update has changed the key
+	RowID  Optional // the bits of the int64 row id; unset for a table WITHOUT ROWID
+	Key    SQLKey   // the primary key; empty before FormatSQLKeys
+	OldKey SQLKey   // the previous primary key; empty unless an update has changed it
 }
 
 // Flags of an encoded SQLChange.
@@ -97,7 +98,8 @@ func (r *Reader) sqlKey() SQLKey {
 	return SQLKey(key)
 }
 
-// AddRow lists a row. From the first one that would exceed a limit, it sets More instead.
+// AddRow appends row to s.Rows. Once a row would exceed MaxSQLChanges or MaxSQLKeyBytes, AddRow sets s.More
+// and adds no further rows.
 func (s *SQLChanges) AddRow(row SQLChange) {
 	keyBytes := s.keyBytes + len(row.Key) + len(row.OldKey)
 	s.More = s.More || len(s.Rows) == MaxSQLChanges || keyBytes > MaxSQLKeyBytes
@@ -110,10 +112,11 @@ func (s *SQLChanges) AddRow(row SQLChange) {
 // KeyBytes returns the size of the encoded keys.
 func (s *SQLChanges) KeyBytes() int { return s.keyBytes }
 
-// AddTable lists a table, unless it is listed.
+// AddTable adds name to s.Tables, unless it is already there.
 func (s *SQLChanges) AddTable(name string) {
 	if i, found := slices.BinarySearch(s.Tables, name); !found {
-		s.Tables = slices.Insert(slices.Clip(s.Tables), i, name) // copies of s keep their array
+		// Clip forces a new array, so that copies of s are not modified.
+		s.Tables = slices.Insert(slices.Clip(s.Tables), i, name)
 	}
 }
 

@@ -19,7 +19,7 @@ func changeOf(table string, key record.SQLKey) *record.SQLChanges {
 	return s
 }
 
-// TestAddKeepsLimits checks that merged changes are the longest prefix within both limits.
+// TestAddKeepsLimits checks that Add keeps as many leading rows as MaxSQLChanges and MaxSQLKeyBytes allow.
 func TestAddKeepsLimits(t *testing.T) {
 	for _, key := range []record.SQLKey{textKey(1), textKey(1000), textKey(record.MaxSQLKeyBytes)} {
 		var all record.SQLChanges
@@ -40,7 +40,8 @@ func TestAddKeepsLimits(t *testing.T) {
 	}
 }
 
-// TestAddKeepsCopies returns to copies, as to savepoints.
+// TestAddKeepsCopies checks that Add does not modify earlier copies of an SQLChanges, so that they can
+// serve as savepoints.
 func TestAddKeepsCopies(t *testing.T) {
 	var all record.SQLChanges
 	var copies []record.SQLChanges

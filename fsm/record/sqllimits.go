@@ -2,23 +2,22 @@ package record
 
 import "time"
 
-// FormatSQLLimits is the format from which a request has SQLLimits, and an SQLAbort can end a client's transaction.
-const FormatSQLLimits = 11
-
 // MaxSQLTimeoutMS is the largest SQLLimits.TimeoutMS: a week.
 const MaxSQLTimeoutMS = 7 * 24 * 3600 * 1000
 
-// SQLLimits changes the limits on the cost of a request's SQL. The zero value keeps the usual limits. Layout: twice
-// the timeout, plus one if the request is trusted.
+// SQLLimits overrides the limits on the cost of a request's SQL. The zero value keeps the default limits.
+// It is encoded as one varint: twice the timeout, plus one if the request is trusted.
 type SQLLimits struct {
-	// Trusted is set unless the request was made with a token. Its changes of indexes, statistics and the columns of
-	// tables then have no limits on steps and growth.
+	// Trusted is set unless the request was made with a token. When a trusted request changes indexes,
+	// statistics or the columns of a table, the limits on SQLite's steps and on database growth do not
+	// apply.
 	Trusted bool
-	// TimeoutMS is how long the request may run; 0 = it has named no time.
+	// TimeoutMS is how long the request may run. It is zero if the request has not specified a timeout.
 	TimeoutMS int64
 }
 
-// Lifted reports whether the timeout replaces the limits on the steps and the growth of all statements.
+// Lifted reports whether all statements of the request are limited by the timeout, instead of by the limits
+// on SQLite's steps and on database growth.
 func (l SQLLimits) Lifted() bool { return l.Trusted && l.TimeoutMS > 0 }
 
 // Timeout returns TimeoutMS as a duration.

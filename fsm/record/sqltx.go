@@ -1,23 +1,22 @@
 package record
 
-// The records of SQL transactions that span several requests.
-// Package sqltx applies them.
+// This file defines the records of SQL transactions that span several requests. Package sqltx applies them.
 
 // SQLMode is the mode of a transaction. The numbers must not change.
 type SQLMode uint8
 
-// The modes.
+// The modes of an SQL transaction.
 const (
-	SQLImmediate SQLMode = 0 // takes the write lock when it begins
-	SQLDeferred  SQLMode = 1 // takes it at its first write
+	SQLImmediate SQLMode = 0 // takes the write lock when the transaction begins
+	SQLDeferred  SQLMode = 1 // takes the write lock at the first write
 	SQLReadOnly  SQLMode = 2
 )
 
 // SQLBegin begins a transaction. Layout: kind, owner, mode, timeout.
 type SQLBegin struct {
-	Owner     []byte // the principal who may use it
+	Owner     []byte // the principal who may use the transaction
 	Mode      SQLMode
-	TimeoutMS int64 // how long it may be idle
+	TimeoutMS int64 // how long the transaction may be idle
 }
 
 // Append appends the encoded record to dst.
@@ -47,15 +46,16 @@ func DecodeSQLBegin(rec []byte) (SQLBegin, error) {
 // SQLStepOp is what a step of a transaction does. The numbers must not change.
 type SQLStepOp uint8
 
-// The steps.
+// The operations of an SQLStep.
 const (
-	StepExec       SQLStepOp = 0 // Data is an encoded SQLExec
-	StepSavepoint  SQLStepOp = 1 // Data is the name of a savepoint, as for the next two
+	StepExec SQLStepOp = 0 // runs the encoded SQLExec in SQLStep.Data
+	// For StepSavepoint, StepRelease and StepRollbackTo, SQLStep.Data is the name of the savepoint.
+	StepSavepoint  SQLStepOp = 1
 	StepRelease    SQLStepOp = 2
 	StepRollbackTo SQLStepOp = 3
 	StepCheck      SQLStepOp = 4 // checks the foreign keys ahead of the commit
-	StepRead       SQLStepOp = 5 // announces a query, which only the node that was asked runs
-	StepKeepAlive  SQLStepOp = 6 // restarts the timeout
+	StepRead       SQLStepOp = 5 // announces a query, which runs only on the node that received it
+	StepKeepAlive  SQLStepOp = 6 // restarts the idle timeout
 	StepCommit     SQLStepOp = 7
 	StepRollback   SQLStepOp = 8
 )
@@ -100,17 +100,22 @@ func stepFrees(rec []byte) bool {
 	return err == nil && (s.Op != StepExec || onlyDeletes(s.Data))
 }
 
-// SQLAdvance moves the queue of SQL writers on. It is not a request of a client. Layout: kind,
-// waiter, number of ends, then the transaction and the activity of each.
+// SQLAdvance advances the queue of requests that wait for the SQL write lock. Nodes propose it on their
+// own, not on behalf of a client. Layout: kind, waiter, number of ends, then the transaction and the
+// activity of each end.
 type SQLAdvance struct {
-	Withdraw uint64 // the waiter of a request whose client has gone; 0 = none
+	// Withdraw is the Queued.Waiter of a request to remove from the queue because its client has gone, or
+	// zero.
+	Withdraw uint64
 	Ends     []SQLEnd
 }
 
 // SQLEnd rolls back an idle transaction, or completes a slow request.
 type SQLEnd struct {
 	Transaction uint64
-	Activity    uint64 // its number of steps; after a further one, the end has no effect
+	// Activity is the number of steps that the transaction had when the SQLEnd was proposed. The SQLEnd has
+	// no effect if the transaction has taken another step since.
+	Activity uint64
 }
 
 // Append appends the encoded record to dst.

@@ -1,8 +1,5 @@
 package record
 
-// FormatStamps is the format from which an entry has a Stamp.
-const FormatStamps = 9
-
 // Stamp summarizes everything that a node has computed up to an entry. The leader writes the stamp of its
 // last applied entry into the next entry, and every node that applies the log compares it with its own.
 // Layout: index, offset, hash.

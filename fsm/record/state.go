@@ -2,8 +2,8 @@ package record
 
 import "github.com/kissvdb/kissvdb/internal/fault"
 
-// minBatchPut is the minimum size of a put in a batch: its length, kind, flags and two
-// empty byte strings.
+// minBatchPut is the minimum encoded size of a put in a batch: its length, kind, flags and two empty byte
+// strings.
 const minBatchPut = 5
 
 // Flag bits of StatePut and StateDelete.
@@ -19,10 +19,10 @@ const (
 type StatePut struct {
 	Key        []byte
 	Value      []byte   // compact JSON
-	TTL        Optional // ms from the entry's time
-	IfRevision Optional // 0 = must not exist
-	KeepTTL    bool     // keep the expiry of the item that is replaced; excludes TTL
-	IfExists   bool     // refuse unless the key exists
+	TTL        Optional // the time to live in ms, counted from when the entry was written
+	IfRevision Optional // the revision that the key must have; zero means that the key must not exist
+	KeepTTL    bool     // whether to keep the expiry of the replaced item; cannot be combined with TTL
+	IfExists   bool     // whether to refuse the put if the key does not exist
 }
 
 // Append appends the encoded record to dst.
@@ -98,11 +98,11 @@ func DecodeStateDelete(rec []byte) (StateDelete, error) {
 func (d *StateDelete) validate() error { return checkKey(d.Key) }
 func (d *StateDelete) size() int       { return overhead + len(d.Key) }
 
-// StateCheck changes nothing. It is refused unless the key has this revision, on which
-// a transaction may depend. Layout: kind, key, revision.
+// StateCheck is a precondition for a transaction. It changes nothing, and is refused unless Key has the
+// given Revision. Layout: kind, key, revision.
 type StateCheck struct {
 	Key      []byte
-	Revision uint64 // 0 = must not exist
+	Revision uint64 // the required revision; zero means that the key must not exist
 }
 
 // Append appends the encoded record to dst.
@@ -121,9 +121,9 @@ func DecodeStateCheck(rec []byte) (StateCheck, error) {
 func (k *StateCheck) validate() error { return checkKey(k.Key) }
 func (k *StateCheck) size() int       { return overhead + len(k.Key) }
 
-// StateExpire deletes up to Max keys and points that have expired at the time of the
-// entry: first keys, in the order of their deadlines. The leader proposes it. Layout:
-// kind, max.
+// StateExpire deletes up to Max keys and points that have expired at the time of the entry. Keys are
+// deleted before points, in the order of their deadlines. The leader proposes this record. Layout: kind,
+// max.
 type StateExpire struct{ Max uint64 }
 
 // Append appends the encoded record to dst.
@@ -139,9 +139,8 @@ func DecodeStateExpire(rec []byte) (StateExpire, error) {
 	return e, r.Done("expire")
 }
 
-// StateBatch is several puts in a record. If it is atomic, the first error undoes all;
-// otherwise they are independent. Layout: kind, flags, number, then each put as a byte
-// string.
+// StateBatch writes several keys in one record. If Atomic is set, the first error undoes all puts;
+// otherwise the puts are independent. Layout: kind, flags, number of puts, then each put as a byte string.
 type StateBatch struct {
 	Atomic bool
 	Puts   []StatePut

@@ -8,7 +8,7 @@ import "github.com/kissvdb/kissvdb/internal/fault"
 type StateAdd struct {
 	Key          []byte
 	By, Min, Max int64
-	TTL          Optional // only if it creates the key
+	TTL          Optional // the time to live in ms, used only if the record creates the key
 }
 
 // Append appends the encoded record to dst.

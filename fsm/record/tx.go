@@ -5,9 +5,9 @@ import "slices"
 // MaxTx is the maximum number of operations in a transaction.
 const MaxTx = 256
 
-// Tx is several records that are all applied or none. Each sees the effects of those
-// before it. InTx lists the allowed kinds; transactions cannot be nested. Layout: kind,
-// number, then each record as a byte string.
+// Tx is a transaction: a list of records that are applied atomically. Each record sees the effects of the
+// earlier records. InTx reports which kinds are allowed; transactions cannot be nested. Layout: kind,
+// number of records, then each record as a byte string.
 type Tx struct{ Operations [][]byte }
 
 // Append appends the encoded record to dst.
@@ -60,7 +60,7 @@ func (r *Reader) transaction(what string) int {
 	return n
 }
 
-// decodeTxResults reads the results of the operations.
+// decodeTxResults reads the results of a transaction's operations.
 func decodeTxResults(r *Reader) []Result {
 	n := r.transaction("result transaction")
 	results := make([]Result, 0, n)

@@ -39,8 +39,8 @@ func txResultSamples() []sample {
 	}
 }
 
-// TestDecodeTxRefuses: what a transaction cannot hold does not decode, above
-// all no other transaction, so that nothing nests without end.
+// TestDecodeTxRefuses checks that invalid transactions fail to decode. In particular, a transaction cannot
+// contain another transaction, which would allow unbounded nesting.
 func TestDecodeTxRefuses(t *testing.T) {
 	put := record.StatePut{Key: []byte("k"), Value: []byte("1")}
 	one := record.Tx{Operations: [][]byte{put.Append(nil)}}

@@ -8,9 +8,9 @@ import (
 
 // Limits that no setting can raise.
 const (
-	MaxKeyLen        = 64 << 10 // bytes of a key
-	MaxCollectionLen = 200      // bytes of a collection's name
-	MaxIDLen         = 64 << 10 // bytes of a point's id
+	MaxKeyLen        = 64 << 10 // the maximum length of a key, in bytes
+	MaxCollectionLen = 200      // the maximum length of a collection's name, in bytes
+	MaxIDLen         = 64 << 10 // the maximum length of a point's id, in bytes
 )
 
 func checkKey(key []byte) error { return checkText("key", key, MaxKeyLen) }

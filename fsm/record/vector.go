@@ -9,7 +9,7 @@ import (
 // Metric is how vectors of a collection are compared. The numbers must not change.
 type Metric uint8
 
-// The metrics.
+// The supported similarity metrics.
 const (
 	Cosine    Metric = 1
 	Dot       Metric = 2
@@ -43,10 +43,9 @@ func ParseMetric(name string) (Metric, bool) {
 // only lower it.
 const MaxDim = 65536
 
-// A vector record does not decode if its collection is not a CollectionName, or if a
-// vector is not finite or not of 1 to MaxDim dimensions. A node stops at a record that
-// does not decode, so Validate checks all of that before it is proposed; Append checks
-// nothing.
+// A vector record fails to decode if its collection name is invalid, or if a vector is not finite or does
+// not have between 1 and MaxDim dimensions. A node stops at a record that it cannot decode, so Validate
+// checks these conditions before the record is proposed. Append checks nothing.
 
 // Flag bits of VectorPut.
 const (
@@ -124,12 +123,12 @@ func (v *VectorDrop) size() int       { return overhead + len(v.Collection) }
 // VectorPut writes a point. With Add, the id must not exist. Layout: kind, flags,
 // collection, id, vector, meta, [ttl].
 type VectorPut struct {
-	Collection []byte // empty in a batch
+	Collection []byte // empty if the put is an item of a batch
 	ID         []byte
 	Vector     []byte // float32, little endian
-	Meta       []byte // compact JSON; empty = null
+	Meta       []byte // compact JSON; empty means null
 	Add        bool
-	TTL        Optional // ms from the entry's time
+	TTL        Optional // the time to live in ms, counted from when the entry was written
 }
 
 // Append appends the encoded record to dst.
@@ -219,20 +218,13 @@ func DecodeVectorDelete(rec []byte) (VectorDelete, error) {
 func (v *VectorDelete) validate() error { return cmp.Or(checkCollection(v.Collection), checkID(v.ID)) }
 func (v *VectorDelete) size() int       { return overhead + len(v.Collection) + len(v.ID) }
 
-// VectorDeleteMatching deletes the points of a collection whose metadata matches a filter.
-// Its fields, limits and layout are those of DocDelete.
+// VectorDeleteMatching deletes the points of a collection whose metadata matches a filter. It has the same
+// fields, limits and layout as DocDelete.
 type VectorDeleteMatching DocDelete
 
 // Append appends the encoded record to dst.
 func (v *VectorDeleteMatching) Append(dst []byte) []byte {
 	return (*DocDelete)(v).append(dst, KindVectorDeleteMatching)
-}
-
-// DecodeVectorDeleteMatching parses a record of KindVectorDeleteMatching. Collection and Filter
-// are slices of rec.
-func DecodeVectorDeleteMatching(rec []byte) (VectorDeleteMatching, error) {
-	d, err := decodeDelete(rec, KindVectorDeleteMatching)
-	return VectorDeleteMatching(d), err
 }
 
 func (v *VectorDeleteMatching) validate() error { return (*DocDelete)(v).validate() }
@@ -298,7 +290,7 @@ func (r *Reader) vector(what string) []byte {
 	return b
 }
 
-// null is metadata that is encoded as an empty byte string.
+// null is the JSON of absent metadata. It is encoded as an empty byte string.
 const null = "null"
 
 func appendMeta(dst, meta []byte) []byte {
@@ -308,7 +300,7 @@ func appendMeta(dst, meta []byte) []byte {
 	return AppendBytes(dst, meta)
 }
 
-// meta reads metadata; nil = null.
+// meta reads the metadata of a point. It returns nil if the metadata is null.
 func (r *Reader) meta(what string) []byte {
 	b := r.Bytes(what)
 	if string(b) == null {

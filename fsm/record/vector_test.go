@@ -12,6 +12,11 @@ import (
 
 func floats(v ...float32) []byte { return record.AppendVector(nil, v) }
 
+func decodeVectorDeleteMatching(rec []byte) (record.VectorDeleteMatching, error) {
+	d, err := record.DecodeDeleteByFilter(rec)
+	return record.VectorDeleteMatching(d), err
+}
+
 func vectorSamples() []sample {
 	docs, id := []byte("docs"), []byte("ñ:1")
 	vector, meta := floats(0.1, -1.5, float32(math.Copysign(0, -1))), []byte(`{"x":1}`)
@@ -86,7 +91,8 @@ func vectorEventSamples() []sample {
 	}
 }
 
-// TestDecodeVectorRefuses encodes what no caller may propose.
+// TestDecodeVectorRefuses checks that invalid vector records, which Append encodes without checking, fail
+// to decode.
 func TestDecodeVectorRefuses(t *testing.T) {
 	docs, id, one := []byte("docs"), []byte("1"), floats(1)
 	nan, inf := float32(math.NaN()), float32(math.Inf(-1))
@@ -126,7 +132,7 @@ func TestDecodeVectorRefuses(t *testing.T) {
 	}
 }
 
-// TestDecodeVectorBytes refuses encodings that Append never writes.
+// TestDecodeVectorBytes checks that encodings which Append never produces fail to decode.
 func TestDecodeVectorBytes(t *testing.T) {
 	put, update := decoder(record.DecodeVectorPut), decoder(record.DecodeVectorUpdate)
 	for _, tc := range []struct {
@@ -148,7 +154,7 @@ func TestDecodeVectorBytes(t *testing.T) {
 	}
 }
 
-// TestMetaNull: meta data has one encoding, whichever way a caller says null.
+// TestMetaNull checks that empty metadata and the JSON text "null" have the same encoding.
 func TestMetaNull(t *testing.T) {
 	put := record.VectorPut{Collection: []byte("docs"), ID: []byte("1"), Vector: floats(1)}
 	short := put.Append(nil)
@@ -158,7 +164,7 @@ func TestMetaNull(t *testing.T) {
 	}
 }
 
-// vectorTTLSamples are the layouts of format 4.
+// vectorTTLSamples returns the vector records that record format 4 added.
 func vectorTTLSamples() []sample {
 	docs, id, vector := []byte("docs"), []byte("1"), floats(1, 2)
 	put := record.VectorPut{Collection: docs, ID: id, Vector: vector, Meta: []byte(`{"x":1}`), TTL: record.Some(60000), Add: true}
@@ -167,11 +173,11 @@ func vectorTTLSamples() []sample {
 		sampleOf("vector put batch with ttl", record.VectorPutBatch{Collection: docs, Items: []record.VectorPut{
 			{ID: id, Vector: vector, TTL: record.Some(0)}, {ID: []byte("2"), Vector: vector},
 		}}, record.DecodeVectorPutBatch),
-		sampleOf("vector delete what matches", record.VectorDeleteMatching{Collection: docs, Filter: []byte(`{"x":1}`), All: true}, record.DecodeVectorDeleteMatching),
+		sampleOf("vector delete what matches", record.VectorDeleteMatching{Collection: docs, Filter: []byte(`{"x":1}`), All: true}, decodeVectorDeleteMatching),
 	}
 }
 
-// vectorTTLOutcomes are the results and events of format 4.
+// vectorTTLOutcomes returns the results and events that record format 4 added.
 func vectorTTLOutcomes() (results, events []sample) {
 	upserted := record.Event{
 		Offset: 42, Time: sampleTime, Type: record.VectorUpserted, Collection: []byte("docs"), ID: []byte("1"),

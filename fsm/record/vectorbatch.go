@@ -12,10 +12,10 @@ import (
 // metadata, and one float.
 const minPoint = 7
 
-// VectorPutBatch writes several points independently. Only ID, Vector, Meta and TTL of
-// the items are used. Layout: kind, collection, number, then for each item: id, vector,
-// meta. If an item has a ttl, the kind is KindVectorPutTTLs, and each item begins with its
-// flags and ends with its ttl, if it has one.
+// VectorPutBatch writes several points independently. Only ID, Vector, Meta and TTL of the items are used.
+//
+// Layout: kind, collection, number of items, then for each item: id, vector, meta. If any item has a TTL,
+// the kind is KindVectorPutTTLs, and each item is encoded as: flags, id, vector, meta, [ttl].
 type VectorPutBatch struct {
 	Collection []byte
 	Items      []VectorPut
@@ -120,8 +120,7 @@ func InItem(f *fault.Error, index int) *fault.Error {
 	return &named
 }
 
-// VectorDeleteBatch removes several points independently. Layout: kind, collection,
-// number, ids.
+// VectorDeleteBatch removes several points independently. Layout: kind, collection, number of ids, ids.
 type VectorDeleteBatch struct {
 	Collection []byte
 	IDs        [][]byte

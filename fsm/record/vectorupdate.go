@@ -13,8 +13,8 @@ const (
 type VectorUpdate struct {
 	Collection []byte
 	ID         []byte
-	Vector     []byte // empty = unchanged
-	Meta       []byte // compact JSON; empty with SetMeta = null
+	Vector     []byte // the new vector, or empty to keep the current vector
+	Meta       []byte // the new metadata in compact JSON, used if SetMeta is true; empty means null
 	SetMeta    bool
 }
 
@@ -77,12 +77,12 @@ func (v *VectorUpdate) size() int {
 	return overhead + len(v.Collection) + len(v.ID) + len(v.Vector) + len(v.Meta)
 }
 
-// VectorPatch is a VectorUpdate that may be part of a transaction, and that then applies a JSON
-// merge patch to the metadata. It is refused if the patch makes them larger than MaxBytes.
-// Layout: that of VectorUpdate, patch, max bytes.
+// VectorPatch performs a VectorUpdate and then applies a JSON merge patch to the point's metadata. Unlike a
+// VectorUpdate, it may be part of a transaction. It is refused if the patched metadata is larger than
+// MaxBytes. Layout: the fields of VectorUpdate, patch, max bytes.
 type VectorPatch struct {
 	VectorUpdate
-	Patch    []byte // compact JSON; empty or null = none
+	Patch    []byte // compact JSON; empty or null means no patch
 	MaxBytes uint64
 }
 

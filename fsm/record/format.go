@@ -1,0 +1,172 @@
+package record
+
+// This file lists all record formats, oldest first.
+//
+// The effect of a log entry must never change, because nodes of different releases apply the same log. So a new kind
+// of record, a new flag, or a correction to apply needs a new record format. Each member reports the newest format
+// that it understands, and a node proposes a record only if all members understand the record's format. See
+// docs/decisions/0032-record-formats.md.
+//
+// A format makes two sorts of changes:
+//
+//   - An addition to the encoding, such as a kind or a flag. FormatOf derives the format that a record needs
+//     from its bytes.
+//   - A change in the behavior of existing kinds. Unless stated otherwise, it affects only records that are
+//     wrapped in a Versioned of at least that format.
+
+// Format is the newest record format that this program understands.
+const Format = 12
+
+// FormatVersioned is the newest format that changes the behavior of the records for which NeedsVersion is true.
+const FormatVersioned = 11
+
+// Format 0 (release 0.1.0) consists of the kinds from KindStatePut to KindStateCheck.
+
+// Format 1 (release 0.2.0) adds KindSQLScript.
+
+// Format 2 (release 0.2.0) adds KindDocPatch and KindDocDelete.
+const (
+	// FormatRetryOverloaded is the format from which a fault.Overloaded refusal is not stored under the request's
+	// idempotency key, so that a retry can succeed. It is compared with FormatOf, and needs no Versioned wrapper.
+	FormatRetryOverloaded = 2
+)
+
+// Format 3 (release 0.2.0) lets SQL events list the changed rows.
+const (
+	// FormatCaptureRowChanges is the format that adds KindCaptureRowChanges.
+	FormatCaptureRowChanges = 3
+)
+
+// Format 4 (release 0.2.0) adds KindVectorPutTTLs, KindVectorDeleteMatching and VectorPut.TTL.
+
+// Format 5 (release 0.2.0) allows $text in the filters of KindDocDelete and KindVectorDeleteMatching.
+
+// Format 6 (release 0.3.0) adds StatePut.KeepTTL and StatePut.IfExists, and makes the following changes.
+const (
+	// firstVersioned is the format that adds KindVersioned.
+	firstVersioned = 6
+
+	// FormatWords is the format from which $text splits words by the rules of each writing system.
+	FormatWords = 6
+
+	// FormatAtomicEvents is the format from which the events of an atomic batch, or of a delete by filter, are
+	// marked as one transaction.
+	FormatAtomicEvents = 6
+
+	// FormatSQLCounters is the format from which last_insert_rowid() and changes() carry over between the
+	// operations of a transaction.
+	FormatSQLCounters = 6
+
+	// FormatSQLTables is the format from which SQL events list a renamed table under both names, and omit shadow
+	// tables and temporary tables.
+	FormatSQLTables = 6
+)
+
+// Format 7 (release 0.3.0) adds SQL transactions (KindSQLBegin, KindSQLStep, KindSQLAdvance), KindSQLExpect,
+// KindSelection, KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate and the metric
+// Euclidean, and makes the following changes.
+const (
+	// FormatQueued is the format that adds KindQueued.
+	FormatQueued = 7
+
+	// FormatGuarded is the format that adds KindGuarded.
+	FormatGuarded = 7
+
+	// FormatDeleteStep is the format that adds DocDelete.Step and DocDelete.ID.
+	FormatDeleteStep = 7
+
+	// FormatLag is the format that adds Entry.Lag.
+	FormatLag = 7
+
+	// FormatSQLCodes is the format from which the error of a refused SQL statement includes SQLite's result code.
+	FormatSQLCodes = 7
+
+	// FormatSQLKeys is the format from which SQL events include the primary keys of the changed rows.
+	FormatSQLKeys = 7
+
+	// FormatNoOverload is the format from which a fault.Overloaded refusal is never stored under an idempotency
+	// key, even for the kinds that are older than FormatRetryOverloaded.
+	FormatNoOverload = 7
+)
+
+// Format 8 (release 0.4.0) adds DocUpdate.Expect, and makes the following changes.
+const (
+	// FormatBounds is the format that adds KindBounds.
+	FormatBounds = 8
+
+	// FormatChecksumVersion is the format that adds Checksum.Version.
+	FormatChecksumVersion = 8
+
+	// FormatDrafts is the format that adds Queued.Progress.
+	FormatDrafts = 8
+
+	// FormatPlans is the format that adds Versioned.Plan and KindDocIndex. From this format on, apply limits the
+	// work of updates and deletes by filter.
+	FormatPlans = 8
+
+	// FormatUnsetInArrays is the format from which an update cannot unset a path that leads through an array.
+	FormatUnsetInArrays = 8
+
+	// FormatShrinking is the format from which DocUpdate.MaxBytes does not apply to a document that the update
+	// does not enlarge.
+	FormatShrinking = 8
+
+	// FormatStrictRules is the format from which access rules refuse items with ambiguous paths, and hide the
+	// existence of unreadable items from writes. See Guard.
+	FormatStrictRules = 8
+)
+
+// Format 8 also changes the behavior of SQL. Packages sqlite and sqltx declare these constants:
+//
+//   - sqlite.FormatTemporary: a client's transaction may create temporary objects.
+//   - sqlite.formatCatalog: the schema tables that a record reads omit the internal replay log.
+//   - sqlite.formatCheckedColumns: a record can add a column with a constraint that existing rows may violate.
+//   - sqlite.formatDeepStack: SQLite runs records on a larger stack.
+//   - sqlite.formatExactForeignKeys: a record cannot leave SQLite's count of foreign key violations negative, which
+//     would hide later violations, and cannot store rows that refer to the replay log.
+//   - sqlite.formatFullIndex: SQLITE_FULL, for example from a full-text index with too many segments, has its own
+//     error message instead of being reported as excessive growth.
+//   - sqlite.formatFullTextSettings: the content of a full-text table does not depend on the statements that the
+//     connection has run before.
+//   - sqlite.formatLoadedSchema: the schema is loaded before CREATE, so that every node refuses the name of a
+//     shadow table.
+//   - sqlite.formatMeterFirst: an exceeded step limit is reported even if the interrupted function's NULL result
+//     violates a constraint.
+//   - sqlite.formatPlainExplain: EXPLAIN returns no operands.
+//   - sqlite.formatSearchQuota: the work within a single SQLite step counts towards the quota that decides whether
+//     a request is slow.
+//   - sqltx.formatLockedMessage: a write conflict between transactions is reported with SQLite's own message.
+
+// Format 9 (release 0.5.0) extends entries, so that nodes compare their results and agree on which SQL is slow.
+const (
+	// FormatStamps is the format that adds Entry.Stamp and KindNoop.
+	FormatStamps = 9
+
+	// FormatScheduled is the format that adds Entry.Schedule and KindSQLAbort. From this format on, one node
+	// measures the cost of an SQL request, and the log records that node's decision.
+	FormatScheduled = 9
+)
+
+// Format 9 also changes the behavior of SQL. Package sqlite declares these constants:
+//
+//   - sqlite.FormatShrinkingFile: once the log has reached this format, a new database file may use incremental
+//     auto-vacuum.
+//   - sqlite.formatFreshViews: a view has the columns of the current schema, whatever the connection has compiled
+//     before.
+//   - sqlite.formatFullTextCounters: a record cannot read the counters that FTS5 keeps for a connection.
+
+// Format 10 (release 0.5.0) changes which results the idempotency table evicts.
+const (
+	// FormatGroups is the format from which the result of a transaction of small writes is kept for as long as its
+	// idempotency key.
+	FormatGroups = 10
+)
+
+// Format 11 (release 0.5.0) lets SQL run under a timeout instead of fixed limits.
+const (
+	// FormatSQLLimits is the format that adds Versioned.SQLLimits. From this format on, an SQLAbort can also end a
+	// client's transaction.
+	FormatSQLLimits = 11
+)
+
+// Format 12 (release 0.5.0) adds KindVectorPutAll.
