@@ -16,11 +16,12 @@ type activeSegment struct {
 	number uint64 // the highest segment number so far
 	file   *os.File
 	writer *segmentWriter
-	size   int64 // in bytes, before compression
-	err    error // of a failed flush; it is permanent
+	size   int64 // the size of the segment in bytes, before compression
+	err    error // the error of a failed flush, which is permanent
 }
 
-// start switches to a new, empty segment whose first event will have this offset.
+// start switches to a new, empty segment. first is the offset that its first event will have, and chain is
+// the hash chain before that event.
 func (a *activeSegment) start(d *directory, first, chain uint64) error {
 	file, writer, err := d.create(d.path, a.number+1, first, chain)
 	if err != nil {
@@ -48,7 +49,7 @@ func (a *activeSegment) switchTo(file *os.File, writer *segmentWriter) error {
 	return err
 }
 
-// add appends the frames of events. They reach the file in whole blocks.
+// add appends events, whose encoded form is frames. They are buffered until they fill a block.
 func (a *activeSegment) add(events []record.Event, frames []byte) error {
 	a.size += int64(len(frames))
 	for i := range events {
@@ -61,7 +62,8 @@ func (a *activeSegment) add(events []record.Event, frames []byte) error {
 	return a.err
 }
 
-// flush writes the buffered events as a block, and reports whether it has tried to.
+// flush writes the buffered events as a block, and reports whether it attempted a write. An error is stored
+// in a.err.
 func (a *activeSegment) flush() bool {
 	if a.writer == nil || len(a.writer.buf) == 0 || a.err != nil {
 		return false
@@ -70,7 +72,7 @@ func (a *activeSegment) flush() bool {
 	return true
 }
 
-// written describes what the file contains now.
+// written returns a description of the segment file, without the events that are still buffered.
 func (a *activeSegment) written() segment { return a.writer.seg }
 
 // close closes the file without a flush.

@@ -6,12 +6,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Append adds events after the newest one. They are invisible until Publish. Their offsets
-// must have no gap, and transactions must be complete. After an error, the log cannot be used.
+// Append adds events to the end of the log. They are invisible until Publish. Their offsets must have no
+// gap, and transactions must be complete. After an error, the log cannot be used.
 //
-// The newest events are only in memory until there are enough for a block. No fsync follows.
+// The newest events stay in memory until they fill a block. Append does not fsync.
 //
-// The events are copied; their byte slices may be reused.
+// The events are copied, so the caller may reuse their byte slices.
 func (l *Log) Append(events []record.Event) error {
 	if len(events) == 0 {
 		return nil
@@ -23,8 +23,7 @@ func (l *Log) Append(events []record.Event) error {
 		}
 		size += frameHeader + fixedSize + payload(&events[i])
 	}
-	// The events in the ring share the written bytes: one allocation for all events of
-	// a call.
+	// All events of this call are encoded into one buffer, which the events in the ring then share.
 	buf := make([]byte, 0, size)
 	skipped := l.ring.overflow(events)
 	batch := make([]Event, len(events)-skipped)
@@ -62,14 +61,14 @@ func (l *Log) Append(events []record.Event) error {
 	return nil
 }
 
-// fixedSize is the size of an encoded event without its payload, which few events exceed.
+// fixedSize estimates the size of an encoded event without its payload. Few events need more.
 const fixedSize = 48
 
-// earlyDivisor divides SegmentBytes for the active segment after Shrink.
+// earlyDivisor makes the active segment rotate early after Shrink, at Config.SegmentBytes / earlyDivisor.
 const earlyDivisor = 8
 
-// write adds the frames of events to the active segment. If that would exceed
-// its size limit, it starts a new one.
+// write adds the frames of events to the active segment. It first starts a new segment if the frames would
+// exceed the size limit.
 func (l *Log) write(events []record.Event, frames []byte) error {
 	limit := l.cfg.SegmentBytes
 	if l.rotateEarly.Load() {
@@ -87,8 +86,8 @@ func (l *Log) write(events []record.Event, frames []byte) error {
 	return nil
 }
 
-// flush writes the buffered events to the file. Readers find them there after the next
-// change of the view.
+// flush writes the buffered events to the segment file. Readers can find them in the file once the next
+// view is published.
 func (l *Log) flush() error {
 	if l.active.flush() {
 		l.catalog.updateActive(l.active.written())
@@ -96,7 +95,8 @@ func (l *Log) flush() error {
 	return l.active.err
 }
 
-// flushAndPublish is flush with a change of the view. All events must have been published.
+// flushAndPublish calls flush and publishes a view with the updated segments. All appended events must have
+// been published.
 func (l *Log) flushAndPublish() error {
 	if err := l.flush(); err != nil {
 		return err
@@ -142,7 +142,9 @@ func (l *Log) Publish() {
 	clear(l.pending)
 	l.pending = l.pending[:0]
 	if l.cfg.Dir != "" && l.ring.low > l.active.written().last+1 {
-		_ = l.flush() // the ring has evicted buffered events; the next Append returns the error
+		// The ring has evicted events that are not in the file yet, so readers need them flushed. If the
+		// flush fails, the next Append returns the error.
+		_ = l.flush()
 	}
 	l.catalog.publish(l.head, l.chain, l.ring)
 	l.readers.notify()

@@ -46,8 +46,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkFanOut lets 500 cursors read an entry of 128 events from the ring,
-// rendered.
+// BenchmarkFanOut measures 500 cursors that each read and render an entry of 128 events from the ring.
 func BenchmarkFanOut(b *testing.B) {
 	l := open(b, benchConfig(b.TempDir()))
 	events := benchEvents(128, 1)
@@ -75,8 +74,8 @@ func BenchmarkFanOut(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*500*128), "ns/delivery")
 }
 
-// BenchmarkResume starts cursors in the middle of a full segment, compressed
-// or not, that is not in memory.
+// BenchmarkResume starts cursors in the middle of a full segment, sealed or unsealed, whose events are not
+// in memory.
 func BenchmarkResume(b *testing.B) {
 	for _, sealed := range []bool{false, true} {
 		b.Run(fmt.Sprintf("sealed=%v", sealed), func(b *testing.B) {

@@ -2,11 +2,12 @@ package event
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// In memory mode, the ring is the whole history. It keeps Config.BufferSize events, and for a while also
-// older ones that a subscription has not read, so that a few large transactions do not overtake it.
+// In memory mode, the ring holds the whole history. It keeps Config.BufferSize events. Within the following
+// limits, it also keeps older events that a subscription has not read, so that a few large transactions do
+// not make the subscription miss events.
 const (
-	maxUnread   = 4 * record.MaxDocDelete // events
-	maxUnreadMS = 5000                    // by the store's time
+	maxUnread   = 4 * record.MaxDocDelete // how many unread events are kept beyond Config.BufferSize
+	maxUnreadMS = 5000                    // how long unread events are kept, in the store's time
 )
 
 // newBuffer returns an empty ring for memory mode.
@@ -14,7 +15,8 @@ func newBuffer(size int, offset, chain uint64) *ring {
 	return newRing(max(size, 1)+maxUnread, 0, offset, chain)
 }
 
-// trimBuffer evicts the events beyond Config.BufferSize that no subscription waits for.
+// trimBuffer evicts the oldest events beyond Config.BufferSize, except recent events that a subscription
+// has yet to read.
 func (l *Log) trimBuffer() {
 	r, asked := l.ring, false
 	r.trim(l.cfg.BufferSize, func(oldest *Event) (keep bool) {
@@ -22,7 +24,7 @@ func (l *Log) trimBuffer() {
 		if last <= l.readByAll || r.get(r.high).Time-oldest.Time > maxUnreadMS {
 			return false
 		}
-		if !asked { // it takes time for each subscription
+		if !asked { // Call horizon at most once, because it visits every subscription.
 			l.readByAll, asked = l.readers.dispatcher.horizon(l.head, func(*inbox) bool { return true }), true
 		}
 		return last > l.readByAll

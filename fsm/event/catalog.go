@@ -10,15 +10,15 @@ import (
 
 // view is the log as cursors see it. It is immutable, and the catalog replaces it.
 type view struct {
-	head   uint64 // newest visible offset
-	chain  uint64 // hash chain after it
-	low    uint64 // memory mode: oldest offset in the ring
+	head   uint64 // the newest visible offset
+	chain  uint64 // the hash chain after the event at head
+	low    uint64 // the oldest offset in the ring, used in memory mode
 	segs   []*segment
 	ring   *ring
 	closed bool
 }
 
-// oldest returns the oldest retained offset; head+1 = there is none.
+// oldest returns the oldest retained offset, or head+1 if the log is empty.
 func (v *view) oldest() uint64 {
 	if len(v.segs) == 0 {
 		return v.low
@@ -26,15 +26,15 @@ func (v *view) oldest() uint64 {
 	return v.segs[0].first
 }
 
-// find returns the segment for offset, which must be retained, and the last visible offset in
-// its file. That is before offset if only the ring has it.
+// find returns the segment for offset, which must be retained. limit is the last visible offset in the
+// segment's file. It is less than offset if the event has not been written to the file yet.
 func (v *view) find(offset uint64) (seg *segment, limit uint64) {
 	seg = v.segs[segmentOf(v.segs, offset)]
 	return seg, min(v.head, seg.last)
 }
 
-// segmentOf returns the index of the segment that contains offset; -1 = all start after
-// it.
+// segmentOf returns the index of the segment that contains offset, or -1 if all segments start after
+// offset.
 func segmentOf(segs []*segment, offset uint64) int {
 	return sort.Search(len(segs), func(i int) bool { return segs[i].first > offset }) - 1
 }
@@ -45,11 +45,11 @@ type catalog struct {
 	log  *slog.Logger
 	view atomic.Pointer[view]
 
-	mu      sync.Mutex     // guards what follows, and replacing view
-	segs    []*segment     // copied on write; the last one is the active segment
-	expired []string       // files beyond the retention that the view may still have
+	mu      sync.Mutex     // guards the following fields, and serializes updates of view
+	segs    []*segment     // a copy-on-write list that ends with the active segment
+	expired []string       // files beyond the retention limit to which the current view may still refer
 	trash   []string       // files to delete once they are unpinned
-	pins    map[string]int // by path: how many snapshots need the file
+	pins    map[string]int // the number of snapshots that need each file, keyed by path
 }
 
 func newCatalog(log *slog.Logger) *catalog { return &catalog{log: log, pins: map[string]int{}} }
@@ -57,7 +57,7 @@ func newCatalog(log *slog.Logger) *catalog { return &catalog{log: log, pins: map
 // current returns the newest view.
 func (c *catalog) current() *view { return c.view.Load() }
 
-// publish makes the events up to head visible, with all changes of the segments.
+// publish makes the events up to head visible, along with all pending changes to the list of segments.
 func (c *catalog) publish(head, chain uint64, r *ring) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +66,7 @@ func (c *catalog) publish(head, chain uint64, r *ring) {
 	c.expired = nil
 }
 
-// publishSegments makes only the changes of the segments visible.
+// publishSegments publishes a view with the current list of segments, without advancing the head.
 func (c *catalog) publishSegments() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +79,8 @@ func (c *catalog) publishSegmentsLocked() {
 	c.view.Store(&v)
 }
 
-// replace publishes another history. The caller disposes of the old files.
+// replace publishes a view in which segs and r replace the whole history. The caller disposes of the old
+// files.
 func (c *catalog) replace(segs []*segment, head, chain uint64, r *ring) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +97,7 @@ func (c *catalog) close() {
 	c.view.Store(&v)
 }
 
-// addActive appends a new active segment, and expires those beyond the retention.
+// addActive appends a new active segment, and expires the oldest segments so that at most retention remain.
 func (c *catalog) addActive(seg segment, retention int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +129,8 @@ func (c *catalog) oldestUnsealed(skip map[*segment]bool) *segment {
 	return nil
 }
 
-// setSealed publishes the sealed form of seg, unless that was removed meanwhile.
+// setSealed replaces seg with sealed and publishes the change. It does nothing if seg was removed in the
+// meantime.
 func (c *catalog) setSealed(seg, sealed *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,8 +141,8 @@ func (c *catalog) setSealed(seg, sealed *segment) {
 	}
 }
 
-// dropOldest moves full segments that end before offset to the trash, oldest first, until
-// they amount to bytes. It returns their number.
+// dropOldest moves full segments that end before offset to the trash, oldest first, until their total size
+// reaches the given number of bytes. It returns the number of segments dropped.
 func (c *catalog) dropOldest(bytes int64, offset uint64) (dropped int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +170,7 @@ func (c *catalog) discard(segs []*segment) {
 	}
 }
 
-// pin returns all segments. emptyTrash keeps their files until unpin.
+// pin returns all segments, and protects their files from deletion until unpin is called.
 func (c *catalog) pin() []*segment {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -27,7 +27,7 @@ func (l *Log) Check(throttle func() error) error {
 		if stopped != nil {
 			return stopped
 		}
-		// A segment that was removed or truncated meanwhile, or has grown, is not damaged.
+		// Ignore the error if the segment was removed, truncated or extended during the check.
 		if err != nil && slices.Contains(l.catalog.current().segs, seg) {
 			l.verified.remove(seg)
 			l.dir.reportDamage(seg.path, err)
@@ -67,7 +67,7 @@ func (s *segment) checkEnds(file *os.File) error {
 		return err
 	}
 	if !bytes.Equal(header, appendHeader(nil, segmentMagic, s.first, s.chain)) {
-		return corruptf("segment header")
+		return corruptf("invalid segment header")
 	}
 	if !s.sealed {
 		return nil
@@ -78,20 +78,21 @@ func (s *segment) checkEnds(file *os.File) error {
 		return err
 	}
 	if !bytes.Equal(found, index) {
-		return corruptf("segment index")
+		return corruptf("invalid segment index")
 	}
 	return nil
 }
 
-// verifiedSet holds the sealed segments that were verified, unless Check has found damage
-// since, so that snapshots read each only once. It is safe for concurrent use.
+// verifiedSet remembers which sealed segments were verified, so that snapshots verify each segment only
+// once. Check removes a segment in which it finds damage. A verifiedSet is safe for concurrent use.
 type verifiedSet struct {
 	mu   sync.Mutex
 	segs map[*segment]bool
 }
 
-// intactSuffix returns the segments after the newest damaged one, which it reports to d. They
-// become the set.
+// intactSuffix verifies segs and returns the segments that follow the newest damaged segment, or all of
+// segs if none is damaged. It reports damage to d, and replaces the set with the sealed segments of the
+// result.
 func (v *verifiedSet) intactSuffix(d *directory, segs []*segment) []*segment {
 	v.mu.Lock()
 	skip := maps.Clone(v.segs)
@@ -110,8 +111,8 @@ func (v *verifiedSet) intactSuffix(d *directory, segs []*segment) []*segment {
 	return segs
 }
 
-// replace makes the sealed ones of segs the set. Those in skipped were not read again, and
-// stay out if they were removed meanwhile.
+// replace replaces the set with the sealed segments in segs. The segments in skipped were not verified
+// again, so they are not added back if Check has removed them in the meantime.
 func (v *verifiedSet) replace(segs []*segment, skipped map[*segment]bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 const (
 	defaultBatch = 512
 	batchBytes   = 256 << 10 // approximate size limit of a batch, which may be exceeded to complete a transaction
-	// splitBytes is the size at which a batch from a file may end inside a transaction, because each
-	// reader of a file has a copy of its own.
+	// splitBytes is the size at which a batch that is read from a file may end inside a transaction. It
+	// bounds memory use, because readers of files do not share their events.
 	splitBytes = 2 * batchBytes
 
 	// maxReplays is how many cursors may read files at once. This limits open files,
@@ -21,34 +21,36 @@ const (
 	maxReplays = 8
 )
 
-// readers is what all cursors and subscriptions of a log share.
+// readers holds the state that all cursors and subscriptions of a log share.
 type readers struct {
-	view       func() *view // returns the newest one
+	view       func() *view // returns the newest view
 	dir        *directory
-	changed    *signal     // wakes cursors
-	dispatcher *dispatcher // wakes subscriptions with a filter
-	olds       *oldLog
+	changed    *signal         // wakes cursors
+	dispatcher *dispatcher     // wakes the subscriptions that have a filter
+	olds       *previousValues // the values that recent events have replaced
 	closed     <-chan struct{}
-	replays    chan struct{} // a semaphore of maxReplays
+	replays    chan struct{} // a semaphore that admits maxReplays readers of files
 	epoch      atomic.Uint64 // see Log.SetEpoch
 
-	fromRing, fromFiles atomic.Uint64 // numbers of delivered events
+	fromRing, fromFiles atomic.Uint64 // the numbers of events delivered from memory and from files
 }
 
-func newReaders(current func() *view, dir *directory, olds *oldLog, closed <-chan struct{}) *readers {
+func newReaders(current func() *view, dir *directory, previous *previousValues, closed <-chan struct{}) *readers {
 	r := &readers{
-		view: current, dir: dir, changed: newSignal(), olds: olds, closed: closed,
+		view: current, dir: dir, changed: newSignal(), olds: previous, closed: closed,
 		replays: make(chan struct{}, maxReplays),
 	}
 	r.dispatcher = newDispatcher(r)
-	olds.horizon = func() uint64 {
-		head := current().head // first, because a subscription that joins later starts from it
-		return r.dispatcher.horizon(head, func(in *inbox) bool { return in.needsOld })
+	previous.horizon = func() uint64 {
+		// Read the head before looking at the subscriptions, because a subscription that joins in between
+		// needs the previous values from this head on.
+		head := current().head
+		return r.dispatcher.horizon(head, func(in *inbox) bool { return in.needsPrevious })
 	}
 	return r
 }
 
-// notify is called after the view was replaced. It never blocks.
+// notify wakes the readers after a new view was published. It never blocks.
 func (r *readers) notify() {
 	r.changed.raise()
 	r.dispatcher.raise()
@@ -60,17 +62,18 @@ func (r *readers) notify() {
 type Cursor struct {
 	shared *readers
 	pos    uint64        // the last offset that was delivered or skipped by a gap
-	files  segmentReader // where files were last read
-	splits bool          // its batches may be Partial
-	urgent bool          // it is the dispatcher's: it waits for no other reader, and is not counted
+	files  segmentReader // the position of the last read from a segment file
+	splits bool          // whether a batch may end inside a transaction
+	// urgent marks the dispatcher's cursor, which is exempt from maxReplays and is not counted in Stats.
+	urgent bool
 }
 
-// Cursor returns a cursor whose first event is the one after offset after. If after is
-// above Head, the cursor waits until the log has passed it.
+// Cursor returns a cursor that starts at offset after+1. If that offset is beyond Head, the cursor waits
+// until the log reaches it.
 func (l *Log) Cursor(after uint64) *Cursor { return &Cursor{shared: l.readers, pos: after} }
 
-// TransactionEnd returns the last offset of the transaction that has both the event at offset and the
-// next one; 0 = the log has none. Its errors are those of Cursor.Next.
+// TransactionEnd returns the last offset of the transaction that contains the events at both offset and
+// offset+1, or 0 if the log has no such transaction. It returns the same errors as Cursor.Next.
 func (l *Log) TransactionEnd(ctx context.Context, offset uint64) (uint64, error) {
 	if offset == 0 || offset >= l.Head() {
 		return 0, nil
@@ -129,8 +132,8 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 		return c.deliver(events, &c.shared.fromRing), nil
 	}
 	if len(v.segs) == 0 {
-		// Memory mode: the event was overwritten after v was created. The next view
-		// will show that.
+		// In memory mode, this means that the event was evicted after v was published. The next view will
+		// show the gap.
 		return Batch{}, nil
 	}
 	events, err := c.readFiles(ctx, v, limit)
@@ -149,14 +152,14 @@ func (c *Cursor) deliver(events []*Event, count *atomic.Uint64) Batch {
 	return Batch{Events: events, Last: c.pos, Partial: !last.atTxBoundary()}
 }
 
-// behindRing reports whether the next event exists and has left the ring.
+// behindRing reports whether the cursor's next event was published but is no longer in the in-memory ring.
 func (c *Cursor) behindRing() bool {
 	v := c.shared.view()
 	return c.pos < v.head && v.ring.get(c.pos+1) == nil
 }
 
-// readRing returns events from the ring, starting at from: up to limit, or more to
-// complete a transaction. It returns nil if the ring does not contain from.
+// readRing returns up to limit events from the ring, or more if needed to complete a transaction. The first
+// event has the offset from. It returns nil if that event is not in the ring.
 func readRing(v *view, from uint64, limit int) []*Event {
 	e := v.ring.get(from)
 	if e == nil {
@@ -172,7 +175,7 @@ func readRing(v *view, from uint64, limit int) []*Event {
 			return events
 		}
 	}
-	return wholeTransactions(events) // the writer is overwriting the others
+	return wholeTransactions(events) // The writer has evicted the remaining events during the loop.
 }
 
 // wholeTransactions removes an incomplete transaction from the end of events.
@@ -198,7 +201,8 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	from := c.pos + 1
 	seg, last := v.find(from)
 	if last < from {
-		return nil, nil // it has left the ring, and will be in the next view
+		// The event has left the ring, but only the next view will show it in the file.
+		return nil, nil
 	}
 	if !seg.extends(c.files.seg) || c.files.next != from {
 		c.files.seek(seg, from)
@@ -209,7 +213,8 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 		return events, nil
 	}
 	if err == nil {
-		return wholeTransactions(events), nil // the end of the last one may be only in the ring
+		// The end of the last transaction may not have been written to the file yet.
+		return wholeTransactions(events), nil
 	}
 	c.files = segmentReader{}
 	now := c.shared.view()
@@ -219,7 +224,8 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	if now.oldest() > from {
 		return nil, nil
 	}
-	// Before events are removed from a file, its segment is replaced in the view.
+	// The read may have failed because the file was truncated concurrently. The writer replaces the segment
+	// in the view before truncating, so a replaced segment calls for a retry and is not damage.
 	if other, _ := now.find(from); !other.extends(seg) {
 		return nil, nil
 	}

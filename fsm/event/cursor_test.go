@@ -57,8 +57,8 @@ func TestMemoryModeKeepsBufferSize(t *testing.T) {
 	}
 }
 
-// TestMemoryModeDropsWholeTransactions also covers one that is larger than
-// the ring: it is a gap as a whole.
+// TestMemoryModeDropsWholeTransactions checks that transactions are evicted as a whole. A transaction that
+// is larger than the ring becomes a gap.
 func TestMemoryModeDropsWholeTransactions(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig("")
@@ -94,7 +94,7 @@ func TestMemoryModeDropsWholeTransactions(t *testing.T) {
 	}
 }
 
-// TestCursorAheadWaits covers an offset that this node has not applied yet.
+// TestCursorAheadWaits checks that a cursor waits if this node has not reached the cursor's offset yet.
 func TestCursorAheadWaits(t *testing.T) {
 	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
@@ -113,8 +113,8 @@ func TestCursorAheadWaits(t *testing.T) {
 	}
 }
 
-// TestResumeInsideTransaction delivers the rest of it: the client has seen the
-// start.
+// TestResumeInsideTransaction checks that a cursor which starts inside a transaction gets the rest of the
+// transaction.
 func TestResumeInsideTransaction(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 10}
@@ -193,8 +193,8 @@ func TestReplayLimit(t *testing.T) {
 	}
 }
 
-// TestFileEndsInsideTransaction reads a file whose last block ends inside a transaction of
-// which the ring has all events.
+// TestFileEndsInsideTransaction reads a file whose last block ends inside a transaction, while the ring
+// holds the whole transaction.
 func TestFileEndsInsideTransaction(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 2, Ring: 2})

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestTornTail cuts the active segment at every byte of its last records. The
-// log must end with the last record that is whole, and take new ones.
+// TestTornTail truncates the active segment at every byte of its last records. The reopened log must end
+// with the last complete record and accept new events.
 func TestTornTail(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 20}
@@ -53,7 +53,8 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestZeroedTail covers a file that was made longer before its bytes arrived.
+// TestZeroedTail opens a segment that ends with zeros, as after a crash between extending the file and
+// writing its data.
 func TestZeroedTail(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 20}
@@ -75,8 +76,8 @@ func TestZeroedTail(t *testing.T) {
 	wantHistory(t, open(t, cfg), m, 1, 5)
 }
 
-// mixedLog returns a log with sealed segments, full ones that are not, and an active one,
-// whose sealer is paused until release.
+// mixedLog returns a log with sealed segments, full unsealed segments, and an active segment. The log's
+// sealer is paused until release is called.
 func mixedLog(t *testing.T, m generator) (l *Log, release func()) {
 	t.Helper()
 	cfg := testConfig(t.TempDir())
@@ -109,7 +110,7 @@ func flips(t *testing.T, path string, fn func(at int, content []byte)) {
 
 func writeFileRaw(t *testing.T, path string, content []byte) {
 	t.Helper()
-	// In place: the log may have the file open.
+	// Overwrite the file in place, because the log may have it open.
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		t.Fatal(err)
@@ -122,8 +123,8 @@ func writeFileRaw(t *testing.T, path string, content []byte) {
 	}
 }
 
-// TestFlippedBitUnderOpenLog flips bits in the files of a running log: what is
-// served is right, and damage among the records is found.
+// TestFlippedBitUnderOpenLog flips bits in the files of an open log. The log must never serve a wrong
+// event, and must detect damage to the records.
 func TestFlippedBitUnderOpenLog(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -143,7 +144,7 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 			case seg.sealed:
 				end -= trailerSize + indexEntry*int64(len(seg.blocks))
 			case i == len(segs)-1:
-				end = seg.blocks[len(seg.blocks)-1].pos // the last event is served from the ring
+				end = seg.blocks[len(seg.blocks)-1].pos // The last event is served from the ring.
 			}
 			if err == nil && int64(at) >= headerSize && int64(at) < end {
 				t.Fatalf("segment %d, byte %d: not found", i, at)
@@ -153,8 +154,8 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 	wantHistory(t, l, m, 1, l.Head())
 }
 
-// TestCheck damages the files of a running log, which Check finds though nobody
-// reads them, each once.
+// TestCheck damages the files of an open log, and expects Check to report each damaged file once although
+// no cursor reads it.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	l, release := mixedLog(t, generator{value: 120})
@@ -199,14 +200,14 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestFlippedBitBeforeOpen opens directories with one wrong bit. The log may
-// be shorter or refuse to read on, but what it serves is right.
+// TestFlippedBitBeforeOpen opens directories with one flipped bit. The log may lose events or return an
+// error, but must never serve a wrong event.
 func TestFlippedBitBeforeOpen(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
 	l, release := mixedLog(t, m)
 	head, cfg := l.Head(), l.cfg
-	l.sealer.waiting.Add(1) // what is not sealed stays so
+	l.sealer.waiting.Add(1) // Keep the sealer from sealing the remaining segments.
 	release()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -232,8 +233,8 @@ func TestFlippedBitBeforeOpen(t *testing.T) {
 	}
 }
 
-// TestDamageDoesNotSpread persists a log with a damaged segment: the snapshot
-// has the segments after it, and can be restored.
+// TestDamageDoesNotSpread persists a log with a damaged segment. The snapshot must contain only the later
+// segments, and must be restorable.
 func TestDamageDoesNotSpread(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -249,7 +250,7 @@ func TestDamageDoesNotSpread(t *testing.T) {
 		damaged := bytes.Clone(content)
 		damaged[100] ^= 4
 		writeFileRaw(t, seg.path, damaged)
-		if i > 0 { // a snapshot does not read it again
+		if i > 0 { // A snapshot does not verify a segment twice, so Check has to find the damage.
 			if err := l.Check(func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}

@@ -60,7 +60,7 @@ func (d *directory) create(dir string, number, first, chain uint64) (*os.File, *
 	return f, s, nil
 }
 
-// copyUpTo writes the events of seg up to offset to a segment in dir that is not sealed.
+// copyUpTo copies the events of seg, up to and including offset, to a new unsealed segment in dir.
 func (d *directory) copyUpTo(seg *segment, offset, number uint64, dir string) (*segment, error) {
 	src, err := durable.Open(seg.path)
 	if err != nil {
@@ -93,7 +93,7 @@ func (d *directory) verify(f io.ReaderAt, size int64, want manifestSegment, fn f
 		return nil, err
 	}
 	if seg.first != want.first || seg.last != want.last {
-		return nil, corruptf("segment of offsets %d to %d where %d to %d belong",
+		return nil, corruptf("segment has offsets %d to %d, expected %d to %d",
 			seg.first, seg.last, want.first, want.last)
 	}
 	chain, err := scan(f, d.dec, seg, seg.last, fn)
@@ -101,12 +101,13 @@ func (d *directory) verify(f io.ReaderAt, size int64, want manifestSegment, fn f
 		return nil, err
 	}
 	if chain != seg.end {
-		return nil, corruptf("hash chain at offset %d", seg.last)
+		return nil, corruptf("hash chain mismatch at offset %d", seg.last)
 	}
 	return seg, nil
 }
 
-// reportDamage counts and logs an error of a segment file, and passes damage on.
+// reportDamage counts and logs an error of the segment file at path. If the file is corrupt or missing, it
+// also calls the Config.Damaged callback.
 func (d *directory) reportDamage(path string, err error) {
 	d.damages.Add(1)
 	d.log.Error("event segment is damaged", "file", filepath.Base(path), "error", err)

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// span is the offsets from first to last. The zero value is empty.
+// span is an inclusive range of offsets. The zero value is empty.
 type span struct{ first, last uint64 }
 
-// spanOf returns the offset of e, or those of its transaction.
+// spanOf returns the offsets of the transaction that contains e, or only the offset of e if it is in no
+// transaction.
 func spanOf(e *Event) span { return span{cmp.Or(e.TxFirst, e.Offset), max(e.TxLast, e.Offset)} }
 
 func (s span) empty() bool { return s.last == 0 }
@@ -25,55 +26,68 @@ func (s *span) extend(other span) {
 	s.first, s.last = min(s.first, other.first), max(s.last, other.last)
 }
 
-// inbox is what the dispatcher knows of a subscription. Its size does not depend on how far that lags.
+// inbox is the dispatcher's state for one subscription. It holds offsets instead of events, so its size is
+// constant however far the subscription lags.
 type inbox struct {
-	needsOld bool          // its filter compares items, and so their old versions
-	woken    chan struct{} // capacity 1
-	sends    atomic.Bool   // it had events to send when it was last woken
-	reading  atomic.Uint64 // the offset after which it reads; idle = it has read all but due
+	// needsPrevious is set if the filter examines the content of items, and therefore needs their previous
+	// values.
+	needsPrevious bool
+	// woken signals the subscription that new events are due. It has capacity 1.
+	woken chan struct{}
+	// sends is set if the subscription's last batch had events to send.
+	sends atomic.Bool
+	// reading is the offset after which the subscription is reading, or idle if it has nothing left to read
+	// outside due.
+	reading atomic.Uint64
 
-	due span // has every later event that it may select; guarded by dispatcher.mu
+	// due covers the dispatched events that the subscription may select and has not taken yet. It is
+	// guarded by dispatcher.mu.
+	due span
 }
 
-// idle is the value of inbox.reading between two spans.
+// idle is the value of inbox.reading while the subscription waits for more events.
 const idle = ^uint64(0)
 
-// dispatcher wakes the subscriptions that may select a new event, so that the others cost nothing. It
-// runs on its own goroutine and never runs a filter: that is left to each subscription.
+// dispatcher wakes only the subscriptions that may select a new event, so that unaffected subscriptions use
+// no CPU time. It runs on its own goroutine. It never evaluates a filter; each subscription does that
+// itself.
 type dispatcher struct {
 	readers *readers
-	active  atomic.Bool   // there are inboxes
-	raised  chan struct{} // capacity 1: there are new events
+	active  atomic.Bool   // whether any subscription has a filter
+	raised  chan struct{} // signals that there are new events; has capacity 1
 
 	// round is held while events are dispatched. It guards the following fields and is locked before mu.
 	round     sync.Mutex
 	cursor    Cursor
-	olds      oldReader
+	previous  previousReader
 	interests interests
 	touched   []*topic
 
-	mu         sync.Mutex // is held only briefly; guards the following fields
-	pos        uint64     // the last event that was dispatched, never inside a transaction
-	inboxes    map[*inbox]struct{}
-	unfiltered map[*inbox]struct{} // of the subscriptions that read every event, and get nothing from here
+	mu      sync.Mutex // guards the following fields, and is held only briefly
+	pos     uint64     // the offset of the last dispatched event, always at a transaction boundary
+	inboxes map[*inbox]struct{}
+	// unfiltered holds the inboxes of the subscriptions that read every event. The dispatcher does not wake
+	// them, and only tracks their positions.
+	unfiltered map[*inbox]struct{}
 }
 
 func newDispatcher(r *readers) *dispatcher {
 	return &dispatcher{
 		readers: r, raised: make(chan struct{}, 1),
-		cursor: Cursor{shared: r, splits: true, urgent: true}, olds: oldReader{log: r.olds},
+		cursor: Cursor{shared: r, splits: true, urgent: true}, previous: previousReader{source: r.olds},
 		interests: newInterests(), inboxes: map[*inbox]struct{}{}, unfiltered: map[*inbox]struct{}{},
 	}
 }
 
-// raise is called after the view was replaced. It never blocks.
+// raise tells the dispatcher that a new view was published. It never blocks.
 func (d *dispatcher) raise() {
 	if d.active.Load() {
 		wake(d.raised)
 	}
 }
 
-// wake signals a channel of capacity 1, and reports whether it had no signal yet.
+// wake signals c, a channel of capacity 1, without blocking. It returns false if a signal was already
+// pending.
 func wake(c chan<- struct{}) bool {
 	select {
 	case c <- struct{}{}:
@@ -114,7 +128,8 @@ func (d *dispatcher) join(f *Filter, in *inbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.inboxes) == 0 {
-		d.active.Store(true) // before the head is read, so that no later event is missed
+		// Set active before reading the head, so that no later event is missed.
+		d.active.Store(true)
 		d.pos = d.readers.view().head
 		d.cursor.pos = d.pos
 	}
@@ -138,8 +153,8 @@ func (d *dispatcher) leave(f *Filter, in *inbox) {
 	d.active.Store(len(d.inboxes) > 0)
 }
 
-// dispatch is one round. It returns about how much CPU time the subscriptions need that it has woken,
-// and whether there are more events.
+// dispatch wakes the subscriptions for one round of new events. It returns an estimate of the CPU time that
+// the woken subscriptions will need, and whether more events remain.
 func (d *dispatcher) dispatch(ctx context.Context) (cost time.Duration, more bool) {
 	d.round.Lock()
 	defer d.round.Unlock()
@@ -163,29 +178,30 @@ func (d *dispatcher) dispatch(ctx context.Context) (cost time.Duration, more boo
 	return cost, d.pos < head
 }
 
-// classify notes the events up to head in their topics, or as many whole transactions as it can read in
-// about maxRound. It returns the offsets that it has skipped because it could not read them.
+// classify assigns the events up to head to their topics. After about maxRound, it stops at the next
+// transaction boundary. It returns the offsets that it has skipped because it could not read them.
 func (d *dispatcher) classify(ctx context.Context, head uint64) (unread span) {
 	const maxRound = 5 * time.Millisecond
-	defer d.olds.release()
+	defer d.previous.release()
 	start := time.Now()
 	for partial := false; partial || d.cursor.pos < head && time.Since(start) < maxRound; {
 		next := d.cursor.pos + 1
 		b, err := d.read(ctx)
-		if err != nil || b.Gap != nil { // each subscription finds out for itself
+		if err != nil || b.Gap != nil { // Wake all subscriptions, so that each handles the error or gap itself.
 			d.cursor.pos = max(d.cursor.pos, head, d.readers.view().head)
 			return span{next, d.cursor.pos}
 		}
 		for _, e := range b.Events {
-			d.interests.each(e, &d.olds, func(t *topic) { d.touch(t, e) })
+			d.interests.each(e, &d.previous, func(t *topic) { d.touch(t, e) })
 		}
 		partial = b.Partial
 	}
 	return span{}
 }
 
-// read returns the next batch, which must have been published. It may have to wait for the next view, if
-// the batch is on its way from the ring to a file, but not for a log that was truncated.
+// read returns the next batch of events, which must have been published. If the events have left the ring
+// and are not yet visible in a file, read waits for the next view. The wait has a timeout, because the
+// events never appear if the log was truncated.
 func (d *dispatcher) read(ctx context.Context) (Batch, error) {
 	if b, err := d.cursor.read(ctx, d.readers.view(), defaultBatch); err != nil || b.Last != 0 {
 		return b, err
@@ -195,7 +211,7 @@ func (d *dispatcher) read(ctx context.Context) (Batch, error) {
 	return d.cursor.Next(ctx, defaultBatch)
 }
 
-// touch notes that e belongs to a topic, which may be nil.
+// touch records that e belongs to the topic t. It does nothing if t is nil.
 func (d *dispatcher) touch(t *topic, e *Event) {
 	if t == nil {
 		return
@@ -206,7 +222,8 @@ func (d *dispatcher) touch(t *topic, e *Event) {
 	t.touched.extend(spanOf(e))
 }
 
-// deliver adds events to inboxes and wakes them. It is called with mu held.
+// deliver marks events as due in each inbox and wakes the inbox's subscription. It returns the estimated
+// CPU time of the woken subscriptions. The caller holds dispatcher.mu.
 func deliver(inboxes map[*inbox]struct{}, events span) (cost time.Duration) {
 	for in := range inboxes {
 		in.due.extend(events)
@@ -228,8 +245,8 @@ func (d *dispatcher) position() uint64 {
 	return d.pos
 }
 
-// take empties an inbox whose subscription has read up to pos. It returns what that must read next:
-// the events after from, up to until.
+// take empties the inbox of a subscription that has read up to pos. It returns the range of offsets (from,
+// until] that the subscription must read next. until is zero if there is nothing to read.
 func (d *dispatcher) take(in *inbox, pos uint64) (from, until uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -244,8 +261,8 @@ func (d *dispatcher) take(in *inbox, pos uint64) (from, until uint64) {
 	return from, due.last
 }
 
-// horizon returns the offset, at most head, up to which the subscriptions that count have read all that
-// they need.
+// horizon returns the offset, at most head, up to which no subscription needs events any more. It considers
+// only the subscriptions for which counts returns true.
 func (d *dispatcher) horizon(head uint64, counts func(*inbox) bool) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,7 +13,7 @@
 //	filter.go, subscription.go          selecting events, and following a selection
 //	pacer.go                            when filters may run
 //	dispatcher.go, interests.go         waking only the subscriptions that may select an event
-//	olds.go, spill.go                   the values that events replaced, for subscriptions that lag
+//	previous.go, spill.go               the values that events replaced, for subscriptions that lag
 //	ring.go, render.go                  the newest events in memory, and their stream format
 //	buffer.go                           the history in memory mode
 //	segment.go, sealed.go, reader.go    the file format, and reading it
@@ -42,16 +42,16 @@ var ErrCorrupt = errors.New("event: corrupt")
 type Event struct {
 	record.Event
 
-	chain     uint64 // hash chain up to and with this event; only of events in the ring
+	chain     uint64 // the hash chain after this event; set only for events in the ring
 	frame     atomic.Pointer[[]byte]
-	deletion  atomic.Pointer[Event] // see unmatched
-	undecided bool                  // see placeholder
+	deletion  atomic.Pointer[Event] // the cached result of the unmatched method
+	undecided bool                  // whether the event was made by the placeholder method
 }
 
-// changeSize is the approximate memory use of a change of a row.
+// changeSize is the approximate memory use of one changed SQL row in an event.
 const changeSize = 48
 
-// payload returns the approximate size of what an event refers to.
+// payload returns the approximate size in bytes of the variable-length fields of e.
 func payload(e *record.Event) int {
 	n := len(e.Key) + len(e.Value) + len(e.Collection) + len(e.ID) + len(e.Meta) + len(e.Vector)
 	if e.Changes != nil {
@@ -67,12 +67,13 @@ func (e *Event) SSE() []byte {
 		return *f
 	}
 	f := e.appendSSE(nil)
-	// Two cursors may render at once; the bytes are equal, one copy is kept.
+	// Two cursors may render the event concurrently. Their bytes are equal, so only the first copy is kept.
 	e.frame.CompareAndSwap(nil, &f)
 	return *e.frame.Load()
 }
 
-// written returns the JSON that filters match if e writes a key or a vector.
+// written returns the new value of the key, or the new metadata of the vector, that e writes. ok is false
+// for other types of events.
 func (e *Event) written() (json string, ok bool) {
 	switch e.Type {
 	case record.StateUpdated:
@@ -83,7 +84,8 @@ func (e *Event) written() (json string, ok bool) {
 	return "", false
 }
 
-// ref returns the document, the point or the vector collection that e is about, if it is one.
+// ref returns the document, point or vector collection that e changes. ok is false if e changes something
+// else.
 func (e *Event) ref() (_ record.Ref, ok bool) {
 	if len(e.Key) > 0 {
 		return record.RefOfKey(asString(e.Key))
@@ -95,9 +97,9 @@ func (e *Event) ref() (_ record.Ref, ok bool) {
 // asString returns a string that shares the bytes of an event, which never change.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// placeholder returns what stands for e if it is unknown whether a reader could see the item
-// before. It has the type of what would be shown, and nothing of the item. It is nil if e has
-// certainly created the item.
+// placeholder returns a substitute for e, for use when it is unknown whether the reader was allowed to see
+// the item before e. The substitute has the event type that the stream would show, but reveals nothing
+// about the item. placeholder returns nil if e has certainly created the item.
 func (e *Event) placeholder() *Event {
 	if e.Type == record.VectorAdded || e.Type == record.StateUpdated && e.Revision == 1 {
 		return nil
@@ -112,8 +114,8 @@ func (e *Event) placeholder() *Event {
 	}
 }
 
-// unmatched returns the deletion that a stream shows instead of e when its filter no
-// longer matches the item. It is shared like e.
+// unmatched returns the deletion event that a stream shows instead of e when its filter no longer matches
+// the item. The result is shared between streams and must not be modified.
 func (e *Event) unmatched() *Event {
 	if deletion := e.deletion.Load(); deletion != nil {
 		return deletion
@@ -137,14 +139,16 @@ func (e *Event) atTxBoundary() bool { return e.Offset >= e.TxLast }
 type Batch struct {
 	Gap    *Gap
 	Events []*Event
-	// Last is the new position of the cursor, even if a filter removes its event.
+	// Last is the new position of the cursor. The event at this offset may have been filtered out of
+	// Events.
 	Last uint64
 	// Partial is set if Last is inside a transaction. Only a Subscription returns such batches.
 	Partial bool
 }
 
-// undecided returns the offset of the first event that a Filter could not decide, or of the start
-// of its transaction. A Subscription replaces such events by a gap.
+// undecided returns the offset of the first placeholder in b, that is, of an event that the reader may or
+// may not be allowed to see. If the event is in a transaction, it returns the transaction's first offset. A
+// Subscription replaces such events with a gap.
 func (b *Batch) undecided() (offset uint64, ok bool) {
 	for _, e := range b.Events {
 		if e.undecided {
@@ -156,9 +160,12 @@ func (b *Batch) undecided() (offset uint64, ok bool) {
 
 // Gap reports that this node cannot provide the events from From to To.
 type Gap struct {
-	From, To     uint64
-	Restored     bool // From precedes the restore of a backup, which may have undone later events
-	OtherCluster bool // the reader's position came from an unrelated cluster
+	From, To uint64
+	// Restored is set if a backup was restored after the reader's position. The restore may have undone
+	// events.
+	Restored bool
+	// OtherCluster is set if the reader's position came from an unrelated cluster.
+	OtherCluster bool
 }
 
 // Dropped returns the number of missing events.

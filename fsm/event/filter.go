@@ -19,23 +19,25 @@ type Filter struct {
 	types      [4]uint64 // a bit per record.EventType
 	byKey      bool
 	prefix     []byte
-	collection []byte         // nil = all
-	document   []byte         // "doc:{collection}:"
-	content    *filter.Filter // of the documents and vectors in collection; nil = all
-	scope      *filter.Scope  // of the reader
-	tables     []string       // of SQL, in lower case; nil = not selected by table
+	collection []byte         // the selected collection, or nil for all collections
+	document   []byte         // the key prefix of the collection's documents, "doc:{collection}:"
+	content    *filter.Filter // the filter on the collection's documents and vectors; nil matches all
+	scope      *filter.Scope  // the items that the reader is allowed to see
+	tables     []string       // the selected SQL tables in lower case, or nil if none were specified
 }
 
-// Params are the parameters that choose the events of a stream. A list that is not nil
-// has the values of one parameter.
+// Params are the query parameters that select the events of a stream. Each []string field holds the values
+// of one parameter, and is nil if the parameter is absent.
 type Params struct {
 	Types      []string // comma-separated names; at least one must be known
 	KeyPrefix  []string
 	Collection []string
 	Tables     []string      // comma-separated names
-	Live       bool          // for a live view, which omits StateTouched
-	Scope      *filter.Scope // events of other items are not selected
-	Content    []byte        // a checked JSON object: a filter on documents and metadata; needs Collection
+	Live       bool          // whether the stream is a live view, which omits StateTouched events
+	Scope      *filter.Scope // the items that the reader is allowed to see
+	// Content is a filter on documents and vector metadata. It must be a valid JSON object, and requires
+	// Collection.
+	Content []byte
 }
 
 // ParseFilter returns the filter for the parameters of a stream. Unknown types are
@@ -49,7 +51,7 @@ func ParseFilter(p Params) (Filter, error) {
 	}
 	if p.Live {
 		if !f.byType {
-			_ = f.setTypes(record.EventTypes()) // they are known
+			_ = f.setTypes(record.EventTypes()) // This cannot fail, because all these types are known.
 		}
 		f.types[0] &^= 1 << record.StateTouched
 	}
@@ -74,7 +76,7 @@ func ParseFilter(p Params) (Filter, error) {
 	if len(p.Content) > 0 {
 		if f.collection == nil {
 			return Filter{}, fault.New(fault.InvalidArgument,
-				"filter is about the documents or vectors of a collection: add collection")
+				"filter applies to the documents or vectors of one collection: add the collection parameter")
 		}
 		var err error
 		if f.content, err = filter.Parse(p.Content); err != nil {
@@ -130,20 +132,22 @@ func single(name string, values []string) (string, error) {
 	return values[0], nil
 }
 
-// Collection returns the collection that the filter selects; empty = all.
+// Collection returns the collection that the filter selects, or "" if it is not limited to a collection.
 func (f *Filter) Collection() string { return string(f.collection) }
 
-// KeyPrefix returns the prefix of the keys that the filter selects. ok is false if it
-// also selects vectors.
+// KeyPrefix returns the prefix of the keys that the filter selects. ok is false if the filter has no key
+// prefix, in which case it may also select vectors.
 func (f *Filter) KeyPrefix() (prefix string, ok bool) { return string(f.prefix), f.byKey }
 
-// Content returns the filter on documents and metadata; nil = all match.
+// Content returns the filter on documents and vector metadata, or nil if there is none.
 func (f *Filter) Content() *filter.Filter { return f.content }
 
-// Scope returns the scope of the reader.
+// Scope returns the scope that limits which items the reader may see.
 func (f *Filter) Scope() *filter.Scope { return f.scope }
 
-// key is filter.Filter.Key for the items that a filter with a collection selects.
+// key returns a JSON path and a list of values such that every selected item has one of the values at that
+// path. It derives them from the content filter or from the reader's scope; see filter.Filter.Key. f must
+// have a collection.
 func (f *Filter) key() (path string, values []string, ok bool) {
 	documents, vectors := f.scope.Of(record.Documents, f.Collection()), f.scope.Of(record.Vectors, f.Collection())
 	path, values, ok = f.content.Key()
@@ -156,21 +160,21 @@ func (f *Filter) key() (path string, values []string, ok bool) {
 	return path, values, ok
 }
 
-// Select returns what a stream shows of an event: the event itself, the deletion of an
-// item that no longer matches, or nil. If it is unknown whether an item matched before,
-// the deletion is shown. If it is unknown whether it was in the reader's scope, the result is
-// a placeholder; see Batch.undecided.
+// Select returns the event that a stream shows for e: e itself, a deletion if the item no longer matches,
+// or nil. If it is unknown whether the item matched before e, Select returns the deletion. If it is unknown
+// whether the item was in the reader's scope, Select returns a placeholder; see Batch.undecided.
 func (f *Filter) Select(e *Event) *Event {
-	shown, _ := f.SelectPaced(context.Background(), e, Unpaced{}) // which never fails
+	shown, _ := f.SelectPaced(context.Background(), e, Unpaced{}) // Unpaced never returns an error.
 	return shown
 }
 
-// SelectPaced is Select as soon as pacer allows it. The error is that of pacer.
+// SelectPaced is like Select, but waits for pacer before it evaluates a filter. It fails only if pacer
+// fails.
 func (f *Filter) SelectPaced(ctx context.Context, e *Event, pacer Pacer) (*Event, error) {
 	return f.selectPaced(ctx, e, func(e *Event) record.Old { return e.Old }, pacer)
 }
 
-// selectPaced is SelectPaced with another source of what e has replaced.
+// selectPaced is like SelectPaced, but calls oldOf to get the previous value of the item.
 func (f *Filter) selectPaced(
 	ctx context.Context, e *Event, oldOf func(*Event) record.Old, pacer Pacer,
 ) (*Event, error) {
@@ -187,8 +191,8 @@ func (f *Filter) selectPaced(
 	return e, nil
 }
 
-// inScope reports whether e is about the filter's tables, or about items that have both its
-// prefix and its collection.
+// inScope reports whether e changes one of the filter's SQL tables, or an item that matches both the
+// filter's key prefix and its collection.
 func (f *Filter) inScope(e *Event) bool {
 	if f.tables != nil && e.Type == record.SQLExecuted {
 		return f.inTables(e)
@@ -209,7 +213,7 @@ func (f *Filter) inTables(e *Event) bool {
 // HasItems reports whether the filter can select keys or vectors.
 func (f *Filter) HasItems() bool { return f.tables == nil || f.byKey || f.collection != nil }
 
-// HasType reports whether the filter selects events of a type.
+// HasType reports whether the filter selects events of type t.
 func (f *Filter) HasType(t record.EventType) bool {
 	return !f.byType || f.types[t/64]&(1<<(t%64)) != 0
 }
@@ -218,13 +222,15 @@ func (f *Filter) HasType(t record.EventType) bool {
 // that the filter's collection selects.
 func (f *Filter) inCollection(e *Event) bool {
 	if len(e.Key) == 0 {
-		return bytes.Equal(e.Collection, f.collection) // f.collection is not empty
+		// f.collection is never empty, so an event without a collection does not match.
+		return bytes.Equal(e.Collection, f.collection)
 	}
-	// The collection holds no colon, so this is what Event.Document splits off.
+	// A collection name contains no colon, so comparing the prefix agrees with Event.Document.
 	return len(e.Key) > len(f.document) && bytes.HasPrefix(e.Key, f.document)
 }
 
-// selectContent is Select for an event of the right collection.
+// selectContent applies the content filter and the reader's scope to an event that has passed inScope. Its
+// result has the same meaning as the result of Select.
 func (f *Filter) selectContent(e *Event, oldOf func(*Event) record.Old, m *matcher) *Event {
 	ref, ok := e.ref()
 	if !ok {
@@ -243,7 +249,7 @@ func (f *Filter) selectContent(e *Event, oldOf func(*Event) record.Old, m *match
 	}
 	switch old := oldOf(e); {
 	case old.Known && !(old.Found && matches(old.JSON)):
-		return nil // the client does not have the item
+		return nil // The item did not match before either, so the client does not have it.
 	case !old.Known && visible != nil && !(written && m.match(visible, ref.ID, item)):
 		return e.placeholder()
 	case written:

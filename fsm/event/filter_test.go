@@ -26,7 +26,7 @@ func TestFilterMatch(t *testing.T) {
 	tests := []struct {
 		name                      string
 		types, prefix, collection []string
-		want                      string // a + per event that matches
+		want                      string // one character per event: "+" if it matches, "-" if not
 	}{
 		{"everything", nil, nil, nil, "+++++++++"},
 		{"one type", []string{"state_deleted"}, nil, nil, "--+-+----"},
@@ -103,8 +103,8 @@ func TestParseFilterRefuses(t *testing.T) {
 	}
 }
 
-// FuzzParseFilter checks that parameters are refused as the client's fault or
-// give a filter that agrees with what events say of themselves.
+// FuzzParseFilter checks that ParseFilter either returns a client error, or a filter whose decisions agree
+// with the fields of the event.
 func FuzzParseFilter(f *testing.F) {
 	f.Add("state_updated", "job:", "books", "doc:books:1")
 	f.Add("", "", "", "")

@@ -15,15 +15,16 @@ type Frozen struct {
 	head   uint64
 	chain  uint64
 	segs   []*segment
-	err    error    // the flush failed, so events are missing
-	events []*Event // memory mode
-	base   uint64   // memory mode: hash chain before events
+	err    error    // the error of the flush in Freeze, after which events are missing from segs
+	events []*Event // the retained events, in memory mode only
+	base   uint64   // the hash chain before events[0], in memory mode only
 
 	release sync.Once
 }
 
-// Freeze pins the retained events: their files exist until Release. It writes less than a
-// block. All appended events must have been published.
+// Freeze captures the retained events for a snapshot, and keeps their files from being deleted until
+// Release. Its only I/O is to flush the buffered events, which are less than one block. All appended events
+// must have been published.
 func (l *Log) Freeze() *Frozen {
 	f := &Frozen{log: l, head: l.head, chain: l.chain, err: l.flushAndPublish()}
 	if l.cfg.Dir == "" {
@@ -48,10 +49,9 @@ func (f *Frozen) Release() {
 	})
 }
 
-// Persist writes the snapshot to w and attaches the sealed files, whose content
-// follows. It is safe for concurrent use with all methods of the log. It omits a
-// damaged segment and all older ones, so that damage neither spreads nor prevents
-// snapshots.
+// Persist writes the snapshot to w, and then calls attach for each sealed segment file, whose content must
+// follow in the snapshot. It omits a damaged segment and all older segments, so that damage neither spreads
+// nor prevents snapshots. It is safe for concurrent use with all methods of the log.
 func (f *Frozen) Persist(w io.Writer, attach func(f *os.File, size int64) error) error {
 	if f.err != nil {
 		return f.err
@@ -100,7 +100,7 @@ func (s *segment) copySealed(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close() // only read
+	defer file.Close() // The file is only read, so the error does not matter.
 	if _, err := io.Copy(w, io.NewSectionReader(file, 0, s.size)); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func attachSealed(seg *segment, attach func(f *os.File, size int64) error) error
 	if err != nil {
 		return err
 	}
-	defer file.Close() // only read
+	defer file.Close() // The file is only read, so the error does not matter.
 	return attach(file, seg.size)
 }
 

@@ -40,8 +40,8 @@ func fixChecksum(b []byte, from, at int) {
 	}
 }
 
-// FuzzRawSegment opens a directory with any bytes as its segment: the log
-// holds a dense prefix of valid records and takes more.
+// FuzzRawSegment opens a directory whose raw segment has arbitrary content. The log must contain a gapless
+// prefix of valid records and accept new events.
 func FuzzRawSegment(f *testing.F) {
 	whole := rawSeed(5)
 	f.Add(whole)
@@ -76,8 +76,8 @@ func FuzzRawSegment(f *testing.F) {
 	})
 }
 
-// FuzzSealedSegment reads any bytes as a sealed segment, with the checksums of
-// its header and its index made right.
+// FuzzSealedSegment reads arbitrary bytes as a sealed segment, after fixing the checksums of the header and
+// the index.
 func FuzzSealedSegment(f *testing.F) {
 	l := fuzzLog(f)
 	for _, n := range []int{0, 1, 300} {
@@ -130,8 +130,8 @@ func FuzzSealedSegment(f *testing.F) {
 	})
 }
 
-// FuzzRestore restores any bytes, with the checksum of the manifest made
-// right. What is refused leaves the log as it was.
+// FuzzRestore restores a snapshot of arbitrary bytes, after fixing the manifest's checksum. A failed
+// restore must leave the log unchanged.
 func FuzzRestore(f *testing.F) {
 	m := generator{value: 60, vectors: true}
 	for _, head := range []uint64{0, 1, 100} {

@@ -12,8 +12,8 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 const goldenHead = 44
 
-// TestGoldenFormats reads directories and snapshots that earlier versions have written. The
-// newest segment of v1 is raw, and that of v2 has labels but no index.
+// TestGoldenFormats reads directories and snapshots that earlier versions have written. The newest segment
+// is uncompressed in v1, and compressed but unsealed in v2.
 func TestGoldenFormats(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 300}

@@ -16,12 +16,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// generator generates events that are a function of their offset and a seed. As in a
-// replay of the replicated log, truncated events return with the same bytes.
+// generator generates events that depend only on their offset and a seed. So events that were truncated are
+// generated again with the same bytes, as in a replay of the Raft log.
 type generator struct {
 	seed    uint64
-	value   int  // bytes of a value, at most
-	vectors bool // every other event is of vectors
+	value   int  // the maximum size of a value in bytes
+	vectors bool // whether half of the events are vector events
 }
 
 func (m generator) event(offset uint64) record.Event {
@@ -74,7 +74,8 @@ func vectorEvent(rng *rand.Rand, offset uint64, timeMS int64) record.Event {
 	return e
 }
 
-// events returns the events from..to; to is moved to the end of a transaction.
+// events returns the events with offsets in [from, to], and any further events that complete the last
+// transaction.
 func (m generator) events(from, to uint64) []record.Event {
 	var events []record.Event
 	for offset := from; ; offset++ {
@@ -119,7 +120,7 @@ func open(t testing.TB, cfg Config) *Log {
 	return l
 }
 
-// fill appends and publishes events up to offset to, in calls of per.
+// fill appends and publishes events, about per at a time, until the head reaches the offset to.
 func fill(t testing.TB, l *Log, m generator, to uint64, per uint64) {
 	t.Helper()
 	for l.Head() < to {
@@ -130,8 +131,8 @@ func fill(t testing.TB, l *Log, m generator, to uint64, per uint64) {
 	}
 }
 
-// drain reads from a new cursor up to the head. It checks that offsets are
-// dense, that batches end outside transactions and that every frame is right.
+// drain reads from a new cursor up to the head. It checks that offsets are consecutive, that batches end at
+// transaction boundaries, and that every event is rendered correctly.
 func drain(t testing.TB, l *Log, m generator, after uint64, limit int) (gap *Gap, events int, err error) {
 	t.Helper()
 	c := l.Cursor(after)

@@ -5,31 +5,37 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// topic is a class of events that is recognized without running a filter, and the subscriptions that
-// may select them.
+// topic is a class of events that can be recognized without evaluating a filter, such as the events of one
+// collection. It lists the subscriptions that may select these events.
 type topic struct {
 	subscribers map[*inbox]struct{}
-	touched     span // its events in the current round of the dispatcher
+	touched     span // the offsets of the topic's events in the dispatcher's current round
 }
 
-// edit adds a subscription to a topic or removes it. A topic without subscribers is nil.
+// edit is a function that adds a subscription to a topic or removes it, and returns the updated topic. A
+// topic without subscribers is represented by nil.
 type edit func(*topic) *topic
 
-// interests is an index of the topics. A lookup costs one pass over the items of an event, whatever
-// the filters are and however many.
+// interests is an index that finds the topics of an event. A lookup takes one pass over the old and the new
+// value of the event's item, regardless of the number and the complexity of the filters.
 type interests struct {
-	all         *topic // every event
-	tables      *topic // SQL
+	all         *topic // the topic of all events
+	tables      *topic // the topic of all SQL events
 	types       map[record.EventType]*topic
-	prefixes    map[int]map[string]*topic // by length and text
+	prefixes    map[int]map[string]*topic // the topics of key prefixes, keyed by length and then by prefix
 	collections map[string]*collectionInterest
 }
 
-// collectionInterest is the topics of a collection.
+// collectionInterest holds the topics of one collection.
 type collectionInterest struct {
-	all     *topic                  // every item
-	unknown *topic                  // the items whose old version is unknown, for those who subscribe by value
-	values  filter.KeyIndex[*topic] // the items that have a value at a path, before or after the event
+	// all is the topic of all events of the collection.
+	all *topic
+	// unknown is the topic of the events whose previous value is unknown. Every subscriber of a topic in
+	// values also subscribes to it.
+	unknown *topic
+	// values has a topic for each subscribed pair of JSON path and value. An event belongs to the topic if
+	// its item has that value at that path, before or after the event.
+	values filter.KeyIndex[*topic]
 }
 
 func newInterests() interests {
@@ -40,7 +46,7 @@ func newInterests() interests {
 	}
 }
 
-// add subscribes to the topics that have all events which a filter may select.
+// add subscribes the inbox to topics that together cover every event that f may select.
 func (x *interests) add(f *Filter, in *inbox) {
 	x.change(f, func(t *topic) *topic {
 		if t == nil {
@@ -64,7 +70,7 @@ func (x *interests) remove(f *Filter, in *inbox) {
 	})
 }
 
-// change edits the topics of a filter.
+// change applies edit to each topic that a subscription with the filter f needs.
 func (x *interests) change(f *Filter, edit edit) {
 	if f.tables != nil {
 		x.tables = edit(x.tables)
@@ -75,7 +81,7 @@ func (x *interests) change(f *Filter, edit edit) {
 	case f.byKey:
 		x.changePrefix(string(f.prefix), edit)
 	case f.tables != nil:
-	case f.byType && !f.comparesItems(): // otherwise an update may be shown as a deletion
+	case f.byType && !f.comparesItems(): // A filter on content may change an event's type to a deletion.
 		for _, name := range record.EventTypes() {
 			if t, _ := record.ParseEventType(name); f.HasType(t) {
 				changeEntry(x.types, t, edit)
@@ -131,8 +137,8 @@ func (c *collectionInterest) changeValue(path, value string, edit edit) {
 	}
 }
 
-// each visits the topics of e. Some are nil, and some are visited more than once.
-func (x *interests) each(e *Event, olds *oldReader, visit func(*topic)) {
+// each calls visit for every topic that e belongs to. It may pass nil, and may pass a topic more than once.
+func (x *interests) each(e *Event, previous *previousReader, visit func(*topic)) {
 	visit(x.all)
 	visit(x.types[e.Type])
 	if e.Type == record.SQLExecuted {
@@ -153,8 +159,8 @@ func (x *interests) each(e *Event, olds *oldReader, visit func(*topic)) {
 	if c.unknown == nil {
 		return
 	}
-	old := olds.of(e)
-	if !old.Known { // a client may have the item
+	old := previous.lookUp(e)
+	if !old.Known { // The item may have matched any subscribed value before this event.
 		visit(c.unknown)
 		return
 	}

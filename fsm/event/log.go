@@ -9,21 +9,24 @@ import (
 	"sync/atomic"
 )
 
-// ringBytes is the highest memory limit of the ring if the events are also in files.
+// ringBytes is the default and maximum memory limit of the ring, for a log that also stores its events in
+// files.
 const ringBytes = 64 << 20
 
-// Config holds the settings of a log. How many events are kept may differ between
-// nodes; offsets and bytes never do.
+// Config holds the settings of a log. The number of retained events may differ between nodes, but the
+// offsets and the encoding of the events never do.
 type Config struct {
-	Dir          string // "" = memory mode: only a ring of BufferSize events
-	SegmentBytes int64  // size limit of a segment
-	Retention    int    // number of segments to keep, including the active one
-	Expendable   bool   // Shrink may remove segments early
-	Ring         int    // number of newest events to keep in memory
-	BufferSize   int    // events kept in memory mode
+	// Dir is the directory of the segment files. If it is empty, the log runs in memory mode, and keeps
+	// only a ring of BufferSize events.
+	Dir          string
+	SegmentBytes int64 // size limit of a segment
+	Retention    int   // number of segments to keep, including the active one
+	Expendable   bool  // whether Shrink may remove segments that are within Retention
+	Ring         int   // number of newest events to keep in memory
+	BufferSize   int   // number of events to keep in memory mode
 	Logger       *slog.Logger
-	// Damaged is called for each damage that is found. It must not block. It may be
-	// nil.
+	// Damaged, if not nil, is called whenever a segment file is found to be corrupt or missing. It must not
+	// block.
 	Damaged func(error)
 }
 
@@ -39,20 +42,22 @@ type Log struct {
 	verified verifiedSet
 	readers  *readers
 
-	ringLimit, ringSize atomic.Int64  // in bytes; see SetCacheLimit
-	saved               atomic.Uint64 // see Saved
-	rotateEarly         atomic.Bool   // see Shrink
+	ringLimit, ringSize atomic.Int64  // the ring's memory limit and memory use in bytes; see SetCacheLimit
+	saved               atomic.Uint64 // the offset of the newest event that is in a snapshot
+	rotateEarly         atomic.Bool   // whether Shrink has asked for an early rotation of the active segment
 
-	// Used by the applying goroutine only.
+	// The following fields are used only by the applying goroutine.
 	head    uint64 // newest appended offset
 	chain   uint64
-	pending []*Event // appended, not yet visible
-	// skipped is the last appended event before pending, if the ring has no room for it; else 0.
+	pending []*Event // events that were appended but not yet published
+	// If more events are appended at once than the ring can hold, the oldest of them bypass the ring.
+	// skipped is then the offset of the last such event, and skippedChain is the hash chain after it.
+	// Otherwise skipped is zero.
 	skipped, skippedChain uint64
 	ring                  *ring
 	active                activeSegment
-	rotated               bool   // since the last Publish
-	readByAll             uint64 // memory mode: every subscription has read the events up to this one
+	rotated               bool   // whether a new segment was started since the last Publish
+	readByAll             uint64 // the offset up to which every subscription has read, in memory mode
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -88,7 +93,7 @@ func Open(cfg Config) (*Log, error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
-	l.readers = newReaders(c.current, dir, newOldLog(spill, cfg.Logger), ctx.Done())
+	l.readers = newReaders(c.current, dir, newPreviousValues(spill, cfg.Logger), ctx.Done())
 	l.wg.Go(func() { l.readers.changed.run(ctx) })
 	l.wg.Go(func() { l.readers.dispatcher.run(ctx) })
 	if cfg.Dir != "" {
@@ -99,8 +104,8 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// openFiles recovers the segments. The last one becomes the active segment; if it is sealed,
-// a new one after it.
+// openFiles recovers the segments and makes the last segment the active segment. If the last segment is
+// sealed, it starts a new active segment instead.
 func (l *Log) openFiles() (segs []*segment, err error) {
 	if segs, l.active.number, err = l.dir.recover(l.cfg.Retention); err != nil {
 		return nil, err
@@ -118,11 +123,12 @@ func (l *Log) openFiles() (segs []*segment, err error) {
 	return append(segs, new(l.active.written())), nil
 }
 
-// SetCacheLimit limits the memory of events that are also in files, from the next Publish on.
+// SetCacheLimit limits the memory that is used to cache recent events. It takes effect at the next Publish,
+// and has no effect in memory mode.
 func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), ringBytes)) }
 
-// CacheBytes returns the approximate memory of those events, including their rendered form and
-// the old values that subscriptions may need.
+// CacheBytes returns the approximate memory use of the cached events, including their rendered form and the
+// previous values that subscriptions may need.
 func (l *Log) CacheBytes() int64 { return l.ringSize.Load() + l.readers.olds.memory() }
 
 // Close ends all cursors with ErrClosed. It must not run concurrently with methods of
@@ -131,30 +137,30 @@ func (l *Log) Close() error {
 	l.catalog.close()
 	l.cancel()
 	l.wg.Wait()
-	l.catalog.emptyTrash() // otherwise the next Open would load the removed segments
+	l.catalog.emptyTrash() // Otherwise the next Open would load the removed segments.
 	l.dir.close()
 	return errors.Join(l.flush(), l.active.close())
 }
 
-// Head returns the newest visible offset; 0 = there is none.
+// Head returns the newest visible offset, or 0 if no event was ever published.
 func (l *Log) Head() uint64 { return l.catalog.current().head }
 
-// Oldest returns the oldest retained offset; Head()+1 = there is none.
+// Oldest returns the oldest retained offset, or Head()+1 if the log is empty.
 func (l *Log) Oldest() uint64 { return l.catalog.current().oldest() }
 
 // Chain returns the hash chain over all events up to Head. If two logs have the same
 // chain, they have had the same bytes since offset 1.
 func (l *Log) Chain() uint64 { return l.catalog.current().chain }
 
-// Stats are statistics of the log. The last three are counted since Open.
+// Stats holds statistics of the log. Corrupt, RingEvents and FileEvents are counted since Open.
 type Stats struct {
 	Head, Oldest uint64
 	Segments     int
-	Bytes        int64 // of all segment files
-	SealedBytes  int64 // of the full ones
+	Bytes        int64 // the total size of all segment files
+	SealedBytes  int64 // the total size of the sealed segment files
 	Corrupt      uint64
-	RingEvents   uint64 // delivered from memory
-	FileEvents   uint64 // delivered from segment files
+	RingEvents   uint64 // the number of events delivered from memory
+	FileEvents   uint64 // the number of events delivered from segment files
 }
 
 // Stats returns statistics of the log.
@@ -176,10 +182,10 @@ func (l *Log) Stats() Stats {
 // Saved returns the offset of the newest event that is in a snapshot.
 func (l *Log) Saved() uint64 { return l.saved.Load() }
 
-// Shrink removes the oldest segments, of about this many bytes in total, because the
-// disk is nearly full. It keeps the event at Saved, those after it, and the active
-// segment. That one will be rotated early, so that the next call can remove more. Space
-// that a snapshot shares is only freed with the snapshot.
+// Shrink frees about the given number of bytes by removing the oldest segments, and returns how many it has
+// removed. It is called when the disk is nearly full. It keeps all events from Saved on, and the active
+// segment, which will be rotated early so that the next call can remove more. A file that a snapshot shares
+// takes up space until the snapshot is deleted.
 func (l *Log) Shrink(bytes int64) (dropped int) {
 	if l.cfg.Dir == "" {
 		return 0

@@ -123,8 +123,8 @@ func TestCloseWakesCursors(t *testing.T) {
 	}
 }
 
-// TestSealedInPlace: events are written once, compressed. Sealing their segment neither copies
-// it nor disturbs a cursor that is in the middle of it.
+// TestSealedInPlace checks that sealing a segment neither copies its file nor disturbs a cursor in the
+// middle of the segment.
 func TestSealedInPlace(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 400}
@@ -141,7 +141,7 @@ func TestSealedInPlace(t *testing.T) {
 	if err != nil || before.Size()*2 > l.active.size {
 		t.Fatalf("%d bytes of %d, %v", before.Size(), l.active.size, err)
 	}
-	l.cfg.SegmentBytes = 1 // the next append rotates
+	l.cfg.SegmentBytes = 1 // Make the next append start a new segment.
 	fill(t, l, m, l.Head()+1, 1)
 	awaitSealed(t, l)
 	if after, err := os.Stat(path); err != nil || !os.SameFile(before, after) {
@@ -160,8 +160,8 @@ func TestSealedInPlace(t *testing.T) {
 	}
 }
 
-// TestCrashWhileSealing opens directories as a crash in the middle of a seal leaves them, and
-// of the conversion of a raw segment.
+// TestCrashWhileSealing opens directories in the states that a crash leaves while a segment is being
+// sealed, or while a raw segment is being converted.
 func TestCrashWhileSealing(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 300}

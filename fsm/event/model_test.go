@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// model drives a log and a slice that says what the log must hold.
+// model applies random operations to both a log and a reference model of the log.
 type model struct {
 	*testing.T
 	rng *rand.Rand
@@ -24,16 +24,16 @@ type model struct {
 	saved   []byte
 	savedT  twin
 	did     map[string]int
-	rest    func() // ends the checks of the files beside all this
+	rest    func() // stops the goroutine that runs Check concurrently
 }
 
-// twin is the history: of offset i+1, the frame, the hash chain after it and
-// whether it ends a transaction.
+// twin is the reference model of the log. frames[i] is the rendered event at offset i+1, and chains[i] is
+// the hash chain after that event.
 type twin struct {
 	frames []string
 	chains []uint64
-	ends   []uint64 // offsets that a store can be at
-	floor  uint64   // what is below was lost on purpose
+	ends   []uint64 // the offsets at which the log may be truncated
+	floor  uint64   // the offset up to which events were dropped on purpose
 }
 
 func (w twin) head() uint64 { return uint64(len(w.frames)) }
@@ -45,7 +45,7 @@ func (w twin) chain(offset uint64) uint64 {
 	return w.chains[offset-1]
 }
 
-// cut returns a twin that shares nothing with w that an append could change.
+// cut returns a copy of w that ends at offset. Appending to the copy does not affect w.
 func (w twin) cut(offset uint64) twin {
 	c := twin{frames: w.frames[:offset:offset], chains: w.chains[:offset:offset], floor: min(w.floor, offset)}
 	for _, end := range w.ends {
@@ -93,8 +93,8 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// checkConcurrently runs Check repeatedly during all other steps; check then expects that
-// it has found no damage.
+// checkConcurrently runs Log.Check in a loop, concurrently with the other steps of the test. It must never
+// find damage.
 func (m *model) checkConcurrently() {
 	ctx, cancel := context.WithCancel(m.Context())
 	done := make(chan error)
@@ -154,8 +154,8 @@ func (m *model) check() {
 	}
 }
 
-// append writes a few entries' events and publishes them together. Bytes
-// depend on the twin's past, so that a rewritten history is another one.
+// append appends the events of a few entries and publishes them together. Each call uses a new seed, so
+// that events written after a truncation differ from the truncated events.
 func (m *model) append() {
 	m.did["append"]++
 	source := generator{seed: m.rng.Uint64(), value: 300, vectors: true}
@@ -180,7 +180,7 @@ func (m *model) read(c *Cursor) {
 	next := c.Position() + 1
 	var b Batch
 	err := context.Canceled
-	// A done context may fail to acquire the files; the stored events must still be returned.
+	// With a canceled context, Next may fail at random while it waits to read a file, so retry.
 	for range 100 {
 		if b, err = c.Next(ctx, 1+m.rng.IntN(20)); err == nil || next > m.head() {
 			break
@@ -249,7 +249,7 @@ func (m *model) truncate() {
 	}
 }
 
-// thaw releases the Frozen: a snapshot need not survive a Truncate.
+// thaw releases the pending Frozen, which is not required to survive a Truncate.
 func (m *model) thaw() {
 	if m.frozen != nil {
 		m.frozen.Release()
@@ -272,7 +272,7 @@ func (m *model) reset() {
 	m.chains = append(m.chains[:offset-1:offset-1], m.chain(offset)+1)
 }
 
-// freeze pins the log, or persists what was pinned some steps ago.
+// freeze calls Freeze or, if an earlier step has done so, persists the pending Frozen.
 func (m *model) freeze() {
 	if m.frozen == nil {
 		m.frozen, m.frozenT = m.log.Freeze(), m.cut(m.head())

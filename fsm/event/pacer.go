@@ -10,18 +10,18 @@ import (
 
 // Pacer decides when a stream may use the CPU. It is called by the stream's goroutine.
 type Pacer interface {
-	// Work is called before work that takes at most about this long. It may block. Its error is that
-	// of ctx.
+	// Work blocks until the stream may start work whose duration is at most about estimate. It fails only
+	// with ctx.Err().
 	Work(ctx context.Context, estimate time.Duration) error
 	// Rest is called when the work has ended.
 	Rest()
 }
 
-// Estimates of work.
+// Common estimates for Pacer.Work.
 const (
 	// QuickWork is how long a filter is tried before it counts as slow.
 	QuickWork = 5 * time.Millisecond
-	// UnknownWork may take any time.
+	// UnknownWork is the estimate for work that may take arbitrarily long.
 	UnknownWork time.Duration = math.MaxInt64 / 2
 )
 
@@ -34,20 +34,23 @@ func (Unpaced) Work(context.Context, time.Duration) error { return nil }
 // Rest implements Pacer.
 func (Unpaced) Rest() {}
 
-// matcher runs filters as a Pacer allows. After an error, nothing matches.
+// matcher evaluates filters, and waits for a Pacer before each evaluation. Once the Pacer has failed, no
+// filter matches.
 type matcher struct {
 	ctx   context.Context
 	pacer Pacer
 	err   error
 }
 
-// match is f.Match. Unlike a request, a stream has no limit of work: it could not get past the item.
+// match reports whether f matches item, after waiting for the pacer. Unlike a request, a stream has no
+// limit on a filter's work, because it could never get past an item that exceeds the limit.
 func (m *matcher) match(f *filter.Filter, id, item string) bool {
 	if f == nil {
 		return true
 	}
 	bound := time.Duration(f.Work(len(item)))
-	if bound > QuickWork && m.allows(QuickWork) { // most filters stay far below their bound
+	// Most filters need far less than their worst case, so first try with a small budget.
+	if bound > QuickWork && m.allows(QuickWork) {
 		if matches, work := f.MatchWithin(id, item, int64(QuickWork)); work <= int64(QuickWork) {
 			return matches
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Earlier versions wrote a segment without compression first: a header with another magic,
-// and record frames. Such a raw segment is converted when the log is opened.
+// rawMagic identifies a raw segment, the uncompressed format in which earlier versions first wrote each
+// segment: a header followed by record frames. A raw segment is converted when the log is opened.
 
 const rawMagic = 0x4c56454b // "KEVL"
 
@@ -22,8 +22,9 @@ func rawPath(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("events-%06d.log", number))
 }
 
-// convertRaw replaces the raw segment of this number, if there is one, with its events up to
-// the last valid record or complete transaction. clean is false if other data follows.
+// convertRaw converts the raw (uncompressed) segment with the given number, if it exists, to the current
+// format. It keeps the events up to the last valid record that ends a transaction or stands alone. clean is
+// false if the file has invalid data.
 func (d *directory) convertRaw(number uint64) (clean bool, err error) {
 	path := rawPath(d.path, number)
 	var first, chain, last uint64
@@ -67,8 +68,9 @@ func (d *directory) convertRaw(number uint64) (clean bool, err error) {
 	return damage == nil, removeFile(path)
 }
 
-// readRaw calls begin with the first offset of a raw segment and the hash chain before it, and
-// fn with its events. The bytes are only valid until fn returns.
+// readRaw reads the raw segment at path. It calls begin with the segment's first offset and the hash chain
+// before that offset, and then calls fn for each event. The arguments of fn are valid only until fn
+// returns.
 func readRaw(path string, begin func(first, chain uint64), fn func(frame []byte, e *record.Event) error) error {
 	f, err := durable.Open(path)
 	if err != nil {
@@ -90,7 +92,7 @@ func readRaw(path string, begin func(first, chain uint64), fn func(frame []byte,
 		buf.Reset()
 		frame, need, err := parseFrame(nil)
 		for errors.Is(err, errShort) {
-			// The buffer grows with the data that arrives; the length may be wrong.
+			// The length may be corrupt, so grow the buffer only as data arrives.
 			if _, err := io.CopyN(&buf, r, int64(need-buf.Len())); err != nil {
 				if errors.Is(err, io.EOF) && buf.Len() == 0 {
 					return nil

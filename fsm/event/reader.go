@@ -16,14 +16,14 @@ type segmentReader struct {
 	seg   *segment
 	next  uint64 // offset of the record that frame returns next
 	buf   []byte // frames that were read but not returned yet
-	block int    // the one after buf
+	block int    // the index of the next block to read
 
-	reuse   bool // frames are valid only until the next call
+	reuse   bool // whether buffers are reused, so that a frame is valid only until the next call
 	scratch []byte
 }
 
-// memory returns a buffer of n bytes. It is a new one, because events refer to it,
-// unless reuse is set.
+// memory returns a buffer of n bytes. Unless r.reuse is set, the buffer is newly allocated, because decoded
+// events keep referring to it.
 func (r *segmentReader) memory(n int) []byte {
 	if !r.reuse {
 		return make([]byte, n)
@@ -74,7 +74,7 @@ func (r *segmentReader) fillBlock(f io.ReaderAt, dec *zstd.Decoder) error {
 	}
 	k := r.seg.blocks[r.block]
 	if k.first != r.next {
-		return corruptf("block of offset %d where %d belongs", k.first, r.next)
+		return corruptf("block starts at offset %d, expected %d", k.first, r.next)
 	}
 	raw, err := readBlock(f, dec, k, r.memory(int(k.raw)))
 	if err != nil {
@@ -85,8 +85,9 @@ func (r *segmentReader) fillBlock(f io.ReaderAt, dec *zstd.Decoder) error {
 	return nil
 }
 
-// events returns the events from..last: up to limit or about batchBytes, or more to complete a
-// transaction; with split, only up to about splitBytes. The segment must contain last.
+// events returns events with offsets in the range [from, last]. It stops at the first transaction boundary
+// after limit events or batchBytes. If split is set, it also stops inside a transaction, at about
+// splitBytes. The segment must contain last.
 func (r *segmentReader) events(
 	f io.ReaderAt, dec *zstd.Decoder, from, last uint64, limit int, split bool,
 ) ([]*Event, error) {
@@ -123,13 +124,12 @@ func (r *segmentReader) events(
 type scanned struct {
 	event record.Event
 	frame []byte
-	chain uint64 // hash chain after it
+	chain uint64 // the hash chain after the event
 }
 
-// scan reads and verifies the records of a segment from its start to offset last, and
-// returns the hash chain after the last one. If the file ends before last, it returns
-// io.EOF and the chain at that point. After any other error, the chain is that of the
-// valid records.
+// scan verifies the records of seg from its start to offset last, and calls fn for each. It returns the
+// hash chain after the last valid record, even if it fails. The error is io.EOF if the file ends before
+// last.
 func scan(
 	f io.ReaderAt, dec *zstd.Decoder, seg *segment, last uint64, fn func(*scanned) error,
 ) (chain uint64, err error) {

@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// recover loads the longest sequence of segments without a gap that ends with the newest
-// one, up to the last valid record, but at most retention of them. It deletes all other
-// segments. number is the highest that a file had.
+// recover loads the newest contiguous sequence of segments, up to the last valid record. It keeps at most
+// retention segments and deletes all other segment files. number is the highest segment number that it
+// found in the directory.
 func (d *directory) recover(retention int) (segs []*segment, number uint64, err error) {
 	if err := os.MkdirAll(d.path, 0o755); err != nil {
 		return nil, 0, err
@@ -59,8 +59,8 @@ func cleanDir(dir string) ([]uint64, error) {
 	return slices.Compact(numbers), durable.RemoveAll(filepath.Join(dir, stageName))
 }
 
-// assemble loads the segments. A newer file replaces older ones from its first offset.
-// After a damaged segment, the following ones are deleted; the Raft log restores them.
+// assemble loads the segments with the given numbers. Where files overlap, the newer file wins. All
+// segments after a damaged segment are deleted; replaying the Raft log restores their events.
 func (d *directory) assemble(numbers []uint64) (segs []*segment, err error) {
 	for i, number := range numbers {
 		seg, clean, err := d.load(number)
@@ -95,7 +95,7 @@ func (d *directory) appendSegment(segs []*segment, seg *segment) ([]*segment, er
 			break
 		}
 		if last.first < seg.first {
-			// A gap, or a different history: earlier segments cannot be used.
+			// seg follows a gap or belongs to a different history, so the earlier segments cannot be used.
 			d.log.Warn("event segment does not continue the one before it",
 				"file", filepath.Base(seg.path), "offset", seg.first)
 			for _, old := range segs[:n+1] {
@@ -114,8 +114,8 @@ func (d *directory) appendSegment(segs []*segment, seg *segment) ([]*segment, er
 	return append(segs, seg), nil
 }
 
-// load reads the description of a segment. If not even its start is valid, it returns no
-// segment. clean is false if invalid data follows the last valid record.
+// load reads the metadata of the segment with the given number. If not even the start of the file is valid,
+// it removes the file and returns nil. clean is false if invalid data follows the last valid record.
 func (d *directory) load(number uint64) (seg *segment, clean bool, err error) {
 	path := segmentPath(d.path, number)
 	seg, clean, err = d.loadFile(path)

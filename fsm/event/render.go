@@ -13,13 +13,14 @@ import (
 
 const (
 	renderOverhead = 192 // approximate size of a rendered event without its payload
-	renderedFloat  = 13  // approximate size of a rendered number of a vector
-	renderedChange = 56  // approximate size of a rendered change of a row
+	renderedFloat  = 13  // approximate size of one rendered vector component
+	renderedChange = 56  // approximate size of one rendered SQL row change
 )
 
 // frameSize returns the approximate size of the rendered event.
 func (e *Event) frameSize() int {
-	// A document's collection and id are part of its key, and are repeated.
+	// The key counts twice below, because a document's collection and id are rendered again as separate
+	// fields.
 	n := 0
 	if e.Changes != nil {
 		n = renderedChange*(len(e.Changes.Rows)+len(e.Changes.Tables)) + 2*e.Changes.KeyBytes()
@@ -41,13 +42,14 @@ func (e *Event) appendSSE(dst []byte) []byte {
 	return e.appendData(dst)
 }
 
-// AppendItem appends an event that describes an item of a snapshot. It has no id,
-// because a client cannot resume from it.
+// AppendItem appends e in the stream format, as an item of a stream's initial snapshot. It omits the event
+// id, because a client cannot resume from such an item.
 func (e *Event) AppendItem(dst []byte) []byte {
 	return e.appendData(append(append(dst, "event: "...), e.Type.String()...))
 }
 
-// AppendItemAt is AppendItem with the item's position in a view as the last member of data.
+// AppendItemAt is like AppendItem, but adds the item's position in a live view as the last field of the
+// "data" object.
 func (e *Event) AppendItemAt(dst []byte, position int) []byte {
 	const end = "}}\n\n"
 	dst = e.AppendItem(dst)
@@ -100,8 +102,8 @@ func (e *Event) appendJSON(dst []byte) []byte {
 	return append(dst, "}}"...)
 }
 
-// appendUpdated appends the members of data in byte order of their names. The value is
-// copied: it is compact JSON without line breaks.
+// appendUpdated appends the fields of the "data" object for an updated or touched key, sorted by name. The
+// value is copied verbatim, because it is compact JSON without line breaks.
 func (e *Event) appendUpdated(dst []byte) []byte {
 	collection, id, document := e.Document()
 	if document {
@@ -246,8 +248,8 @@ func appendKey(dst []byte, key record.SQLKey) []byte {
 	return append(dst, '}')
 }
 
-// appendMember appends "name":"value" with minimal escapes. Invalid UTF-8 becomes
-// U+FFFD; keys are checked before the log, so this is only a safeguard.
+// appendMember appends "name":"value" with minimal escapes. Invalid UTF-8 becomes U+FFFD, which is only a
+// safeguard, because keys are validated before they are proposed.
 func appendMember[T ~string | ~[]byte](dst []byte, name string, value T) []byte {
 	dst = append(dst, '"')
 	dst = append(dst, name...)

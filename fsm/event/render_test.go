@@ -129,8 +129,8 @@ func TestGapSSE(t *testing.T) {
 	}
 }
 
-// TestFrameSize: the estimated size of a frame suffices for typical vectors, without much
-// excess.
+// TestFrameSize checks that the estimated size of a rendered event is sufficient, but not excessive, for
+// typical vectors.
 func TestFrameSize(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -149,13 +149,13 @@ func TestFrameSize(t *testing.T) {
 	}
 }
 
-// FuzzVectorSSE checks that any event of vectors that decodes is one line of
-// JSON that gives the same point.
+// FuzzVectorSSE checks that every valid vector event is rendered as one line of JSON, which parses back to
+// the same point.
 func FuzzVectorSSE(f *testing.F) {
 	f.Add("docs", "1", `{"x":1}`, []byte{0, 0, 0x80, 0x3f, 0, 0, 0, 0x80})
 	f.Add("a-b", "\r\n\u2028", "", []byte{1, 0, 0, 0, 0xff, 0xff, 0x7f, 0x7f})
 	f.Fuzz(func(t *testing.T, collection, id, meta string, vector []byte) {
-		if !json.Valid([]byte(meta)) || strings.ContainsAny(meta, "\r\n") { // compact JSON holds none
+		if !json.Valid([]byte(meta)) || strings.ContainsAny(meta, "\r\n") { // Compact JSON has no line breaks.
 			meta = ""
 		}
 		made := record.Event{

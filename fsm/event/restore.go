@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	stageName    = "restore"   // directory of an incomplete restore
-	restoredName = "restored-" // prefix of a complete restore to be installed; the first new segment number follows
+	// stageName is the name of the directory that holds an incomplete restore.
+	stageName = "restore"
+	// restoredName, followed by the first new segment number, is the name of the directory that holds a
+	// complete restore until its files are moved into place.
+	restoredName = "restored-"
 )
 
 // Staged is a history that was read from a snapshot and verified, but not installed
@@ -24,8 +27,8 @@ type Staged struct {
 	log         *Log
 	head, chain uint64
 	first       uint64     // number of the first new segment file
-	segs        []*segment // in the staging directory; the last one is not sealed
-	ring        *ring      // memory mode
+	segs        []*segment // the segments in the staging directory; the last segment is not sealed
+	ring        *ring      // the staged events, in memory mode only
 }
 
 // Stage reads the output of Frozen.Persist, including the attached files, into a new
@@ -122,16 +125,17 @@ func (s *Staged) readFile(dir string, number uint64, body io.Reader, want manife
 func checkChain(segs []*segment, m *manifest) error {
 	for i, seg := range segs {
 		if i > 0 && seg.chain != segs[i-1].end {
-			return corruptf("hash chain before offset %d", seg.first)
+			return corruptf("hash chain mismatch before offset %d", seg.first)
 		}
 	}
 	if n := len(segs); n > 0 && segs[n-1].end != m.chain {
-		return corruptf("hash chain at offset %d", m.head)
+		return corruptf("hash chain mismatch at offset %d", m.head)
 	}
 	return nil
 }
 
-// stageActive turns the last segment into one to which events can be appended.
+// stageActive replaces the last staged segment with an unsealed copy, so that events can be appended to it.
+// If there are no segments, it creates an empty segment.
 func (s *Staged) stageActive(dir string) error {
 	number := s.first + uint64(len(s.segs))
 	if len(s.segs) == 0 {
@@ -154,8 +158,8 @@ func (s *Staged) stageActive(dir string) error {
 	return durable.SyncDir(dir)
 }
 
-// readMemory fills a ring with the newest events. It reads each segment into memory;
-// the snapshot of a log in memory has only one.
+// readMemory fills a ring with the newest events of the snapshot. It reads all segments into memory; a
+// snapshot that was taken in memory mode has only one segment.
 func (s *Staged) readMemory(r io.Reader, m *manifest) error {
 	data := make([]bytes.Buffer, len(m.segs))
 	err := m.each(r, func(i int, body io.Reader) error {
@@ -196,8 +200,8 @@ func (s *Staged) Discard() error {
 	return durable.RemoveAll(filepath.Join(s.log.cfg.Dir, stageName))
 }
 
-// Commit replaces the history of the log. Open cursors continue in it, or report a gap.
-// After a crash, the log has one of the two histories. After an error, it cannot be
+// Commit replaces the history of the log with the staged history. Open cursors continue in the new history
+// or report a gap. A crash leaves either the old or the new history. After an error, the log cannot be
 // used.
 func (s *Staged) Commit() error {
 	l := s.log

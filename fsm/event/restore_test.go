@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestFreezeOutlivesTheLog persists long after Freeze, when retention,
-// compression and new events have changed every file.
+// TestFreezeOutlivesTheLog calls Persist long after Freeze, when retention, sealing and new events have
+// changed every file.
 func TestFreezeOutlivesTheLog(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -48,8 +48,8 @@ func TestFreezeOutlivesTheLog(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderCursors restores logs that are behind, equal, ahead and of
-// another history, with cursors open.
+// TestRestoreUnderCursors restores a snapshot into logs with open cursors. The logs are behind, level with
+// or ahead of the snapshot, or have a different history.
 func TestRestoreUnderCursors(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -140,8 +140,8 @@ func TestRestoreEmpty(t *testing.T) {
 	}
 }
 
-// TestRestoreRefusesDamage flips bits and cuts the stream: the log must stay as
-// it was and remain usable.
+// TestRestoreRefusesDamage restores snapshots that are truncated or have flipped bits. The log must remain
+// unchanged and usable.
 func TestRestoreRefusesDamage(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -174,8 +174,8 @@ func TestRestoreRefusesDamage(t *testing.T) {
 	}
 }
 
-// TestCrashWhileRestoring opens directories as a crash at each step of a
-// restore leaves them: the history is the old one or the new one.
+// TestCrashWhileRestoring simulates a crash at each step of a restore. The reopened log must have either
+// the old or the new history.
 func TestCrashWhileRestoring(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -192,7 +192,7 @@ func TestCrashWhileRestoring(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitStaged := func() bool { // sealed beside the staging directory
+	awaitStaged := func() bool { // The one extra directory entry is the staging directory.
 		segs := l.catalog.current().segs
 		return len(files(t, cfg.Dir)) == len(segs)+1 && l.catalog.oldestUnsealed(nil) == nil
 	}

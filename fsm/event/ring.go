@@ -11,16 +11,16 @@ import (
 type ring struct {
 	slots []atomic.Pointer[Event]
 
-	// Used by the writer only.
-	low   uint64 // oldest offset in the ring; high+1 = empty
-	high  uint64 // newest offset in the ring
-	base  uint64 // hash chain before low
+	// The following fields are used only by the writer.
+	low   uint64 // the oldest offset in the ring, or high+1 if the ring is empty
+	high  uint64 // the newest offset in the ring
+	base  uint64 // the hash chain before the event at low
 	bytes int64
-	limit int64 // of bytes; 0 = no limit
+	limit int64 // the maximum for bytes; zero means no limit
 }
 
-// newRing returns an empty ring for the events after offset, where the hash chain is
-// chain.
+// newRing returns an empty ring that holds up to size events and limit bytes. Its first event will follow
+// offset, and chain is the hash chain at offset.
 func newRing(size int, limit int64, offset, chain uint64) *ring {
 	return &ring{
 		slots: make([]atomic.Pointer[Event], max(size, 1)), limit: limit,
@@ -36,8 +36,8 @@ func (e *Event) cost() int64 {
 	return int64(payload(&e.Event) + len(e.Old.JSON) + e.frameSize() + eventOverhead)
 }
 
-// add adds the event at high+1. Old events are removed by whole transactions, so the
-// ring never starts inside one.
+// add adds e, whose offset must be high+1. Old events are evicted in whole transactions, so the ring never
+// starts inside a transaction.
 func (r *ring) add(e *Event) {
 	for r.low <= r.high && (r.high-r.low+1 >= uint64(len(r.slots)) || r.limit > 0 && r.bytes+e.cost() > r.limit) {
 		r.evict()
@@ -52,7 +52,8 @@ func (r *ring) add(e *Event) {
 	r.slot(e.Offset).Store(e)
 }
 
-// overflow returns how many of the next events would be evicted by the rest of them.
+// overflow returns how many leading elements of events need not be added to the ring, because the later
+// elements would evict them at once.
 func (r *ring) overflow(events []record.Event) int {
 	n := len(events) - len(r.slots)
 	if n <= 0 {
@@ -62,7 +63,7 @@ func (r *ring) overflow(events []record.Event) int {
 	return min(n+int(max(last.TxLast, last.Offset)-last.Offset), len(events))
 }
 
-// skip empties the ring for the events after offset, where the hash chain is chain.
+// skip empties the ring and makes it continue after offset. chain is the hash chain at offset.
 func (r *ring) skip(offset, chain uint64) {
 	for r.low <= r.high {
 		r.evict()
@@ -70,7 +71,8 @@ func (r *ring) skip(offset, chain uint64) {
 	r.low, r.high, r.base = offset+1, offset, chain
 }
 
-// trim evicts transactions until size events are left, or keep returns true for the first event of one.
+// trim evicts the oldest transactions until at most size events are left. It stops early if keep returns
+// true for the oldest event.
 func (r *ring) trim(size int, keep func(oldest *Event) bool) {
 	for r.high+1-r.low > uint64(max(size, 1)) && !keep(r.get(r.low)) {
 		r.evict()

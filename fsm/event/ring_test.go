@@ -2,7 +2,7 @@ package event
 
 import "testing"
 
-// TestCacheLimit: events that a lower limit evicts from the ring are read from the files.
+// TestCacheLimit checks that events which a lower cache limit evicts from the ring are read from the files.
 func TestCacheLimit(t *testing.T) {
 	t.Parallel()
 	var m generator

@@ -18,11 +18,14 @@ import (
 type sealer struct {
 	catalog *catalog
 	log     *slog.Logger
-	work    chan struct{} // capacity 1: there may be something to seal or delete
+	work    chan struct{} // signals that there may be something to seal or delete; has capacity 1
 
-	// mu is held for one job, or during a pause. It is locked before catalog.mu.
-	mu      sync.Mutex
-	waiting atomic.Int32 // calls of pause that wait for mu; no further job starts
+	// mu is held while the sealer seals a segment or deletes files, and while it is paused. It is locked
+	// before catalog.mu.
+	mu sync.Mutex
+	// waiting counts the calls of pause that wait for mu. While it is positive, no further segment is
+	// sealed.
+	waiting atomic.Int32
 }
 
 func newSealer(c *catalog, log *slog.Logger) *sealer {
@@ -53,15 +56,15 @@ func (s *sealer) run(ctx context.Context) {
 		s.mu.Lock()
 		s.catalog.emptyTrash()
 		s.mu.Unlock()
-		failed := map[*segment]bool{} // retried after the next wake
+		failed := map[*segment]bool{} // Segments that fail are retried after the next wake.
 		for more := true; more && ctx.Err() == nil && s.waiting.Load() == 0; {
 			more = s.sealNext(failed)
 		}
 	}
 }
 
-// sealNext seals the oldest full segment that is not in failed, or adds it there. It reports
-// whether there was one.
+// sealNext seals the oldest full segment that is not in failed. If sealing fails, it adds the segment to
+// failed. It reports whether it found a segment to seal.
 func (s *sealer) sealNext(failed map[*segment]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,14 +78,14 @@ func (s *sealer) sealNext(failed map[*segment]bool) bool {
 		return true
 	}
 	failed[seg] = true
-	if !errors.Is(err, fs.ErrNotExist) { // else it was removed meanwhile
+	if !errors.Is(err, fs.ErrNotExist) { // A missing file means that the segment was removed in the meantime.
 		s.log.Warn("cannot seal an event segment", "error", err)
 	}
 	return true
 }
 
-// sealStep is how much is sent to the disk at once. Otherwise the fsync would block that of
-// the Raft log.
+// sealStep is how many bytes of a segment are written back to the disk at a time. A single large fsync
+// would delay the fsync of the Raft log.
 const sealStep = 4 << 20
 
 // seal makes a full segment durable and appends its index.

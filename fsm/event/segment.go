@@ -23,8 +23,8 @@ const (
 	headerSize    = 28
 	frameHeader   = 8
 
-	// maxRecord is the limit for a length field. No event is larger: the Raft log and
-	// the limit for patches allow 64 MiB, beside its key.
+	// maxRecord is the largest valid length of a frame. No event is larger, because the Raft log and the
+	// limit on patches both cap a value at 64 MiB, which leaves room for the key.
 	maxRecord = 65 << 20
 )
 
@@ -34,27 +34,27 @@ var (
 )
 
 // errShort reports that a buffer ends inside a frame.
-var errShort = errors.New("event: frame goes on")
+var errShort = errors.New("event: incomplete frame")
 
 func corruptf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// segment describes a file. It is immutable: when the file grows, another one replaces it.
+// segment describes a segment file. It is immutable: when the file grows, a new segment value replaces it.
 type segment struct {
 	number uint64
 	path   string
 	first  uint64 // offset of the first event
 	chain  uint64 // hash chain before the first event
-	last   uint64 // offset of the last event; first-1 = there is none
+	last   uint64 // offset of the last event, or first-1 if the segment is empty
 	end    uint64 // hash chain after the last event
-	size   int64  // bytes of the file
+	size   int64  // size of the file in bytes
 	blocks []block
-	sealed bool // it has an index, is durable and never changes
-	cuts   int  // how often events were removed from the file
+	sealed bool // whether the file has its index, is durable and will never change
+	cuts   int  // how many times the file was truncated
 }
 
-// extends reports whether s is the same file as older, with at least its events.
+// extends reports whether s describes the same file as older, and the file was not truncated in between.
 func (s *segment) extends(older *segment) bool {
 	return older != nil && s.path == older.path && s.cuts == older.cuts
 }
@@ -96,7 +96,7 @@ func parseHeader(b []byte, magic uint32) (first, chain uint64, err error) {
 	}
 	crc := binary.LittleEndian.Uint32(b[24:])
 	if crc32.Checksum(b[:24], castagnoli) != crc || binary.LittleEndian.Uint32(b) != magic {
-		return 0, 0, corruptf("segment header")
+		return 0, 0, corruptf("invalid segment header")
 	}
 	if v := binary.LittleEndian.Uint32(b[4:]); v != formatVersion {
 		return 0, 0, corruptf("segment version %d", v)
@@ -153,7 +153,7 @@ func decodeFrame(frame []byte, offset uint64) (record.Event, error) {
 		return record.Event{}, corruptf("offset %d: %v", offset, err)
 	}
 	if e.Offset != offset {
-		return record.Event{}, corruptf("offset %d where %d belongs", e.Offset, offset)
+		return record.Event{}, corruptf("found offset %d, expected %d", e.Offset, offset)
 	}
 	return e, nil
 }

@@ -2,8 +2,8 @@ package event
 
 import "testing"
 
-// TestShrink: the oldest segments go, but none with events that no snapshot has, and
-// what is left is whole, also after the next start.
+// TestShrink checks that Shrink removes the oldest segments, but only if a snapshot has their events, and
+// that the remaining log is intact, even after reopening.
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 300}

@@ -11,20 +11,21 @@ const (
 	// wakeCost is the approximate CPU time of a stream that is woken: a read, a write
 	// to its socket, two context switches.
 	wakeCost = 20 * time.Microsecond
-	// silentWakeCost is that of a stream whose filter then selects nothing.
+	// silentWakeCost is the approximate CPU time of a woken stream whose filter selects nothing.
 	silentWakeCost = 2 * time.Microsecond
 	// minPause is the shortest pause that is worth a timer.
 	minPause = time.Millisecond
-	// maxPause limits the latency that many streams add for each other.
+	// maxPause is the longest pause between two wake-ups. It bounds the added latency when there are many
+	// streams.
 	maxPause = 50 * time.Millisecond
 )
 
-// signal notifies waiting cursors that the view was replaced. The cost of raise does not
-// depend on how many are waiting: run wakes them on its own goroutine. Then it pauses for
-// about as long as they need to send their events. So with many streams, each sends
-// several events at a time, and writes still get CPU time.
+// signal notifies waiting cursors that a new view was published. The cost of raise does not depend on the
+// number of cursors, because the run method wakes them on its own goroutine. That goroutine then pauses for
+// about as long as the cursors need to send their events. So with many streams, each stream sends several
+// events at a time, and writes still get CPU time.
 type signal struct {
-	raised chan struct{} // capacity 1: raised, but the cursors are not woken yet
+	raised chan struct{} // signals the run method to wake the cursors; has capacity 1
 
 	waiting atomic.Int64 // number of wait calls since the last wake
 
@@ -45,7 +46,7 @@ func (s *signal) wait() <-chan struct{} {
 	return s.ch
 }
 
-// raise is called after the view was replaced. It never blocks.
+// raise wakes the waiting cursors asynchronously after a new view was published. It never blocks.
 func (s *signal) raise() {
 	if s.waiting.Load() > 0 {
 		wake(s.raised)
@@ -66,7 +67,7 @@ func (s *signal) run(ctx context.Context) {
 	}
 }
 
-// pause sleeps for about as long as the woken streams need.
+// pause sleeps for cost, the estimated CPU time of the woken streams, but for at most maxPause.
 func pause(ctx context.Context, timer *time.Timer, cost time.Duration) {
 	d := min(cost, maxPause)
 	if d < minPause {

@@ -14,15 +14,15 @@ import (
 // have checksums.
 //
 //	manifest: magic u32, version u32, head u64, chain u64, number of segments u32,
-//	          per segment: first u64, last u64, bytes of the attached file u64 (0 = in chunks),
+//	          per segment: first u64, last u64, bytes of the attached file u64 (0 if in chunks),
 //	          crc32c u32
 //	chunk:    length u32 and the bytes; a length of 0 ends the segment
 const (
 	snapshotMagic  = 0x5356454b // "KEVS"
 	manifestHeader = 28
 	manifestEntry  = 24
-	// maxManifest is the maximum number of segments in a snapshot. If there are more,
-	// it has the newest.
+	// maxManifest is the maximum number of segments in a snapshot. If the log has more, the snapshot
+	// contains the newest segments.
 	maxManifest = 1 << 16
 )
 
@@ -34,7 +34,7 @@ type manifest struct {
 
 type manifestSegment struct {
 	first, last uint64
-	size        int64 // of the attached file, 0 = in chunks
+	size        int64 // the size of the attached file, or zero if the segment is written inline in chunks
 }
 
 // append appends the encoded manifest to dst.
@@ -103,8 +103,8 @@ func (m *manifest) check() error {
 	return nil
 }
 
-// each calls fn with the content of each segment in the order of the stream: first
-// those in chunks. fn need not read everything.
+// each calls fn with the content of each segment, in the order in which r has them: first the inline
+// segments, then the attached files. fn need not read all of the content.
 func (m *manifest) each(r io.Reader, fn func(i int, seg io.Reader) error) error {
 	for _, attached := range []bool{false, true} {
 		for i, seg := range m.segs {

@@ -11,36 +11,37 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// minSpillBytes is the least capacity of a spillFile, however little history is kept.
+// minSpillBytes is the minimum capacity of a spillFile, however little history the log retains.
 const minSpillBytes = 32 << 20
 
-// spillFile is a circular file for the runs of an oldLog. It exists only while it is needed, and has no
-// name, so nothing of it outlasts the process. It must not be used concurrently; its extents may.
+// spillFile is a circular file for the previous values that do not fit in memory. It exists only while it is
+// needed, and is unlinked at once, so it does not outlast the process. A spillFile must not be used
+// concurrently, but its extents may be read at any time.
 //
-//	run: per event a uvarint (0 = unknown, 1 = no item, else 2 + length) and the JSON
+// Each value is stored as a uvarint (oldUnknown, oldAbsent, or oldFound plus the length) followed by its JSON.
 type spillFile struct {
 	dir      string
 	capacity int64
 
-	file    *os.File // nil = there is none
-	written int64    // position of the next run, counted without wrapping around
+	file    *os.File // nil while nothing is spilled
+	written int64    // the position of the next group, counted without wrapping around
 }
 
-// extent is the place of a run in a spillFile.
+// extent is the location of a valueGroup in a spillFile.
 type extent struct {
 	file    *os.File
-	at      int64 // in file
-	written int64 // spillFile.written before it
+	at      int64 // the byte position in the file
+	written int64 // the same position, counted without wrapping around
 	size    int
 	sum     uint64
 }
 
-// write adds a run, and overwrites the oldest ones if the file is full.
-func (f *spillFile) write(olds []record.Old) (extent, error) {
+// write appends the values of one group. If the file is full, it overwrites the oldest groups.
+func (f *spillFile) write(values []record.Old) (extent, error) {
 	if err := f.create(); err != nil {
 		return extent{}, err
 	}
-	b := encodeOlds(olds)
+	b := encodePrevious(values)
 	size := int64(len(b))
 	if room := f.capacity - f.written%f.capacity; size > room {
 		f.written += room
@@ -55,7 +56,8 @@ func (f *spillFile) create() error {
 	if f.file != nil {
 		return nil
 	}
-	file, err := os.CreateTemp(f.dir, "events-*"+durable.Tmp) // if a crash leaves it, Open removes it
+	// If a crash leaves the file behind, Open removes it.
+	file, err := os.CreateTemp(f.dir, "events-*"+durable.Tmp)
 	if err != nil {
 		return err
 	}
@@ -66,40 +68,40 @@ func (f *spillFile) create() error {
 	return nil
 }
 
-// overwritten reports whether later runs have taken the place of e.
+// overwritten reports whether later writes have overwritten e.
 func (f *spillFile) overwritten(e extent) bool { return e.written < f.written-f.capacity }
 
 // remove frees the file, if there is one.
 func (f *spillFile) remove() {
 	if f.file != nil {
-		_ = f.file.Close() // nothing in it is needed
+		_ = f.file.Close() // The content is no longer needed, so the error does not matter.
 		f.file, f.written = nil, 0
 	}
 }
 
-// read returns the run, or nil if it was overwritten or removed meanwhile.
+// read returns the values that are stored at e, or nil if they were overwritten or the file was removed.
 func (e extent) read() []record.Old {
 	b := make([]byte, e.size)
 	if _, err := e.file.ReadAt(b, e.at); err != nil || xxhash.Sum64(b) != e.sum {
 		return nil
 	}
-	return decodeOlds(b)
+	return decodePrevious(b)
 }
 
-// The codes before the JSON of an old version.
+// In the spill file, each previous value begins with one of these codes.
 const (
 	oldUnknown = iota
 	oldAbsent
-	oldFound // plus the length of the JSON
+	oldFound // The length of the JSON is added to this code.
 )
 
-func encodeOlds(olds []record.Old) []byte {
+func encodePrevious(values []record.Old) []byte {
 	size := 0
-	for _, old := range olds {
+	for _, old := range values {
 		size += binary.MaxVarintLen32 + len(old.JSON)
 	}
 	b := make([]byte, 0, size)
-	for _, old := range olds {
+	for _, old := range values {
 		switch {
 		case old.Found:
 			b = binary.AppendUvarint(b, uint64(oldFound+len(old.JSON)))
@@ -113,8 +115,8 @@ func encodeOlds(olds []record.Old) []byte {
 	return b
 }
 
-// decodeOlds parses what encodeOlds has returned. The result shares the memory of b.
-func decodeOlds(b []byte) (olds []record.Old) {
+// decodePrevious parses the output of encodePrevious. The result shares the memory of b.
+func decodePrevious(b []byte) (values []record.Old) {
 	for len(b) > 0 {
 		code, n := binary.Uvarint(b)
 		old := record.Old{Known: code != oldUnknown, Found: code >= oldFound}
@@ -122,7 +124,7 @@ func decodeOlds(b []byte) (olds []record.Old) {
 		if old.Found {
 			old.JSON, b = asString(b[:code-oldFound]), b[code-oldFound:]
 		}
-		olds = append(olds, old)
+		values = append(values, old)
 	}
-	return olds
+	return values
 }

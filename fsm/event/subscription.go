@@ -9,28 +9,29 @@ import (
 // fileWork is about how long it takes to read a batch from a file.
 const fileWork = time.Millisecond
 
-// Subscription reads the events that a filter selects. It runs the filter itself, on the events of its
-// topics; other events cost it nothing. It must not be used concurrently, and must be closed.
+// Subscription reads the events that a filter selects. The dispatcher wakes it only for events that may
+// match, and the subscription then evaluates the filter itself. It must not be used concurrently, and must
+// be closed.
 type Subscription struct {
-	cursor Cursor
-	filter Filter
-	pacer  Pacer
-	olds   oldReader
-	inbox  *inbox
+	cursor   Cursor
+	filter   Filter
+	pacer    Pacer
+	previous previousReader
+	inbox    *inbox
 
-	until   uint64 // it reads all events up to this one, and then those of its inbox
-	partial bool   // the last batch has ended inside a transaction
+	until   uint64 // the offset up to which to read before consulting the inbox again
+	partial bool   // whether the last batch ended inside a transaction
 }
 
-// Subscribe returns a subscription whose first event is the first selected one after offset after.
+// Subscribe returns a subscription to the events that f selects, starting at offset after+1.
 //
-// Until it is closed, the log keeps what the subscription needs to decide on the events that are
-// published after this call.
+// For events that are published between this call and Close, the log keeps the previous values that the
+// subscription needs to evaluate f.
 func (l *Log) Subscribe(after uint64, f Filter, pacer Pacer) *Subscription {
 	s := &Subscription{
 		cursor: Cursor{shared: l.readers, splits: true},
-		filter: f, pacer: pacer, olds: oldReader{log: l.readers.olds},
-		inbox: &inbox{needsOld: f.comparesItems(), woken: make(chan struct{}, 1)},
+		filter: f, pacer: pacer, previous: previousReader{source: l.readers.olds},
+		inbox: &inbox{needsPrevious: f.comparesItems(), woken: make(chan struct{}, 1)},
 	}
 	s.inbox.reading.Store(after)
 	l.readers.dispatcher.join(&s.filter, s.inbox)
@@ -38,7 +39,7 @@ func (l *Log) Subscribe(after uint64, f Filter, pacer Pacer) *Subscription {
 	return s
 }
 
-// Seek makes the subscription continue after an offset.
+// Seek makes the subscription continue at offset after+1.
 func (s *Subscription) Seek(after uint64) {
 	s.moveTo(after, false)
 	s.until = idle
@@ -63,7 +64,8 @@ func (s *Subscription) Position() (offset uint64, whole bool) {
 	return s.cursor.pos, !s.partial
 }
 
-// hasUnread skips the events that are of no interest, and reports whether there are others.
+// hasUnread moves the position past events that the filter cannot select, and reports whether any events
+// remain to be read.
 func (s *Subscription) hasUnread() bool {
 	if s.cursor.pos >= s.until && !s.partial {
 		s.cursor.pos, s.until = s.cursor.shared.dispatcher.take(s.inbox, s.cursor.pos)
@@ -96,11 +98,11 @@ func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
 	return b, nil
 }
 
-// read returns what the stream shows of the next batch of the cursor, or of its first events if ctx
-// ends in between.
+// read reads the cursor's next batch and applies the filter to it. If ctx ends partway through the batch,
+// read returns the events that it has selected so far.
 func (s *Subscription) read(ctx context.Context, limit int) (Batch, error) {
 	defer s.pacer.Rest()
-	defer s.olds.release()
+	defer s.previous.release()
 	if s.cursor.behindRing() {
 		if err := s.pacer.Work(ctx, fileWork); err != nil {
 			return Batch{}, err
@@ -112,9 +114,10 @@ func (s *Subscription) read(ctx context.Context, limit int) (Batch, error) {
 		return b, err
 	}
 	events := b.Events
-	b.Events = nil // a new slice, so that the others are freed while the client reads
+	// Start a new slice, so that unselected events can be freed while the client reads.
+	b.Events = nil
 	for i, e := range events {
-		shown, err := s.filter.selectPaced(ctx, e, s.olds.of, s.pacer)
+		shown, err := s.filter.selectPaced(ctx, e, s.previous.lookUp, s.pacer)
 		switch {
 		case err != nil && i == 0:
 			s.cursor.pos = before
@@ -129,13 +132,15 @@ func (s *Subscription) read(ctx context.Context, limit int) (Batch, error) {
 	return b, nil
 }
 
-// cutAt returns the part of b before an offset that the filter could not decide, or else a gap.
+// cutAt returns the part of b that precedes the offset undecided, where the filter could not tell whether
+// the reader may see an event. If that part has no events, cutAt returns a gap.
 func (s *Subscription) cutAt(b Batch, undecided uint64) Batch {
 	events := slices.DeleteFunc(b.Events, func(e *Event) bool { return e.Offset >= undecided })
 	if len(events) > 0 {
 		return Batch{Events: events, Last: undecided - 1}
 	}
-	// One gap up to the head, because most events until those in memory would cause another.
+	// Report a single gap up to the head. Most of the following events on disk also lack their previous
+	// values, and would each cause another gap.
 	head := s.cursor.shared.view().head
 	return Batch{Gap: &Gap{From: undecided, To: head}, Last: head}
 }

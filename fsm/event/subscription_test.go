@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// documents is a collection that changes at random, and a copy of it after each event.
+// documents is a collection that changes at random. It keeps a copy of its content after each event.
 type documents struct {
 	rng     *rand.Rand
 	head    uint64
@@ -20,7 +20,7 @@ type documents struct {
 	history []map[string]string
 }
 
-// events returns the events of an entry: some documents, now and then a transaction.
+// events returns the events of one entry, which change a few documents and sometimes form a transaction.
 func (d *documents) events() []record.Event {
 	first, n := d.head+1, 1+d.rng.Uint64N(5)
 	events := make([]record.Event, n)
@@ -58,7 +58,7 @@ func matching(f *Filter, items map[string]string) map[string]string {
 // clientView applies events like a client.
 type clientView struct {
 	items   map[string]string
-	useless int // deletions of what it did not have
+	useless int // the number of deletions received for items that the view did not have
 }
 
 // TestSubscriptionsAreViews lets many subscriptions begin at any offset, read quickly or
@@ -69,7 +69,7 @@ func TestSubscriptionsAreViews(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		ring := 4096
 		if seed%2 == 0 {
-			ring = 1 + rng.IntN(40) // most subscriptions fall behind it
+			ring = 1 + rng.IntN(40) // Most subscriptions fall behind such a small ring.
 		}
 		l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 20000, Retention: 1000, Ring: ring})
 		d := &documents{rng: rng, items: map[string]string{}}
@@ -92,7 +92,7 @@ func TestSubscriptionsAreViews(t *testing.T) {
 			}
 			after, pace := d.head, rng.IntN(3)
 			if rng.IntN(3) == 0 {
-				after = events[0].Offset - 1 // a client may have the documents of any whole entry
+				after = events[0].Offset - 1 // A client may start at any entry boundary.
 			}
 			v := &clientView{items: matching(&f, d.history[after])}
 			reading.Go(func() {
@@ -121,7 +121,7 @@ func TestSubscriptionsAreViews(t *testing.T) {
 	}
 }
 
-// follow applies events until the collection ends.
+// follow applies the events of s to the view until the collection is deleted.
 func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -153,8 +153,8 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 	}
 }
 
-// TestInterests checks that an event reaches all filters that select it, through any
-// list, and that nothing remains of those that left.
+// TestInterests checks that an event's topics reach every filter that selects the event, and that removed
+// filters leave nothing behind in the index.
 func TestInterests(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Ring: 16, BufferSize: 16})
@@ -192,7 +192,7 @@ func TestInterests(t *testing.T) {
 		{Type: record.SQLExecuted},
 	} {
 		found := map[*inbox]struct{}{}
-		x.each(&Event{Event: e}, &oldReader{log: l.readers.olds}, func(t *topic) {
+		x.each(&Event{Event: e}, &previousReader{source: l.readers.olds}, func(t *topic) {
 			if t != nil {
 				maps.Copy(found, t.subscribers)
 			}

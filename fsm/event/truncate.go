@@ -6,9 +6,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Covers reports whether the log contains the event at offset with this hash chain. If
-// so, Truncate can bring the log to a snapshot of that offset, and the snapshot's
-// events need not be read. It must be called by the applying goroutine.
+// Covers reports whether the log contains the event at offset, and the hash chain after that event equals
+// chain. If so, a snapshot at that offset can be restored with Truncate, without reading the snapshot's
+// events. Covers must be called by the applying goroutine.
 func (l *Log) Covers(offset, chain uint64) bool {
 	if l.flushAndPublish() != nil {
 		return false
@@ -26,9 +26,9 @@ func (l *Log) Covers(offset, chain uint64) bool {
 	return ok && found == chain
 }
 
-// Truncate removes all events after offset, where the hash chain must be chain. If the
-// log does not contain that position, it is emptied and continues after offset; readers
-// see a gap. A Frozen from before the call may fail to persist.
+// Truncate removes all events after offset. chain is the expected hash chain at offset. If the log does not
+// contain offset or has a different chain there, it is emptied and continues after offset, and readers see
+// a gap. A Frozen that was taken before the call may fail to persist.
 func (l *Log) Truncate(offset, chain uint64) error {
 	l.Publish()
 	if err := l.flushAndPublish(); err != nil {
@@ -56,11 +56,11 @@ func (l *Log) Truncate(offset, chain uint64) error {
 	return l.cut(v.segs, offset, chain)
 }
 
-// SetEpoch sets the offset at which the newest restored backup began. Cursors from before
-// it get a gap with Restored set.
+// SetEpoch records the offset at which the log resumed after the latest restore of a backup. Cursors at
+// earlier offsets get a gap with Restored set.
 func (l *Log) SetEpoch(offset uint64) { l.readers.epoch.Store(offset) }
 
-// StartEpoch empties the log. It continues after offset.
+// StartEpoch empties the log after the restore of a backup. The next event will follow offset.
 func (l *Log) StartEpoch(offset uint64) error {
 	l.Publish()
 	resume := l.sealer.pause()
@@ -122,10 +122,10 @@ func (l *Log) reset(offset, chain uint64) error {
 	return removeAll(obsolete)
 }
 
-// cut removes the events after offset, where the hash chain is chain. If a block of a segment
-// that is not sealed ends there, its file is truncated after the later ones were deleted.
-// Otherwise a copy with a higher number replaces the segment. After a crash, the log ends
-// anywhere between offset and its old end.
+// cut removes the events after offset; chain is the hash chain at offset. If offset is at the end of a
+// block in an unsealed segment, cut deletes the later segments and then truncates the file in place.
+// Otherwise it replaces the segment with a shortened copy that has a higher number. After a crash, the log
+// may end anywhere between offset and its old end.
 func (l *Log) cut(segs []*segment, offset, chain uint64) error {
 	i := segmentOf(segs, offset)
 	active, obsolete := segs[i].upTo(offset, chain), segs[i+1:]
@@ -144,7 +144,8 @@ func (l *Log) cut(segs []*segment, offset, chain uint64) error {
 	return l.active.resume(l.dir, active)
 }
 
-// upTo describes the segment without the blocks after offset; nil = its file cannot end there.
+// upTo returns a description of s without the blocks after offset. It returns nil if the file cannot be
+// truncated there, because it is sealed or because offset is not at the end of a block.
 func (s *segment) upTo(offset, chain uint64) *segment {
 	n := len(s.blocks)
 	for n > 0 && s.blocks[n-1].first > offset {

@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestTruncate cuts logs at every kind of place and lets them be written
-// again, as a start does.
+// TestTruncate truncates logs at many different offsets and then appends the events again, as a restarting
+// node does.
 func TestTruncate(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -42,7 +42,8 @@ func TestTruncate(t *testing.T) {
 	}
 }
 
-// TestTruncateOtherHistory empties logs that do not have the asked place.
+// TestTruncateOtherHistory checks that Truncate empties a log that does not contain the given offset and
+// hash chain.
 func TestTruncateOtherHistory(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -96,7 +97,7 @@ func TestTruncateMemoryMode(t *testing.T) {
 	cfg.BufferSize = 30
 	for offset := uint64(30); offset <= 60; offset++ {
 		if e := m.event(offset); offset < e.TxLast {
-			continue // a store is never there
+			continue // A log is never truncated inside a transaction.
 		}
 		l := open(t, cfg)
 		fill(t, l, m, 60, 6)
@@ -114,7 +115,8 @@ func TestTruncateMemoryMode(t *testing.T) {
 	}
 }
 
-// TestTruncateWakesCursors moves the head over a waiting cursor.
+// TestTruncateWakesCursors checks that a waiting cursor wakes up when Truncate moves the head past its
+// position.
 func TestTruncateWakesCursors(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 20}

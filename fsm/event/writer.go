@@ -20,23 +20,25 @@ import (
 const (
 	labelMagic = 0x184d2a51
 	labelSize  = 44
-	blockSize  = 64 << 10 // size of the frames after which a block is complete
+	blockSize  = 64 << 10 // the uncompressed size at which a block is complete
 )
 
 // segmentWriter writes events to a segment, in blocks.
 type segmentWriter struct {
 	w   io.Writer
 	enc *zstd.Encoder
-	seg segment // as written to w
+	seg segment // the part of the segment that was written to w
 
-	// Including the buffered frames.
+	// last and chain are the offset and the hash chain of the last added event, which may still be
+	// buffered.
 	last, chain uint64
-	inTx        bool   // last is not the end of its transaction
+	inTx        bool   // whether the last event's transaction is incomplete
 	buf         []byte // frames that are not written yet
 	out         []byte
 }
 
-// newSegmentWriter begins a segment after the hash chain.
+// newSegmentWriter writes a segment header to w and returns a writer for the segment. first is the offset
+// of the first event, and chain is the hash chain before that event.
 func newSegmentWriter(w io.Writer, enc *zstd.Encoder, first, chain uint64) (*segmentWriter, error) {
 	if _, err := w.Write(appendHeader(nil, segmentMagic, first, chain)); err != nil {
 		return nil, err
@@ -45,7 +47,8 @@ func newSegmentWriter(w io.Writer, enc *zstd.Encoder, first, chain uint64) (*seg
 	return continueSegment(w, enc, empty), nil
 }
 
-// continueSegment returns a writer for a segment whose file ends where w writes.
+// continueSegment returns a writer that appends to seg. w must be positioned at the end of the segment's
+// file.
 func continueSegment(w io.Writer, enc *zstd.Encoder, seg segment) *segmentWriter {
 	return &segmentWriter{w: w, enc: enc, seg: seg, last: seg.last, chain: seg.end}
 }
@@ -60,7 +63,7 @@ func (s *segmentWriter) add(frame []byte, e *record.Event) error {
 	return s.flush()
 }
 
-// flush writes what was added as a block.
+// flush compresses the buffered frames and writes them as one block.
 func (s *segmentWriter) flush() error {
 	if len(s.buf) == 0 {
 		return nil
@@ -88,7 +91,7 @@ func (s *segmentWriter) flush() error {
 	s.seg.size += int64(len(s.out))
 	s.seg.last, s.seg.end = s.last, s.chain
 	s.buf = s.buf[:0]
-	if cap(s.buf) > 16*blockSize { // of a large event
+	if cap(s.buf) > 16*blockSize { // Release buffers that a large event has enlarged.
 		s.buf, s.out = nil, nil
 	}
 	return nil
@@ -135,8 +138,8 @@ func loadBlocks(f io.ReaderAt, size int64) (seg *segment, clean bool, err error)
 	return &whole, whole.isIndex(rest), nil
 }
 
-// nextBlock reads the block after the end of s and extends s by it; nil = no valid one
-// follows. It uses the memory of buf.
+// nextBlock reads the block that follows the end of s, and advances the end of s past it. It returns nil if
+// no valid block follows. buf is scratch space.
 func (s *segment) nextBlock(f io.ReaderAt, size int64, buf []byte) (k *block, inTx bool, err error) {
 	label := make([]byte, labelSize)
 	if size-s.size < labelSize {

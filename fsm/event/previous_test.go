@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// ruledFilter returns the filter of a stream of collection c whose reader has a rule.
+// ruledFilter returns a filter on collection "c" for a reader who may see only the documents that match
+// rule.
 func ruledFilter(t *testing.T, rule string) Filter {
 	t.Helper()
 	where, err := filter.Parse([]byte(rule))
@@ -33,8 +34,8 @@ func ruledFilter(t *testing.T, rule string) Filter {
 	return f
 }
 
-// deleteDocuments publishes a transaction that deletes n documents of about a size. It returns the offsets
-// of every 1,000th, which is Ann's.
+// deleteDocuments publishes a transaction that deletes n documents of about size bytes each. Every 1,000th
+// document is owned by "ann", and the offsets of these deletions are returned.
 func deleteDocuments(t *testing.T, l *Log, n, size int) (anns []uint64) {
 	t.Helper()
 	first, text := l.Head()+1, strings.Repeat("x", size)
@@ -56,7 +57,8 @@ func deleteDocuments(t *testing.T, l *Log, n, size int) (anns []uint64) {
 	return anns
 }
 
-// readUpTo returns the offsets of the events that a subscription has up to head, and its gaps.
+// readUpTo reads s up to head, and returns the offsets of the events and the number of gaps that it has
+// received.
 func readUpTo(t *testing.T, s *Subscription, head uint64) (offsets []uint64, gaps int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -76,16 +78,16 @@ func readUpTo(t *testing.T, s *Subscription, head uint64) (offsets []uint64, gap
 	return offsets, gaps
 }
 
-// spilled reports whether old values are in a file.
+// spilled reports whether any previous values are in the spill file.
 func spilled(l *Log) bool {
-	olds := l.readers.olds
-	olds.settling.Lock()
-	defer olds.settling.Unlock()
-	return olds.file.file != nil
+	previous := l.readers.olds
+	previous.settling.Lock()
+	defer previous.settling.Unlock()
+	return previous.file.file != nil
 }
 
-// TestRulesOutlastTheRing: subscriptions that have not read a transaction yet, which is larger than the
-// ring, get exactly their events, from old values that are not in memory.
+// TestRulesOutlastTheRing checks that subscriptions with access rules get exactly their events from a
+// transaction that is larger than the ring, although the previous values were spilled to disk.
 func TestRulesOutlastTheRing(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 8, Ring: 64})
@@ -96,7 +98,7 @@ func TestRulesOutlastTheRing(t *testing.T) {
 		subscriptions = append(subscriptions, s)
 	}
 	want := append(deleteDocuments(t, l, 10000, 500), deleteDocuments(t, l, 20, 300<<10)...)
-	testenv.Eventually(t, "the spill", func() bool { return l.readers.olds.memory() <= maxOldsInMemory })
+	testenv.Eventually(t, "the spill", func() bool { return l.readers.olds.memory() <= maxPreviousInMemory })
 	for _, s := range subscriptions {
 		if got, gaps := readUpTo(t, s, l.Head()); gaps > 0 || !slices.Equal(got, want) {
 			t.Errorf("%d gaps and %v, want %v", gaps, got, want)
@@ -108,7 +110,8 @@ func TestRulesOutlastTheRing(t *testing.T) {
 	}
 }
 
-// TestSpillIsBounded: a subscription that does not read gets a gap, and none of the events of others.
+// TestSpillIsBounded checks that the spill file does not outgrow its capacity. A subscription that lags too
+// far gets a gap, and never the events of other owners.
 func TestSpillIsBounded(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 8, Ring: 4})
@@ -131,7 +134,7 @@ func TestSpillIsBounded(t *testing.T) {
 	}
 }
 
-// stingyPacer allows so many steps, and then fails as if the context had ended.
+// stingyPacer allows the number of Work calls in steps, and then fails as if the context had ended.
 type stingyPacer struct {
 	Unpaced
 	steps int
@@ -145,8 +148,8 @@ func (p *stingyPacer) Work(context.Context, time.Duration) error {
 	return nil
 }
 
-// TestFiltersRunWhenPaced: a filter runs only as far as its own pacer allows, which costs it no event and
-// delays no other subscription.
+// TestFiltersRunWhenPaced checks that a filter runs only when its pacer allows, and that a throttled
+// subscription neither loses events nor delays other subscriptions.
 func TestFiltersRunWhenPaced(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{BufferSize: 4096})
@@ -170,8 +173,8 @@ func TestFiltersRunWhenPaced(t *testing.T) {
 	}
 }
 
-// TestBufferWaitsForSubscriptions: in memory mode, events beyond the size of the buffer are kept until the
-// subscriptions have read them, but not for long.
+// TestBufferWaitsForSubscriptions checks that, in memory mode, events beyond BufferSize are kept for a
+// limited time until the subscriptions have read them.
 func TestBufferWaitsForSubscriptions(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{BufferSize: 100})
