@@ -8,11 +8,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The methods in this file are called by the writer. They stage changes, add the events
-// to c and return the result. Events and results refer to the memory of the record. A
-// refusal has no effect and no event. For every record, an expired item does not exist,
-// even if it was not deleted yet. A write or delete of such a key first deletes it like
-// the expiry would, with an event, so that the stream is complete.
+// The methods in this file are called only by the applying goroutine. They stage changes, add events to the
+// record.Change, and return the result. Events and results refer to the memory of the record. A refused
+// record has no effect and no event.
+//
+// Every record treats an expired item as absent, even if the item was not deleted yet. A write or delete of
+// such a key first emits the event for the expiry, so that the stream is complete.
 
 // Put stages the write of a key.
 func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
@@ -35,7 +36,8 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 			item.ExpiresAt = old.ExpiresAt
 		}
 	}
-	// No revision is above the offset of its event, so those above the epoch are free.
+	// Do not reuse a revision that was issued before a backup was restored. A revision never exceeds the
+	// offset of its event, so all such revisions are at most c.Epoch.
 	item.Revision = max(item.Revision, c.Epoch) + 1
 	s.replace(c, old, item, p.Key, p.Value)
 	return record.Result{
@@ -43,7 +45,8 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	}
 }
 
-// checkPut returns the refusal of a put that replaces old, which may be nil, by item.
+// checkPut returns an error if the access rules or the conditions of p forbid replacing old with item. old
+// may be nil.
 func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Error {
 	exists := old != nil && !old.Expired(c.Time)
 	var denied *fault.Error
@@ -58,7 +61,9 @@ func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Erro
 		return cmp.Or(checkPut(c, p, nil, item), denied)
 	}
 	if denied != nil && (denied.Code == fault.NotFound || p.IfRevision != record.Some(0)) {
-		return denied // but a put that only creates is told that the key is taken
+		// A create-only put (if_revision 0) of a readable key does not get here, so that it reports the
+		// revision mismatch below.
+		return denied
 	}
 	if p.IfExists && !exists {
 		return cmp.Or(
@@ -69,20 +74,21 @@ func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Erro
 	return cmp.Or(checkRevision(p.IfRevision, old, c.Time), denied)
 }
 
-// authorize is record.Authorize for a key. Only documents have rules.
+// authorize checks the access rules for key with record.Authorize. Keys that are not documents have no
+// rules.
 func authorize(c *record.Change, key string, verb record.Verbs, versions ...string) *fault.Error {
 	if c.Guard == nil {
 		return nil
 	}
 	if ref, ok := record.RefOfKey(key); ok {
-		// A copy, so that they stay on the stack without a guard.
+		// Pass a clone, so that versions does not escape to the heap in calls without a guard.
 		return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 	}
 	return nil
 }
 
-// concealed reports whether a write that the rules deny must be answered as if the item did not exist.
-// There must be a guard.
+// concealed reports whether a write that the access rules deny must be answered as if item did not exist.
+// c.Guard must not be nil.
 func concealed(c *record.Change, item *Item) bool {
 	ref, _ := record.RefOfKey(item.Key())
 	return c.Guard.Conceals(ref, item.Value())
@@ -99,13 +105,13 @@ func (s *Store) stage(old, item *Item) {
 	s.reindex(replacement{old, item})
 }
 
-// reindex brings a staged change into the indexes.
+// reindex applies a staged change to the expiry index and the ordered indexes.
 func (s *Store) reindex(r replacement) {
 	s.expiry.replace(r.old, r.item)
 	s.indexes.stage(r)
 }
 
-// replace stages an item of key and value in the place of old, which may be nil.
+// replace stages item in place of old, which may be nil, and emits an event with the given key and value.
 func (s *Store) replace(c *record.Change, old, item *Item, key, value []byte) {
 	s.stage(old, item)
 	e := c.Emit(record.StateUpdated)
@@ -142,7 +148,7 @@ func (s *Store) Delete(c *record.Change, d *record.StateDelete) record.Result {
 	return record.Result{Kind: record.KindStateDelete, Offset: c.Offset, Deleted: live}
 }
 
-// Check refuses unless a key has a certain revision. It changes nothing.
+// Check returns a refusal unless k.Key has the revision k.Revision. It changes nothing.
 func (s *Store) Check(c *record.Change, k *record.StateCheck) record.Result {
 	item := s.latest(string(k.Key))
 	if item != nil && authorize(c, item.Key(), record.Read, item.Value()) != nil {
@@ -183,8 +189,8 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 	return record.Result{Kind: record.KindStateBatch, Offset: c.Offset, Batch: results}
 }
 
-// Commit makes the staged changes visible. The caller excludes readers. It calls observe,
-// unless nil, for each change with the old and the new item; either may be nil.
+// Commit makes the staged changes visible. The caller must hold the lock that excludes readers. If observe
+// is not nil, Commit calls it for each change with the old and the new item, either of which may be nil.
 func (s *Store) Commit(observe func(old, item *Item)) {
 	s.indexes.journal.reset()
 	s.tombstones.commit()
@@ -215,8 +221,8 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 	s.pruned = pruning{}
 }
 
-// Savepoint returns a function that undoes all later changes, until the next Commit.
-// The caller undoes the events.
+// Savepoint returns a function that undoes all changes staged after this call. The function is valid until
+// the next Commit. The caller must undo the events itself.
 func (s *Store) Savepoint() (undo func()) {
 	changes, replaced := len(s.staged.changes), len(s.indexes.journal)
 	pruned, undoTombstones := s.pruned.copy(), s.tombstones.savepoint()
@@ -231,8 +237,8 @@ func (s *Store) Savepoint() (undo func()) {
 	}
 }
 
-// latest returns the item of key, including changes by earlier records of the entry,
-// and even if it has expired; nil = there is none.
+// latest returns the item of key, or nil if there is none. It sees the changes that earlier records of the
+// entry have staged, and also returns expired items.
 func (s *Store) latest(key string) *Item {
 	if item, ok := s.staged.get(key); ok {
 		return item
@@ -240,7 +246,7 @@ func (s *Store) latest(key string) *Item {
 	return lookUp(s.unstaged(), key)
 }
 
-// live is latest without expired items.
+// live is like latest, but returns nil if the item has expired.
 func (s *Store) live(c *record.Change, key string) *Item {
 	if item := s.latest(key); item != nil && !item.Expired(c.Time) {
 		return item
@@ -248,7 +254,8 @@ func (s *Store) live(c *record.Change, key string) *Item {
 	return nil
 }
 
-// unstaged returns the items that the staged changes apply to.
+// unstaged returns the committed items, less any items that the current entry has pruned. The staged
+// changes apply on top of this set.
 func (s *Store) unstaged() itemSet {
 	if s.pruned.items.BTreeG != nil {
 		return s.pruned.items
@@ -261,7 +268,7 @@ func (s *Store) remove(item *Item) {
 	s.retire(item)
 }
 
-// prune is remove for one of many items; see pruning.
+// prune has the same effect as remove, but is faster when many items are deleted. See the pruning type.
 func (s *Store) prune(item *Item) {
 	if _, ok := s.staged.get(item.Key()); ok || s.file != nil {
 		s.remove(item)
@@ -286,8 +293,8 @@ func emitDeleted(c *record.Change, key []byte, old *Item, reason record.Reason) 
 	e.Key, e.Reason, e.Old = key, reason, record.Old{Known: true, Found: true, JSON: old.Value()}
 }
 
-// checkRevision returns an error unless the live item has the wanted revision; 0
-// means that there must be none.
+// checkRevision returns an error if want is set and old does not have that revision. A wanted revision of 0
+// means that the key must be absent or expired.
 func checkRevision(want record.Optional, old *Item, now int64) *fault.Error {
 	if !want.Set {
 		return nil

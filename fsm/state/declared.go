@@ -8,19 +8,21 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// MaxIndexes is how many declared indexes a collection has at most. The least recently used is dropped.
+// MaxIndexes is the maximum number of indexes that the log can declare for a collection. Declaring another
+// index drops the least recently used index.
 const MaxIndexes = 8
 
-// Index describes an ordered index of documents that the log has declared.
+// Index describes a declared index: an ordered index of documents that a record.DocIndex has created on all
+// nodes.
 type Index struct {
 	Collection string
 	Order      *filter.Sort
 	Enabled    bool
-	UsedAt     int64 // in the store's time
+	UsedAt     int64 // the store's time of the last use
 
-	// These differ between nodes.
+	// Bytes and Built are not replicated, and may differ between nodes.
 	Bytes int64
-	Built <-chan struct{} // closed once it is built
+	Built <-chan struct{} // closed when the build of the index has ended
 }
 
 // ChangeIndex applies a record.DocIndex. It cannot be undone.
@@ -41,7 +43,8 @@ func (s *Store) ChangeIndex(c *record.Change, r *record.DocIndex) record.Result 
 	return record.Result{Kind: record.KindDocIndex, Offset: c.Offset}
 }
 
-// RestoreIndex starts to build an index of a snapshot. Only the writer may call it.
+// RestoreIndex declares an index that was listed in a snapshot, and starts to build it. Only the writer may
+// call it.
 func (s *Store) RestoreIndex(i *Index) {
 	s.indexes.mu.Lock()
 	defer s.indexes.mu.Unlock()
@@ -49,7 +52,9 @@ func (s *Store) RestoreIndex(i *Index) {
 	in.enabled, in.usedAt = i.Enabled, i.UsedAt
 }
 
-// indexOfUpdate returns the index that an update may use by the rules of a record format, or nil.
+// indexOfUpdate returns the index that an update of the given record format may use, or nil. From
+// record.FormatPlans on, the index must be declared and enabled. An older update may use any index, or
+// start to build a local index.
 func (s *Store) indexOfUpdate(collection string, order *filter.Sort, format uint64, now int64) *index {
 	x := &s.indexes
 	x.mu.Lock()
@@ -68,8 +73,8 @@ func (s *Store) indexOfUpdate(collection string, order *filter.Sort, format uint
 	return in
 }
 
-// DropIdleIndexes drops the indexes that were not used lately. The writer calls it when the
-// store's time advances.
+// DropIdleIndexes periodically drops the indexes that were unused for longer than indexIdle. The writer
+// calls it when the store's time advances from before to now.
 func (s *Store) DropIdleIndexes(before, now int64) {
 	sweepInterval := indexIdle.Milliseconds() / 10
 	if before/sweepInterval == now/sweepInterval {
@@ -86,8 +91,8 @@ func (s *Store) DropIdleIndexes(before, now int64) {
 // DropIndexes drops all indexes, which ends their builds and frees their part of the cache.
 func (s *Store) DropIndexes() { s.indexes.dropIf(func(*index) bool { return true }) }
 
-// Indexes returns the declared indexes of a collection, or of all in the order of their names if it is
-// empty. It is safe for concurrent use.
+// Indexes returns the declared indexes of collection. If collection is "", it returns the declared indexes
+// of all collections, sorted by collection name. It is safe for concurrent use.
 func (s *Store) Indexes(collection string) (all []Index) {
 	x := &s.indexes
 	x.mu.Lock()

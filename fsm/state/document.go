@@ -36,7 +36,8 @@ func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	}
 }
 
-// chargeDocument accounts for a changed document, unless it exceeds a limit.
+// chargeDocument counts a changed document towards the entry's limit on patched bytes. It returns an error
+// if value exceeds that limit or maxBytes.
 func chargeDocument(c *record.Change, value []byte, maxBytes uint64) *fault.Error {
 	if size := uint64(len(value)); size > maxBytes {
 		return fault.New(fault.PayloadTooLarge,
@@ -46,8 +47,8 @@ func chargeDocument(c *record.Change, value []byte, maxBytes uint64) *fault.Erro
 	return c.ChargePatch(len(value), "documents")
 }
 
-// DeleteMatching stages a delete by filter. ids are the first documents that match, in order: one
-// more than it may delete, or all.
+// DeleteMatching stages a delete by filter. ids lists the first d.Limit()+1 matching documents in order, or
+// all matches if there are fewer.
 func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete, ids []string) record.Result {
 	more := len(ids) > d.Limit()
 	if more && d.All {
@@ -57,7 +58,9 @@ func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete, ids []stri
 	}
 	ids = ids[:min(len(ids), d.Limit())]
 	collection := string(d.Collection)
-	if len(ids) >= record.DeleteStep { // updating them would hold up apply, and building them again does not
+	// Drop the collection's indexes for a large delete. Updating them would delay apply, whereas rebuilding
+	// them happens in the background.
+	if len(ids) >= record.DeleteStep {
 		s.indexes.dropIf(func(in *index) bool { return in.collection == collection })
 	}
 	c.Grow(len(ids))

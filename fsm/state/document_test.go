@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// patch returns the events as text, and why it was refused.
+// patch applies p to the reference model. It returns the expected events as text, or the expected error
+// code.
 func (w *twin) patch(p *record.DocPatch, now int64) (events []string, refused fault.Code) {
 	key := string(p.Key)
 	if !w.live(key, now) {
@@ -73,8 +74,8 @@ func (m *model) deleteMatching() {
 	}
 }
 
-// TestDeleteMany: one record deletes the first documents, and says that there are more;
-// one that must delete all is refused.
+// TestDeleteMany deletes by a filter that matches more than MaxDocDelete documents. The record must delete
+// the first documents and report that there are more, or be refused if it has All set.
 func TestDeleteMany(t *testing.T) {
 	t.Parallel()
 	const documents = record.MaxDocDelete + 5
@@ -89,10 +90,10 @@ func TestDeleteMany(t *testing.T) {
 	for i := range documents {
 		put(fmt.Sprintf("doc:c:%05d", i))
 		if i == documents/2 {
-			store.Commit(nil) // one half is visible, the other staged
+			store.Commit(nil) // Commit half of the documents, and leave the rest staged.
 		}
 	}
-	put("doc:c:") // no documents
+	put("doc:c:") // These two keys are not documents of the collection "c".
 	put("doc:c-:1")
 	all := func() (ids []string) {
 		for id := range store.Documents("c", c.Time).All {
@@ -120,9 +121,9 @@ func TestDeleteMany(t *testing.T) {
 	}
 }
 
-// TestPatchesOfLargeDocuments: many small patches cannot exhaust the memory with what
-// they write. A record that is refused because of others can be retried; a transaction
-// that exceeds the limit alone cannot.
+// TestPatchesOfLargeDocuments checks that many small patches of large documents cannot exhaust the memory.
+// A record that is refused because of other records in its entry gets a retryable error; a transaction that
+// exceeds the limit by itself does not.
 func TestPatchesOfLargeDocuments(t *testing.T) {
 	t.Parallel()
 	var (
@@ -133,7 +134,7 @@ func TestPatchesOfLargeDocuments(t *testing.T) {
 	store.Put(&c, &record.StatePut{Key: []byte("doc:c:1"), Value: large})
 	patch := record.DocPatch{Key: []byte("doc:c:1"), Patch: []byte(`{"b":1}`), MaxBytes: 2 << 20}
 	for _, c := range []struct {
-		records int // of one patch each
+		records int // the number of records over which the patches are spread
 		want    fault.Code
 	}{{100, fault.Overloaded}, {1, fault.PayloadTooLarge}} {
 		var done int
@@ -143,7 +144,7 @@ func TestPatchesOfLargeDocuments(t *testing.T) {
 			if i < c.records {
 				change.BeginRecord(0)
 			}
-			change.Undo(0) // releases the documents
+			change.Undo(0) // Drop the events, so that their documents can be freed.
 			if res := store.Patch(&change, &patch); res.Fault != nil {
 				refused = res.Fault
 			} else {

@@ -10,12 +10,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Documents is the documents of a collection that have not expired, including staged changes. Only
-// the writer may use it, unless it is of a Copy.
+// Documents is a view of the unexpired documents of a collection, including staged changes. Only the writer
+// may use it, unless its store was returned by Store.Copy.
 type Documents struct {
 	store      *Store
 	collection string
-	prefix     string // of the keys
+	prefix     string // the common prefix of the documents' keys
 	now        int64
 }
 
@@ -24,7 +24,7 @@ func (s *Store) Documents(collection string, now int64) *Documents {
 	return &Documents{store: s, collection: collection, prefix: record.DocumentKey(collection, ""), now: now}
 }
 
-// Get returns a document.
+// Get returns the document with the given id.
 func (d *Documents) Get(id string) (doc string, ok bool) {
 	item := d.store.latest(d.prefix + id)
 	if id == "" || item == nil || item.Expired(d.now) {
@@ -38,19 +38,21 @@ func (d *Documents) All(yield func(id, doc string) bool) {
 	d.store.documents(d.prefix)(d.visitor(yield))
 }
 
-// visitor adapts yield to items.
+// visitor returns a callback for items that skips expired items, and passes the id and the value of every
+// other item to yield.
 func (d *Documents) visitor(yield func(id, doc string) bool) func(*Item) bool {
 	return func(item *Item) bool { return item.Expired(d.now) || yield(item.Key()[len(d.prefix):], item.Value()) }
 }
 
-// Span yields the documents of a span in its order, from the index that the rules of a record format
-// allow. It returns false if there is none, or if that cannot tell the order of the next document.
+// Span yields the documents in span, in the span's order, from an ordered index. It returns false if there
+// is no index that an update of the given record format may use, or if it reaches a truncated index key,
+// from which the order is unknown.
 func (d *Documents) Span(span *filter.Span, format uint64, yield func(id, doc string) bool) (ok bool) {
 	in := d.store.indexOfUpdate(d.collection, span.Order, format, d.now)
 	return in != nil && in.ascend(span, d.visitor(yield))
 }
 
-// IndexBytes returns how much memory an index in an order would take.
+// IndexBytes estimates the memory use of an index of the documents with the given sort order.
 func (d *Documents) IndexBytes(order *filter.Sort) (bytes int64) {
 	var key []byte
 	for id, doc := range d.All {
@@ -60,8 +62,8 @@ func (d *Documents) IndexBytes(order *filter.Sort) (bytes int64) {
 	return bytes + int64(len(order.String()))
 }
 
-// documents returns the documents whose keys have a prefix in the order of their keys, including
-// changes by earlier records of the entry, and expired ones.
+// documents returns the documents whose keys begin with prefix, in key order. It includes expired
+// documents, and the changes that earlier records of the entry have staged.
 func (s *Store) documents(prefix string) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
 		var staged []*Item

@@ -2,8 +2,8 @@ package state
 
 import "github.com/kissvdb/kissvdb/fsm/spill"
 
-// expiryIndex orders the items with a deadline by it, and by key for equal deadlines,
-// so that every node deletes them in the same order.
+// expiryIndex holds the items that expire, sorted by deadline and then by key, so that every node deletes
+// them in the same order.
 type expiryIndex struct {
 	byDeadline spill.Set[*Item]
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
-// The blocks of a frozen store. The first byte of each is its kind. There are any
-// number of blocks with items, then any number with tombstones, one with their limit if a
-// record has lowered it, and then one end block:
+// A frozen store is encoded as a sequence of blocks, each of which begins with its kind. Any number
+// of item blocks are followed by any number of tombstone blocks, a limit block if a record has lowered
+// the memory limit for tombstones, and one end block. Their layouts are:
 //
 //	items:      key, value, revision, expires at; repeated to the end of the block
 //	tombstones: key, revision; repeated, in the order of the deletions
@@ -26,7 +26,7 @@ const (
 // state, so it must not change.
 const blockBytes = 256 << 10
 
-// Frozen is the state after one entry. It does not change.
+// Frozen is an immutable copy of the state, taken between two entries.
 type Frozen struct {
 	items      itemSet
 	tombstones tombstones
@@ -34,8 +34,8 @@ type Frozen struct {
 	interval   uint32
 }
 
-// Freeze returns the committed state in O(1). It is called by the writer with readers
-// excluded.
+// Freeze returns a copy of the committed state in O(1). The writer calls it while holding the lock that
+// excludes readers.
 func (s *Store) Freeze() *Frozen {
 	f := &Frozen{items: s.items.Copy(), tombstones: s.tombstones.copy(), size: s.size, interval: s.interval}
 	s.interval++
@@ -45,8 +45,8 @@ func (s *Store) Freeze() *Frozen {
 // Size returns the size of the state.
 func (f *Frozen) Size() Size { return f.size }
 
-// Encode passes the state to emit in blocks. They are the same for equal states. emit
-// must not keep them.
+// Encode passes the encoded state to emit in blocks. Equal states produce identical blocks. emit must not
+// retain a block.
 func (f *Frozen) Encode(emit func(block []byte) error) error {
 	if err := f.encodeItems(0, emit); err != nil {
 		return err
@@ -54,7 +54,8 @@ func (f *Frozen) Encode(emit func(block []byte) error) error {
 	return f.EncodeRest(emit)
 }
 
-// encodeItems passes to emit the items that were written in interval since or later.
+// encodeItems passes blocks of items to emit. It omits the items whose snapshot interval (Item.interval) is
+// less than since.
 func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockItems)
@@ -100,7 +101,7 @@ type blockWriter struct {
 	err  error
 }
 
-// begin ends the block and starts one of another kind.
+// begin flushes the current block and starts a new block of the given kind.
 func (w *blockWriter) begin(kind byte) {
 	w.flush()
 	w.buf = append(w.buf[:0], kind)
@@ -120,8 +121,9 @@ func (w *blockWriter) flush() {
 	}
 }
 
-// Builder restores a Store from the blocks of Encode. For an incremental snapshot, it
-// takes the blocks of each run after a call of NextRun, and then those of EncodeRest.
+// Builder restores a Store from the blocks that Frozen.Encode has produced. To restore an incremental
+// snapshot, call NextRun before adding the blocks of each run, and finally add the blocks from
+// Frozen.EncodeRest.
 type Builder struct {
 	store   *Store
 	lastKey string
@@ -132,11 +134,11 @@ type Builder struct {
 // NewBuilder returns a Builder without any blocks.
 func NewBuilder() *Builder { return NewSpilledBuilder(nil) }
 
-// NewSpilledBuilder returns a Builder of a store as NewSpilled makes it.
+// NewSpilledBuilder returns a Builder whose store keeps its data in file; see NewSpilled.
 func NewSpilledBuilder(file *spill.File) *Builder { return &Builder{store: NewSpilled(file)} }
 
-// DecodeItems returns the items of a block; nil for other kinds of blocks. It is separate
-// from Builder.Add so that blocks can be decoded concurrently.
+// DecodeItems returns the items in block, or nil if it is another kind of block. It is separate from
+// Builder.Add so that blocks can be decoded concurrently.
 func DecodeItems(block []byte) ([]*Item, error) {
 	r := record.NewReader(block)
 	if r.Byte("state block kind") != blockItems {
@@ -152,8 +154,8 @@ func DecodeItems(block []byte) ([]*Item, error) {
 	return items, r.Done("state items")
 }
 
-// Add reads the next block. items are those that DecodeItems has returned for it. It does
-// not keep the block.
+// Add reads the next block. items must be the result of DecodeItems for that block. Add does not retain the
+// block.
 func (b *Builder) Add(block []byte, items []*Item) error {
 	if b.closed {
 		return corrupt("a block after the end")
@@ -173,7 +175,8 @@ func (b *Builder) Add(block []byte, items []*Item) error {
 	return corrupt("unknown block kind")
 }
 
-// NextRun begins a run. Its items replace those of earlier runs.
+// NextRun begins the next run of an incremental snapshot. Its items replace items with the same keys from
+// earlier runs.
 func (b *Builder) NextRun() {
 	b.lastKey = ""
 	b.runs++
@@ -182,15 +185,16 @@ func (b *Builder) NextRun() {
 // Done reports whether the end block was read.
 func (b *Builder) Done() bool { return b.closed }
 
-// Store returns the store after the end block was read.
+// Store returns the restored store. It fails unless the end block was read.
 func (b *Builder) Store() (*Store, error) {
 	if !b.closed {
-		return nil, corrupt("no end")
+		return nil, corrupt("the end block is missing")
 	}
 	return b.store, nil
 }
 
-// add adds an item. It must be greater than the last one of the same run.
+// add adds item to the store. It returns false unless the item's key is greater than the previous key of
+// the same run.
 func (b *Builder) add(item *Item) bool {
 	s, key := b.store, item.Key()
 	if key <= b.lastKey && (b.lastKey != "" || b.runs < 2 && s.Len() > 0) {
@@ -221,27 +225,27 @@ func (b *Builder) addItems(items []*Item) error {
 func (b *Builder) addTombstones(r *record.Reader) error {
 	s := b.store
 	for r.Len() > 0 {
-		key, revision := string(r.Bytes("retired key")), r.Uint("retired revision")
+		key, revision := string(r.Bytes("tombstone key")), r.Uint("tombstone revision")
 		if r.Failed() {
 			break
 		}
 		if _, duplicate := s.tombstones.byKey.Get(tombstone{key: key}); duplicate {
-			return corrupt("a key retired twice")
+			return corrupt("a key has two tombstones")
 		}
-		if b.runs > 0 { // an older run may have it
+		if b.runs > 0 { // An earlier run of an incremental snapshot may still contain the deleted key.
 			old, _ := s.items.Delete(pivot(key))
 			s.expiry.replace(old, nil)
 			s.size.Items -= old.size()
 		} else if lookUp(s.items, key) != nil {
-			return corrupt("a living key retired")
+			return corrupt("an existing key has a tombstone")
 		}
 		s.tombstones.add(key, revision)
 	}
-	return r.Done("state retired revisions")
+	return r.Done("state tombstones")
 }
 
 func (b *Builder) end(r *record.Reader) error {
-	items, tombstones := r.Uint("items"), r.Uint("retired revisions")
+	items, tombstones := r.Uint("items"), r.Uint("tombstones")
 	floor := r.Uint("revision floor")
 	if err := r.Done("state end"); err != nil {
 		return err

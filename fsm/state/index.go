@@ -11,31 +11,32 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
-// indexEntryBytes is the memory of an entry without its key, in a tree that is half full, as
-// ascending keys leave it.
+// indexEntryBytes is the memory use of an index entry without its key. It assumes half-full B-tree nodes,
+// which result from inserting keys in ascending order.
 const indexEntryBytes = 50
 
-// index has the documents of a collection in an order, including staged changes. indexes.mu guards it.
+// index is an ordered index of the documents of a collection, including staged changes. It is guarded by
+// indexes.mu.
 type index struct {
 	collection string
 	order      *filter.Sort
 
-	lease   *cache.Lease // of a local index; nil = the log has declared it
-	enabled bool         // apply may use it
-	usedAt  int64        // by an update, in the store's time
-	bytes   int64        // until it is built, as expected
+	lease   *cache.Lease // the cache lease of a local index, or nil if the log has declared the index
+	enabled bool         // whether apply may use the index
+	usedAt  int64        // the store's time when an update last used the index
+	bytes   int64        // the memory use, which is a forecast until the index is built
 	dropped atomic.Bool
 
-	built   chan struct{} // closed when the build has ended, also if the index was dropped
-	entries entrySet      // zero until it is built
-	backlog []replacement // that the build has yet to apply
+	built   chan struct{} // closed when the build has ended, even if the index was dropped
+	entries entrySet      // the zero value until the index is built
+	backlog []replacement // the changes that the running build has yet to apply
 }
 
 type entrySet = spill.Set[indexEntry]
 
 type indexEntry struct {
-	key  string // in the order of the index
-	item *Item  // nil sorts before all items of the key
+	key  string // the order key, which encodes the document's sort fields
+	item *Item  // the document; nil sorts before all documents with the same order key
 }
 
 func (e indexEntry) less(other indexEntry) bool {
@@ -45,13 +46,14 @@ func (e indexEntry) less(other indexEntry) bool {
 	return other.item != nil && (e.item == nil || e.item.Key() < other.item.Key())
 }
 
-// entryBytes returns the memory of an entry whose key has a length.
+// entryBytes returns the memory use of an index entry with a key of keyLen bytes.
 func entryBytes(keyLen int) int64 {
 	const sizeClass = 8
 	return indexEntryBytes + int64(keyLen+sizeClass-1)/sizeClass*sizeClass
 }
 
-// build fills the index with documents, and then with its backlog. mu is that of the indexes.
+// build loads documents into entries, applies the changes that have accumulated in the backlog, and then
+// installs entries in the index. mu is the mutex that guards the index.
 func (in *index) build(documents iter.Seq[*Item], entries entrySet, mu *sync.Mutex) {
 	defer close(in.built)
 	bytes := int64(len(in.order.String()))
@@ -99,7 +101,8 @@ func (in *index) entry(item *Item) indexEntry {
 	return indexEntry{string(in.order.AppendOrderKey(buffer[:0], in.idOf(item), item.Value())), item}
 }
 
-// replace brings a staged change into the index, or into its backlog.
+// replace applies a staged change to the index, or adds it to the backlog if the index is still being
+// built.
 func (in *index) replace(r replacement) {
 	if in.isBuilt() {
 		in.grow(in.replaceIn(in.entries, r))
@@ -125,8 +128,8 @@ func (in *index) replaceIn(entries entrySet, r replacement) (bytes int64) {
 	return bytes
 }
 
-// ascend passes the items of a span to yield, once the index is built. It stops and returns false at
-// a key that was cut, because the order is not known from there on. Only the writer may call it.
+// ascend waits until the index is built, and passes the items in span to yield. It stops and returns false
+// at a truncated order key, because the order is unknown from there on. Only the writer may call it.
 func (in *index) ascend(span *filter.Span, yield func(*Item) bool) (ok bool) {
 	<-in.built
 	if ok = in.isBuilt(); !ok {

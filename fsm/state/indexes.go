@@ -19,20 +19,24 @@ const (
 	indexIdle = 10 * time.Minute
 )
 
-// indexes is the ordered indexes of a store. Those that the log declares are part of the state: which
-// ones there are is a pure function of the records, and only their content is built in the background.
-// Local ones are entries of the node's cache, which finds create. No result depends on them.
+// indexes holds the ordered indexes of a store, which are of two kinds.
+//
+// Declared indexes are created by records in the log, and are part of the replicated state. Their existence
+// depends only on the records, although their content is built in the background.
+//
+// Local indexes are created by finds and belong to the node's cache. No result depends on them.
 type indexes struct {
 	cache *cache.Cache
 
-	// mu guards what follows, and the indexes. The writer needs no lock to read what only it changes.
+	// mu guards the following fields and each index. The writer may read without the lock any data that no
+	// other goroutine modifies.
 	mu           sync.Mutex
-	byCollection map[string][]*index // the declared ones in the order of their declaration
+	byCollection map[string][]*index // each collection's indexes; declared indexes are in declaration order
 	journal      journal
-	lastLocal    <-chan struct{} // built of the newest local index
+	lastLocal    <-chan struct{} // closed when the build of the newest local index has ended
 }
 
-// find returns the index of a collection in an order, or nil. The caller holds mu.
+// find returns the index of collection that has the given sort order, or nil. The caller holds mu.
 func (x *indexes) find(collection string, order *filter.Sort) *index {
 	for _, in := range x.byCollection[collection] {
 		if in.order.String() == order.String() {
@@ -42,31 +46,34 @@ func (x *indexes) find(collection string, order *filter.Sort) *index {
 	return nil
 }
 
-// selectFrom returns the indexes of a collection that are local, or those that are not. The caller holds mu.
+// selectFrom returns the local indexes of collection if local is true, and otherwise its declared indexes.
+// The caller holds mu.
 func (x *indexes) selectFrom(collection string, local bool) []*index {
 	return slices.DeleteFunc(slices.Clone(x.byCollection[collection]), func(in *index) bool {
 		return in.isLocal() != local
 	})
 }
 
-// start adds an index, and builds it from the committed items of s. The build uses only a copy of them,
-// so nobody needs to wait for it. The caller holds mu, and excludes Commit.
+// start adds an index and starts to build it from the committed items of s. The build reads a copy of the
+// items, so it blocks neither reads nor writes. The caller holds mu, and must not run concurrently with
+// Commit.
 func (x *indexes) start(s *Store, in *index) {
-	in.built, in.backlog = make(chan struct{}), x.journal.of(in.collection)
+	in.built, in.backlog = make(chan struct{}), x.journal.inCollection(in.collection)
 	x.byCollection[in.collection] = append(x.byCollection[in.collection], in)
 	entries := spill.NewSet(s.file, indexEntry.less, spill.Codec[indexEntry]{
 		AppendKey: appendIndexEntry, Decode: s.decodeIndexEntry,
 	})
 	documents := s.Copy().documents(record.DocumentKey(in.collection, ""))
-	if s.file != nil { // which only the writer may use
+	if s.file != nil { // Only the writer may use the spill file, so build synchronously.
 		in.build(documents, entries, new(sync.Mutex))
 		return
 	}
 	go in.build(documents, entries, &x.mu)
 }
 
-// declare returns the declared index of a collection in an order. If there is none, it adopts the
-// local one or starts to build one. The caller is the writer, and holds mu.
+// declare returns the declared index of collection that has the given sort order. If there is none, it
+// converts a matching local index, or else starts to build a new index. The caller is the writer, and holds
+// mu.
 func (x *indexes) declare(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
 	in := x.find(collection, order)
 	if in != nil && !in.isLocal() {
@@ -87,8 +94,9 @@ func (x *indexes) declare(s *Store, collection string, order *filter.Sort, expec
 	return in
 }
 
-// startLocal starts to build a local index; nil = there is no room for it, or another is being built.
-// The caller holds mu, and excludes Commit.
+// startLocal starts to build a local index and returns it. It returns nil if there is no room for the
+// index, or if another local index is being built. The caller holds mu, and must not run concurrently with
+// Commit.
 func (x *indexes) startLocal(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
 	if x.lastLocal != nil && !isClosed(x.lastLocal) {
 		return nil
@@ -118,7 +126,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// evict drops an index whose lease has ended, unless it was declared.
+// evict drops an index that the cache has evicted, unless the log has declared the index in the meantime.
 func (x *indexes) evict(in *index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -143,7 +151,7 @@ func (x *indexes) unlist(in *index) {
 	}
 }
 
-// dropIf drops the indexes that are selected.
+// dropIf drops every index for which selects returns true.
 func (x *indexes) dropIf(selects func(*index) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -162,7 +170,7 @@ func (x *indexes) all() (all []*index) {
 	return all
 }
 
-// stage brings a staged change into the journal and the indexes.
+// stage appends a staged change to the journal and applies it to the indexes.
 func (x *indexes) stage(r replacement) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -170,7 +178,7 @@ func (x *indexes) stage(r replacement) {
 	x.replace(r)
 }
 
-// unstage undoes the last staged change, and returns what it did.
+// unstage undoes the last staged change, and returns the inverse change that it has applied.
 func (x *indexes) unstage() replacement {
 	x.mu.Lock()
 	defer x.mu.Unlock()

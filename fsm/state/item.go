@@ -5,28 +5,33 @@ import (
 	"unsafe"
 )
 
-// Item is a key with its value. It does not change, except for Row: each write creates
-// a new one, so readers may keep it.
+// Item is a key with its value. It is immutable except for Row: each write creates a new Item, so readers
+// may retain it.
 //
-// An Item is only the header of its allocation, and so must not be copied. The key and the value of a
-// small item follow it, without a pointer, so that the garbage collector does not read the item.
+// An Item is only the header of a larger allocation, and must not be copied. The key and the value of a
+// small item directly follow the header. The allocation then has no pointers, so the garbage collector need
+// not scan it.
 type Item struct {
 	_ noCopy
 
 	Revision  uint64
-	ExpiresAt uint64 // Unix ms; 0 = never
+	ExpiresAt uint64 // the expiry time in Unix ms, or zero if the item never expires
 
 	// Row is the position of the item in the index of documents. It is only used by the
 	// applying goroutine.
 	Row uint32
 
-	// interval is the interval between two snapshots in which the item was written.
+	// interval is the value of Store.interval when the item was written. Incremental snapshots use it to
+	// find the items that have changed.
 	interval uint32
 
-	keyLen, dataLen uint16 // of a small item; dataLen is indirect for a largeItem
+	// keyLen is the length of a small item's key, and dataLen is the combined length of its key and value.
+	// In a largeItem, dataLen has the special value indirect.
+	keyLen, dataLen uint16
 }
 
-// largeItem refers to its key and value, which a touch can then share instead of copying them.
+// largeItem is an Item whose key and value are allocated separately, so that a change of its expiry can
+// share them instead of copying them.
 type largeItem struct {
 	Item
 	key, value string
@@ -56,7 +61,7 @@ func newItem[K, V string | []byte](key K, value V) *Item {
 		return newLargeItem(both[:len(key)], both[len(key):])
 	}
 	const wordBytes = 8
-	words := make([]uint64, (headerBytes+size+wordBytes-1)/wordBytes) // aligned like an Item
+	words := make([]uint64, (headerBytes+size+wordBytes-1)/wordBytes) // A []uint64 has the alignment of an Item.
 	item := (*Item)(unsafe.Pointer(&words[0]))
 	item.keyLen, item.dataLen = uint16(len(key)), uint16(size)
 	data := unsafe.Slice(item.data(), size)
@@ -77,10 +82,11 @@ func Derived(key, value string) *Item {
 	return item
 }
 
-// pivot returns an item that sorts like those of a key.
+// pivot returns a placeholder item for searching a B-tree for key.
 func pivot(key string) *Item { return newLargeItem(key, "") }
 
-// pivots saves lookups an allocation: what is passed to a B-tree escapes.
+// pivots is a pool of placeholder items. It saves an allocation per lookup, because any value passed to the
+// B-tree escapes to the heap.
 var pivots = sync.Pool{New: func() any { return pivot("") }}
 
 // lookUp returns the item of key, or nil.
@@ -93,7 +99,7 @@ func lookUp(items itemSet, key string) *Item {
 	return item
 }
 
-// withExpiry returns a copy with another expiry.
+// withExpiry returns a copy of the item that expires at expiresAt.
 func (i *Item) withExpiry(expiresAt uint64) *Item {
 	copyOf := newItem[string, string]
 	if i.dataLen == indirect {
@@ -127,7 +133,7 @@ func (i *Item) Value() string {
 
 func keyBefore(a, b *Item) bool { return a.Key() < b.Key() }
 
-// size returns the approximate size of the item in a snapshot; 0 for nil.
+// size returns the approximate size of the item in a snapshot, or 0 if i is nil.
 func (i *Item) size() int64 {
 	if i == nil {
 		return 0
@@ -135,7 +141,7 @@ func (i *Item) size() int64 {
 	return int64(len(i.Key())+len(i.Value())) + itemOverhead
 }
 
-// Expired reports whether the item is due at the store's time now.
+// Expired reports whether the item has expired at now, which is the store's time in Unix ms.
 func (i *Item) Expired(now int64) bool {
 	return i.ExpiresAt != 0 && i.ExpiresAt <= uint64(max(now, 0))
 }

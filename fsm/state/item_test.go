@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// TestItemLayouts has sizes at the ends of a word and at the limit of small items.
+// TestItemLayouts tests item sizes around word boundaries and around the size limit of small items.
 func TestItemLayouts(t *testing.T) {
 	for _, size := range []int{0, 1, 3, 4, 5, 12, maxSmallBytes, maxSmallBytes + 1, indirect, 1 << 20} {
 		for _, keyLen := range []int{0, size / 2, size} {

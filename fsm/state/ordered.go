@@ -9,26 +9,28 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Ordered is the documents of a collection at one offset, in the order of their order keys and then
-// of their ids. It includes expired ones. It needs no lock, and must not be used concurrently.
+// Ordered is a view of the documents of a collection at one offset, sorted by order key and then by id. It
+// includes expired documents. It needs no lock, but must not be used concurrently.
 type Ordered struct {
-	prefix string // of the keys
+	prefix string // the common prefix of the documents' keys
 
-	items itemSet // if the order is that of the ids alone
+	items itemSet // the store's items, used instead of an index if the order is by id alone
 
 	index   *index
 	entries entrySet
-	staged  []replacement // that entries has, and the reader must not see
+	staged  []replacement // uncommitted changes in entries, which are undone before the first read
 }
 
-// ByID returns the documents of a collection in the order of their ids. The caller excludes Commit.
+// ByID returns the documents of collection, sorted by id. It must not run concurrently with Commit.
 func (s *Store) ByID(collection string) *Ordered {
 	return &Ordered{prefix: record.DocumentKey(collection, ""), items: s.copyItems()}
 }
 
-// InOrder returns the documents of a collection, of which there are count, from an index. Without one it
-// returns nil, and starts to build one if there is room. built is then closed when another call may
-// succeed; nil = it would not. The caller excludes Commit.
+// InOrder returns the documents of collection in the given order, from an index. count is the number of
+// documents in the collection. InOrder must not run concurrently with Commit.
+//
+// If the index is not ready, InOrder returns nil, and starts to build the index if possible. built is then
+// closed when the build ends, or is nil if no build could be started.
 func (s *Store) InOrder(collection string, order *filter.Sort, count int) (o *Ordered, built <-chan struct{}) {
 	x := &s.indexes
 	x.mu.Lock()
@@ -47,11 +49,12 @@ func (s *Store) InOrder(collection string, order *filter.Sort, count int) (o *Or
 	}
 	return &Ordered{
 		prefix: record.DocumentKey(collection, ""),
-		index:  in, entries: in.entries.Copy(), staged: x.journal.of(collection),
+		index:  in, entries: in.entries.Copy(), staged: x.journal.inCollection(collection),
 	}, nil
 }
 
-// estimateIndex returns the memory of an index of count documents that are like the first ones.
+// estimateIndex estimates the memory use of an index of count documents, by sampling the first documents of
+// the collection.
 func (s *Store) estimateIndex(collection string, order *filter.Sort, count int) int64 {
 	const maxSampleBytes = 16 << 10
 	var bytes, sampled, read int64
@@ -66,10 +69,10 @@ func (s *Store) estimateIndex(collection string, order *filter.Sort, count int) 
 	return bytes * int64(count) / max(sampled, 1)
 }
 
-// After returns the documents after an order key and an id, with their order keys. Those are empty
-// in the order of the ids.
+// After iterates over the documents that sort after the given order key and id, and yields each with its
+// order key. The order keys are empty if the documents are sorted by id alone.
 func (o *Ordered) After(key, id string) iter.Seq2[string, *Item] {
-	from := pivot(o.prefix + id + "\x00") // the least greater key
+	from := pivot(o.prefix + id + "\x00") // Appending a zero byte gives the next possible key.
 	return func(yield func(string, *Item) bool) {
 		if o.index == nil {
 			o.items.Ascend(from, func(item *Item) bool {

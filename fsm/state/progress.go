@@ -2,30 +2,31 @@ package state
 
 import "slices"
 
-// Progress describes a sequence of runs. The first run has all items, and each later one
-// those that were written since its predecessor, in key order. Together with the output
-// of EncodeRest for the newest, they are the whole state: the tombstones identify the
-// items of the runs that were deleted.
+// Progress describes the runs of an incremental snapshot. A run is a file of items in key order. The first
+// run has all items, and each later run has the items that were written since the previous run.
+//
+// The runs and the latest output of Frozen.EncodeRest together make up the whole state: the tombstones in
+// that output identify the items of the runs that were deleted.
 type Progress struct {
 	runs    []runInfo
-	next    uint32 // the first interval that is in no run
-	deleted uint64 // position of the newest tombstone before the first run
-	written int64  // Size.Written at the newest run
+	next    uint32 // the first snapshot interval that no run covers
+	deleted uint64 // the position of the newest tombstone when the first run was written
+	written int64  // the value of Size.Written when the newest run was written
 }
 
-// runInfo describes a run, which has the items from interval since up to the next run.
+// runInfo describes one run of an incremental snapshot. since is the first snapshot interval whose items
+// the run contains.
 type runInfo struct {
 	since uint32
 	bytes int64
 }
 
 const (
-	// maxAmplification limits the total size of the runs, as a multiple of the state's.
+	// maxAmplification limits the total size of the runs, as a multiple of the size of the live items.
 	maxAmplification = 3
-	// maxRuns limits the number of runs, because each is a file. At the limit, the newest
-	// mergedRuns are merged into one, with older ones that are no larger. So runs of
-	// similar size are merged, and an item is seldom rewritten, however small the runs
-	// are.
+	// maxRuns limits the number of runs, because each run is a file. At the limit, the newest mergedRuns
+	// runs are merged, along with preceding runs that are no larger than the merged result. Merging runs of
+	// similar size means that an item is seldom rewritten, however small the runs are.
 	maxRuns    = 128
 	mergedRuns = 16
 )
@@ -36,7 +37,8 @@ func (p *Progress) Pending(size Size) int64 {
 	return bytes
 }
 
-// plan returns how many existing runs the next one keeps, and its approximate size.
+// plan returns how many of the existing runs the next snapshot keeps, and the approximate size of the run
+// that it adds.
 func (p *Progress) plan(size Size) (kept int, bytes int64) {
 	changed := min(size.Written-p.written, size.Items)
 	all := changed
@@ -56,8 +58,8 @@ func (p *Progress) plan(size Size) (kept int, bytes int64) {
 	return kept, min(changed, size.Items)
 }
 
-// advance returns the progress after a run that ends with interval, how many existing
-// runs are kept, and the first interval of the new run.
+// advance plans a new run that ends with the given snapshot interval. It returns the resulting Progress,
+// the number of existing runs that are kept, and the first interval of the new run.
 func (p *Progress) advance(size Size, interval uint32) (after Progress, kept int, since uint32) {
 	kept, bytes := p.plan(size)
 	switch {
@@ -72,8 +74,8 @@ func (p *Progress) advance(size Size, interval uint32) (after Progress, kept int
 	return after, kept, since
 }
 
-// EncodeRun passes the next run to emit in blocks. It returns the progress after it, and how
-// many of the older runs are still needed.
+// EncodeRun passes the next run of an incremental snapshot to emit in blocks. It returns the updated
+// Progress, and how many of the older runs are still needed.
 func (f *Frozen) EncodeRun(p Progress, emit func(block []byte) error) (after Progress, kept int, err error) {
 	if f.tombstones.evicted > p.deleted {
 		p = Progress{}

@@ -2,13 +2,13 @@ package state
 
 import "testing"
 
-// TestRunsAreMerged takes ever smaller snapshots of a state while all of it is written again
-// and again. Neither the number of runs nor their total size grows, and an item is written
-// three times at most.
+// TestRunsAreMerged takes incremental snapshots at various frequencies while the whole state is overwritten
+// repeatedly. The number and the total size of the runs must stay bounded, and the write amplification must
+// be at most three.
 func TestRunsAreMerged(t *testing.T) {
 	t.Parallel()
 	const items = 1 << 30
-	for _, snapshots := range []int64{4, 50, 300, 3000} { // while all is written once
+	for _, snapshots := range []int64{4, 50, 300, 3000} { // the number of snapshots per full overwrite of the state
 		p, size, total := Progress{}, Size{Items: items}, int64(0)
 		for interval := range uint32(8 * snapshots) {
 			size.Written += items / snapshots

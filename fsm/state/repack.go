@@ -3,34 +3,37 @@ package state
 import "slices"
 
 const (
-	// minRepackBytes and a quarter of the store's memory must be replaced or deleted before a pass.
+	// A repacking pass starts once the items replaced or deleted since the last pass amount to
+	// minRepackBytes plus a quarter of the store's memory.
 	minRepackBytes = 2 << 20
-	// repackNodes is how many nodes of each tree a step copies.
+	// repackNodes is how many nodes of each B-tree one call of Step copies.
 	repackNodes = 256
-	// minNodeItems is how many items a node of the trees has at least.
+	// minNodeItems is the minimum number of items in a B-tree node.
 	minNodeItems = 31
 )
 
-// Repacker frees items that the trees of a Store no longer contain, but keep alive. The two halves of
-// a node that was split share one array. When one half moves to another array, its items stay in
-// the first, even after they are replaced. So a few small keys can retain many large values. A pass
-// over the trees copies every node to an array of its own.
+// Repacker frees items that the B-trees of a Store no longer contain but still keep alive.
+//
+// When a B-tree node is split, both halves share one array. If one half later moves to a new array, the
+// shared array still points to that half's items, even after they are replaced. So a few small keys can
+// retain many large values. To free them, a Repacker passes over the trees and copies every node to an
+// array of its own.
 type Repacker struct {
 	store    *Store
-	released int64 // see Size.Released, when the last pass began
+	released int64 // the value of Size.Released when the last pass began
 	passing  bool
-	next     int      // the position of the pass in all trees
-	indexes  []*index // that the pass has not finished; built ones
+	next     int      // the item position at which the pass continues in each tree
+	indexes  []*index // the built indexes that the pass has not finished yet
 }
 
 // NewRepacker returns a Repacker of s.
 func NewRepacker(s *Store) *Repacker { return &Repacker{store: s, released: s.size.Released()} }
 
-// Released grows by the size of each item that is replaced or deleted.
+// Released returns a counter that grows by the size of each item that is replaced or deleted.
 func (s Size) Released() int64 { return s.Written - s.Items }
 
-// Step does a limited part of a pass, if one is due. The writer calls it after Commit, while readers
-// are still excluded.
+// Step performs a bounded part of a repacking pass, if a pass is running or due. The writer calls it after
+// Commit, while still holding the lock that excludes readers.
 func (r *Repacker) Step() {
 	if !r.passing && !r.begin() {
 		return
@@ -57,7 +60,8 @@ func (r *Repacker) begin() bool {
 		return false
 	}
 	r.released, r.passing, r.next = s.size.Released(), true, 0
-	// From now on, the trees copy each node that is accessed for a change.
+	// The copies are discarded. Taking them marks the trees as copy-on-write, so that GetAtMut copies each
+	// node that it visits.
 	s.Copy()
 	s.expiry.byDeadline.Copy()
 	s.indexes.mu.Lock()

@@ -15,7 +15,8 @@ func Prefix(prefix string) Span {
 		return Span{To: End}
 	}
 	last := len(prefix) - 1
-	return Span{prefix, prefix[:last] + string([]byte{prefix[last] + 1})} // no byte of UTF-8 is 255
+	// The increment cannot overflow, because UTF-8 never contains the byte 255.
+	return Span{prefix, prefix[:last] + string([]byte{prefix[last] + 1})}
 }
 
 // Contains reports whether one of the spans contains key.

@@ -12,8 +12,8 @@ import (
 // itemSet holds items in the order of their keys.
 type itemSet = spill.Set[*Item]
 
-// NewSpilled returns an empty Store whose items, tombstones and indexes are in a file; nil = in
-// memory. In a file, only the writer may use it, and it can be neither copied nor frozen.
+// NewSpilled returns an empty Store that keeps its items, tombstones and indexes in file, or in memory if
+// file is nil. A Store in a file may be used only by the writer, and can be neither copied nor frozen.
 func NewSpilled(file *spill.File) *Store {
 	s := &Store{file: file, staged: newStaging(), tombstones: newTombstones(file), interval: 1}
 	s.indexes.cache, s.indexes.byCollection = cache.New(), map[string][]*index{}
@@ -50,7 +50,8 @@ func (s *Store) decodeDeadline(encoded, _ []byte) (*Item, bool) {
 	return item, item != nil
 }
 
-// The key of an index entry ends with keyEnd, which sorts before every byte of a longer key.
+// In a spill file, the order key of an index entry is terminated by keyEnd, and its zero bytes are written
+// as escapedZero. So a key sorts before every longer key that begins with it.
 const (
 	keyEnd      = "\x00\x00"
 	escapedZero = "\x00\x01"
@@ -71,7 +72,7 @@ func (s *Store) decodeIndexEntry(encoded, _ []byte) (indexEntry, bool) {
 	return e, e.item != nil
 }
 
-// tombstoneCodec returns the codec of tombstones in an order.
+// tombstoneCodec returns a codec for tombstones that are sorted by the keys that appendKey produces.
 func tombstoneCodec(appendKey func(dst []byte, t tombstone) []byte) spill.Codec[tombstone] {
 	return spill.Codec[tombstone]{AppendKey: appendKey, Value: encodeTombstone, Decode: decodeTombstone}
 }

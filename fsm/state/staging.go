@@ -6,24 +6,25 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// maxStagingKept limits the memory that is kept for staged changes, because clearing
-// the map costs its size.
+// maxStagingKept is the largest capacity at which the buffers for staged changes are reused for the next
+// entry. Clearing a map takes time in proportion to its capacity.
 const maxStagingKept = 4096
 
 // staging holds the changes of an entry until they are committed: in order, so that the
 // newest can be undone, and by key, so that later records of the entry see them.
 type staging struct {
 	changes []change
-	newest  map[string]int // key -> its last index in changes
+	newest  map[string]int // maps each key to the index of its latest change in changes
 }
 
 type change struct {
 	key      string
-	item     *Item // nil = removed
-	previous int   // index of the previous change of the key; -1 = there is none
+	item     *Item // the new item, or nil if the key was removed
+	previous int   // the index of the previous change of the same key, or -1
 }
 
-// journal is the changes of an entry, staged or pruned, as the indexes need them.
+// journal lists all uncommitted changes of the current entry, each with the old and the new item, for
+// updating the indexes.
 type journal []replacement
 
 // replacement is a change of a key. Either item may be nil.
@@ -36,8 +37,8 @@ func (r replacement) collection() string {
 
 func (r replacement) inverse() replacement { return replacement{old: r.item, item: r.old} }
 
-// of returns a copy of the changes of a collection.
-func (j *journal) of(collection string) (changes []replacement) {
+// inCollection returns a copy of the changes that affect the given collection.
+func (j *journal) inCollection(collection string) (changes []replacement) {
 	for _, r := range *j {
 		if r.collection() == collection {
 			changes = append(changes, r)
@@ -54,11 +55,11 @@ func (j *journal) reset() {
 	*j = (*j)[:0]
 }
 
-// pruning holds what the deletes by filter of an entry remove. They delete from a copy of the tree,
-// which Commit puts in its place. So each item is searched for once, not again in Commit, and needs
-// no place in staging. Staged changes are newer than the copy.
+// pruning holds the removals that an entry's deletes by filter have made. These deletes work on a copy of
+// the B-tree, which Commit then installs. So Commit need not look up each item again, and the removals take
+// no space in staging. Staged changes apply on top of the copy.
 type pruning struct {
-	items   itemSet // zero = nothing was removed
+	items   itemSet // the copy of the B-tree, or the zero value if nothing was removed
 	removed []*Item
 }
 
@@ -72,8 +73,8 @@ func (p pruning) copy() pruning {
 
 func newStaging() staging { return staging{newest: map[string]int{}} }
 
-// get returns the staged item of key; nil = removed. ok is false if the entry has not
-// changed the key.
+// get returns the staged item of key, or nil if the key was removed. ok is false if no change is staged for
+// the key.
 func (t *staging) get(key string) (item *Item, ok bool) {
 	if len(t.changes) == 0 {
 		return nil, false

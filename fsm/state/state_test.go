@@ -40,7 +40,7 @@ func build(t testing.TB, blocks [][]byte) *state.Store {
 	return s
 }
 
-// writer applies one record an entry.
+// writer applies each record to a store as an entry of its own.
 type writer struct {
 	*state.Store
 	c record.Change
@@ -72,7 +72,7 @@ func ifRevision(r uint64) func(*record.StatePut) {
 	return func(p *record.StatePut) { p.IfRevision = record.Some(r) }
 }
 
-// TestNoABA: a compare-and-set with a revision from before the key was deleted fails.
+// TestNoABA checks that a compare-and-set fails if its revision dates from before the key was deleted.
 func TestNoABA(t *testing.T) {
 	t.Parallel()
 	w := newWriter()
@@ -127,7 +127,7 @@ func TestDeadline(t *testing.T) {
 		now     int64
 		ttl     uint64
 		want    uint64
-		expired bool // at once
+		expired bool // whether the item has expired as soon as it is written
 	}{
 		{"plain", 1000, 500, 1500, false},
 		{"zero is at once", 1000, 0, 1000, true},
@@ -157,8 +157,8 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// TestWriteOverExpired: the first write to an expired key deletes it with exactly one
-// event; a refused write does not.
+// TestWriteOverExpired checks that the first write to an expired key emits exactly one deletion event, and
+// that a refused write emits none.
 func TestWriteOverExpired(t *testing.T) {
 	t.Parallel()
 	w := newWriter()
@@ -180,15 +180,14 @@ func TestWriteOverExpired(t *testing.T) {
 	}
 }
 
-// TestTombstoneLimit deletes more keys than there is room for tombstones. The oldest are
-// evicted, and their keys restart above a floor that no evicted revision exceeds, also
-// after a restore.
+// TestTombstoneLimit deletes so many keys that the oldest tombstones are evicted. When these keys are
+// written again, their revisions must start above every evicted revision, even after a restore.
 func TestTombstoneLimit(t *testing.T) {
 	t.Parallel()
 	w := newWriter()
 	pad := strings.Repeat("x", 64<<10)
 	key := func(i int) string { return fmt.Sprintf("%04d%s", i, pad) }
-	const keys = 1100 // of 64 KiB: about 1020 are remembered
+	const keys = 1100 // With keys of 64 KiB, about 1020 tombstones fit.
 	for range 3 {
 		w.put(1, key(0), "1")
 	}
@@ -199,11 +198,11 @@ func TestTombstoneLimit(t *testing.T) {
 	}
 	w.Store = build(t, encode(t, w.Freeze()))
 	for i, want := range map[int]uint64{
-		0:        4, // forgotten at revision 3: the floor is 3
-		1:        4, // forgotten at revision 1
-		500:      2, // remembered at revision 1
-		keys - 1: 5, // remembered at revision 4, since it started above the floor
-		keys:     4, // never there
+		0:        4, // tombstone of revision 3 evicted, which raised the floor to 3
+		1:        4, // tombstone of revision 1 evicted
+		500:      2, // tombstone of revision 1 kept
+		keys - 1: 5, // tombstone of revision 4 kept; the key had started above the floor
+		keys:     4, // a key that never existed
 	} {
 		if res := w.put(4, key(i), "1"); res.Revision != want {
 			t.Errorf("key %d comes back at revision %d, want %d", i, res.Revision, want)
@@ -211,7 +210,7 @@ func TestTombstoneLimit(t *testing.T) {
 	}
 }
 
-// TestFrozenIsImmutable keeps writing after Freeze.
+// TestFrozenIsImmutable checks that writes after Freeze do not change the frozen state.
 func TestFrozenIsImmutable(t *testing.T) {
 	t.Parallel()
 	w := newWriter()
@@ -283,8 +282,8 @@ func add(b *state.Builder, block []byte) error {
 	return b.Add(block, items)
 }
 
-// FuzzBuilder: any block either is refused or gives a store that is written
-// in the same bytes again.
+// FuzzBuilder checks that an arbitrary block is either refused, or produces a store that encodes to the
+// same bytes.
 func FuzzBuilder(f *testing.F) {
 	w := newWriter()
 	w.put(1, "a", "1")

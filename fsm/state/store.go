@@ -1,8 +1,8 @@
 // Package state is the key-value store: an ordered map of keys to JSON values
 // with revisions, compare-and-set and expiry.
 //
-// Only the applying goroutine writes. It stages the changes of an entry without a lock,
-// invisibly to readers. Commit makes them visible together, under a lock that excludes
+// Only the applying goroutine, called the writer, makes changes. It stages them without a lock,
+// invisibly to readers. Commit makes an entry's changes visible together, under a lock that excludes
 // readers. Everything is a pure function of the records and the store's time: no clock,
 // no configuration, no order of a Go map.
 //
@@ -14,9 +14,9 @@
 //	update.go      records that compute what they write: add, touch, insert, update
 //	documents.go   a collection, as updates and deletes by filter search it
 //	index.go       an ordered index of documents
-//	indexes.go     all of them: building, keeping and dropping
-//	declared.go    those that the log declares, for updates
-//	ordered.go     reading one at an offset, for finds
+//	indexes.go     building, updating and dropping the ordered indexes
+//	declared.go    the indexes that the log declares, for updates
+//	ordered.go     reading an index at an offset, for finds
 //	staging.go     the changes of the entry that is being applied, and their undo
 //	expiry.go      the keys by the time at which they expire
 //	tombstones.go  the last revisions of deleted keys, which must not be reused
@@ -36,25 +36,25 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
-// Store is the state, and the staged changes of the current entry.
+// Store holds the committed key-value state, and the staged changes of the entry that is being applied.
 type Store struct {
 	// items is what readers see. It only changes in Commit. It includes expired items
 	// that were not deleted yet, which reads ignore.
 	items itemSet
-	// copying is held to copy items, which may happen in several readers at once.
+	// copying serializes calls of items.Copy, which several readers may make concurrently.
 	copying sync.Mutex
 	// size only changes in Commit.
 	size Size
 
 	indexes indexes
 
-	// Used by the writer only.
-	file       *spill.File // nil = everything is in memory
+	// The following fields are used only by the writer.
+	file       *spill.File // the file that holds the data, or nil if the data is in memory
 	staged     staging
 	pruned     pruning
-	expiry     expiryIndex // including staged changes
-	tombstones tombstones  // including staged changes
-	interval   uint32      // between two snapshots; counts up from 1
+	expiry     expiryIndex // the items that expire, including staged changes
+	tombstones tombstones  // the deleted keys, including staged changes
+	interval   uint32      // the current snapshot interval, which starts at 1 and grows with each Freeze
 }
 
 // itemOverhead is the approximate size of an item in a snapshot without its key and
@@ -71,7 +71,7 @@ type Size struct {
 // New returns an empty Store.
 func New() *Store { return NewSpilled(nil) }
 
-// Size returns the size of the store. The caller excludes Commit.
+// Size returns the size of the store. It must not run concurrently with Commit.
 func (s *Store) Size() Size { return s.size }
 
 // Copy returns a read-only copy of the items in constant time. Reading it needs no lock.
@@ -83,7 +83,8 @@ func (s *Store) copyItems() itemSet {
 	return s.items.Copy()
 }
 
-// SetCache sets the cache of the local indexes, before the store has any. The default has no limit.
+// SetCache sets the cache that limits the memory of local indexes. It must be called before any local index
+// is built. By default there is no limit.
 func (s *Store) SetCache(c *cache.Cache) { s.indexes.cache = c }
 
 // Len returns the number of keys, including expired ones that were not deleted yet.
@@ -98,9 +99,8 @@ func (s *Store) Get(key string, now int64) (*Item, bool) {
 	return item, true
 }
 
-// List returns up to limit items whose key starts with prefix and is greater than after,
-// in byte order, without those that have expired at now. It only searches the spans in
-// within, which must be sorted and disjoint.
+// List returns up to limit unexpired items whose keys start with prefix and are greater than after, in byte
+// order. It searches only the spans in within, which must be sorted and disjoint.
 func (s *Store) List(prefix, after string, limit int, now int64, within []Span) []*Item {
 	if limit <= 0 {
 		return nil
@@ -112,7 +112,7 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 			if !strings.HasPrefix(key, prefix) || key >= span.To {
 				return false
 			}
-			// An empty after excludes nothing, not even an empty key.
+			// If after is "", no key is skipped, not even the empty key.
 			if !item.Expired(now) && (key != after || after == "") {
 				found = append(found, item)
 			}

@@ -11,27 +11,28 @@ const (
 	// MaxTombstoneBytes is the memory limit for tombstones, unless a record lowers it. It affects
 	// revisions, so it must be the same on every node.
 	MaxTombstoneBytes = 64 << 20
-	// maxEvictedBytes is how much of the tombstones one call of LimitTombstones removes at most.
+	// maxEvictedBytes is about how many bytes of tombstones one call of LimitTombstones may evict.
 	maxEvictedBytes = 1 << 20
 	// tombstoneOverhead is the approximate memory of a tombstone without its key.
 	tombstoneOverhead = 128
 )
 
-// tombstones contains the last revisions of deleted keys. A key that is created again
-// continues from there, so that a compare-and-set with an old revision fails. Memory is
-// limited: the oldest tombstone is removed first, and floor, above which keys without a
-// tombstone start, is raised to its revision.
+// tombstones remembers the last revisions of deleted keys. A key that is created again continues from its
+// last revision, so that a compare-and-set with an old revision fails.
+//
+// To limit memory, the oldest tombstones are evicted. floor is the highest revision of any evicted
+// tombstone, and a new key without a tombstone starts above floor.
 type tombstones struct {
 	byKey spill.Set[tombstone]
-	order spill.Set[tombstone] // by position, oldest first
-	tail  uint64               // the last used position
-	bytes int                  // by tombstoneOverhead and the size of the keys
-	limit int                  // of bytes
+	order spill.Set[tombstone] // the tombstones in the order of deletion, oldest first
+	tail  uint64               // the position of the most recently added tombstone
+	bytes int                  // the size of all keys, plus tombstoneOverhead for each
+	limit int                  // the memory limit in bytes
 	floor uint64
 
-	evicted uint64 // the newest position that was removed to limit the memory
+	evicted uint64 // the position of the newest evicted tombstone
 
-	undoLog []tombstoneChange // since the first savepoint of the entry; nil = there is none
+	undoLog []tombstoneChange // the changes since the entry's first savepoint, or nil without a savepoint
 }
 
 type tombstoneChange struct {
@@ -74,10 +75,11 @@ func (r *tombstones) copy() tombstones {
 	return c
 }
 
-// add adds a key without a tombstone, and removes the oldest ones if necessary.
+// add adds a tombstone for key, which must not have one yet, and evicts the oldest tombstones if the limit
+// is exceeded.
 func (r *tombstones) add(key string, revision uint64) {
 	r.tail++
-	// The clone does not keep the item's memory alive, which includes the value.
+	// Clone the key, because it shares its allocation with the item's value and would keep the value alive.
 	r.insert(tombstone{key: strings.Clone(key), revision: revision, position: r.tail})
 	r.evict()
 }
@@ -88,14 +90,14 @@ func (r *tombstones) evict() {
 		first, _ := r.order.Min()
 		oldest, ok := r.remove(first.key)
 		if !ok {
-			return // their file has failed
+			return // This happens only after an error of the spill file.
 		}
 		r.evicted, r.floor = oldest.position, max(r.floor, oldest.revision)
 	}
 }
 
-// take returns the revision above which a new item of key starts, and removes the
-// tombstone.
+// take removes the tombstone of key and returns its revision, or floor if key has no tombstone. A new item
+// with this key must get a higher revision.
 func (r *tombstones) take(key string) uint64 {
 	if old, ok := r.remove(key); ok {
 		return old.revision
@@ -126,8 +128,9 @@ func (r *tombstones) log(c tombstoneChange) {
 	}
 }
 
-// savepoint returns a function that undoes all later changes, until commit. A copy of the trees
-// would do the same, but then each transaction would copy the nodes that it visits.
+// savepoint returns a function that undoes all later changes, and is valid until commit. It uses an undo
+// log, because a copy-on-write copy of the trees would make each transaction copy every node that it
+// visits.
 func (r *tombstones) savepoint() (undo func()) {
 	if r.undoLog == nil {
 		r.undoLog = []tombstoneChange{}
@@ -145,5 +148,5 @@ func (r *tombstones) savepoint() (undo func()) {
 	}
 }
 
-// commit ends an entry.
+// commit discards the undo log at the end of an entry.
 func (r *tombstones) commit() { r.undoLog = nil }

@@ -13,10 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// twin is a reference model of the store: a map, copied to undo, sorted to list.
+// twin is a simple reference model of the store. It keeps the items in a map, which it clones to undo
+// changes and sorts to list keys.
 type twin struct {
 	items map[string]twinItem
-	last  map[string]uint64 // the last revision of every key there ever was
+	last  map[string]uint64 // the last revision of every key that ever existed
 }
 
 type twinItem struct {
@@ -48,7 +49,7 @@ func (w *twin) live(key string, now int64) bool {
 	return ok && !w.expired(key, now)
 }
 
-// refused returns whether a compare-and-set on key loses.
+// refused reports whether a compare-and-set on key fails.
 func (w *twin) refused(key string, want record.Optional, now int64) bool {
 	if !want.Set {
 		return false
@@ -59,7 +60,8 @@ func (w *twin) refused(key string, want record.Optional, now int64) bool {
 	return want.Value != w.items[key].revision
 }
 
-// put returns the events as text, and whether it was refused.
+// put applies p to the reference model. It returns the expected events as text, and whether the put is
+// refused.
 func (w *twin) put(p *record.StatePut, now int64) (events []string, refused bool) {
 	key := string(p.Key)
 	if w.refused(key, p.IfRevision, now) {
@@ -135,16 +137,16 @@ func eventText(events []record.Event) []string {
 	return text
 }
 
-// model runs a store beside its twin.
+// model applies the same random records to a store and to its reference model.
 type model struct {
 	t      *testing.T
 	rng    *rand.Rand
-	prefix string // of the keys
+	prefix string // the common prefix of all generated keys
 	store  *state.Store
 	twin   *twin
 	c      record.Change
 	now    int64
-	want   []string // the events of the entry, by the twin
+	want   []string // the events that the reference model expects for the current entry
 }
 
 func (m *model) key() []byte { return fmt.Appendf(nil, "%s%d", m.prefix, m.rng.IntN(12)) }
@@ -171,7 +173,7 @@ func (m *model) statePut() record.StatePut {
 	return p
 }
 
-// fault checks that exactly the refusals are faults, at the right offset.
+// fault checks that res has a fault if and only if refused is set, and that its offset is correct.
 func (m *model) fault(res record.Result, refused bool) {
 	m.t.Helper()
 	if (res.Fault != nil) != refused || refused && res.Fault.Code != fault.RevisionMismatch && res.Kind != record.KindDocPatch {
@@ -241,7 +243,7 @@ func (m *model) batch() {
 	m.fault(res, false)
 }
 
-// entry runs a few records, commits them, and compares everything.
+// entry applies and commits a few random records, and compares the store with the reference model.
 func (m *model) entry() {
 	m.now += int64(m.rng.IntN(15))
 	m.c.Reset(m.now, m.c.Offset)

@@ -37,7 +37,7 @@ func (s *Store) Add(c *record.Change, a *record.StateAdd) record.Result {
 	return res
 }
 
-// Touch stages another expiry for a key.
+// Touch stages a new expiry time for a key.
 func (s *Store) Touch(c *record.Change, t *record.StateTouch) record.Result {
 	refuse := refusal(c, record.KindStateTouch)
 	old := s.live(c, string(t.Key))
@@ -72,8 +72,9 @@ func (s *Store) Insert(c *record.Change, d *record.DocInsert) record.Result {
 	return res
 }
 
-// Update stages an update by filter: of all its documents, or of none. ids are those that it matches,
-// in order; for an upsert, the one that it names. They keep their expiry.
+// Update stages an update by filter, which changes either all documents in ids or none. ids lists the
+// matching documents in order or, for an upsert, the single document that the filter names. The documents
+// keep their expiry times.
 func (s *Store) Update(c *record.Change, r *record.DocUpdate, u *filter.Update, ids []string) record.Result {
 	refuse := refusal(c, record.KindDocUpdate)
 	if r.Expect.Set && uint64(len(ids)) != r.Expect.Value {
@@ -94,7 +95,7 @@ func (s *Store) Update(c *record.Change, r *record.DocUpdate, u *filter.Update, 
 	res := record.Result{Kind: record.KindDocUpdate}
 	for i, id := range ids {
 		written := s.Put(c, &puts[i])
-		if written.Fault != nil { // only an upsert, which is the only put
+		if written.Fault != nil { // Only an upsert can fail here, and it has no earlier puts to undo.
 			return refuse(written.Fault)
 		}
 		res.Documents = append(res.Documents, record.Document{
@@ -105,8 +106,8 @@ func (s *Store) Update(c *record.Change, r *record.DocUpdate, u *filter.Update, 
 	return res
 }
 
-// updated returns what an update makes of the document under a key, unless that is refused. old is nil
-// if an upsert creates it.
+// updated applies u to old, the document under key, and returns the new value or the reason for refusing
+// the update. old is nil if an upsert creates the document.
 func updated(c *record.Change, r *record.DocUpdate, u *filter.Update, key string, old *Item) ([]byte, *fault.Error) {
 	if old == nil {
 		value, refused := u.Apply("{}")
@@ -120,7 +121,7 @@ func updated(c *record.Change, r *record.DocUpdate, u *filter.Update, key string
 	if refused == nil && c.Guard != nil {
 		versions = append(versions, string(value))
 	}
-	// The rules come first, because other errors describe the document.
+	// Check the access rules first, because other errors would reveal the content of the document.
 	if denied := authorize(c, key, record.Update, versions...); denied != nil {
 		if !concealed(c, old) || !r.Upsert {
 			return nil, denied
