@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// people returns a state with n documents in one collection, written in no
-// order of their ids, and its index.
+// people returns a store and its index, with n documents in one collection that were written out of id
+// order.
 func people(b testing.TB, n int) (*state.Store, *doc.Index, *record.Change) {
 	b.Helper()
 	var (
@@ -35,7 +35,7 @@ func write(store *state.Store, index *doc.Index, change *record.Change, i int) {
 	writeAs(store, index, change, i, i)
 }
 
-// writeAs writes document i under the id of another.
+// writeAs writes the content of document i under the given id.
 func writeAs(store *state.Store, index *doc.Index, change *record.Change, id, i int) {
 	store.Put(change, &record.StatePut{
 		Key: []byte(record.DocumentKey("people", fmt.Sprintf("user-%08d", id))),
@@ -45,7 +45,7 @@ func writeAs(store *state.Store, index *doc.Index, change *record.Change, id, i 
 	store.Commit(func(old, item *state.Item) { index.Replace(change.Offset, old, item) })
 }
 
-// BenchmarkFind finds a page of 20 among 100,000 documents, the index warm.
+// BenchmarkFind finds a page of 20 among 100,000 documents, with the indexes already built.
 func BenchmarkFind(b *testing.B) {
 	_, index, change := people(b, 100_000)
 	for _, c := range []struct{ name, filter, after string }{
@@ -78,8 +78,7 @@ func BenchmarkFind(b *testing.B) {
 	}
 }
 
-// BenchmarkSort finds a page of 20 among 100,000 documents in an order that was asked for
-// before.
+// BenchmarkSort finds a sorted page of 20 among 100,000 documents, with the ordered index already built.
 func BenchmarkSort(b *testing.B) {
 	store, index, change := people(b, 100_000)
 	for _, c := range []struct {
@@ -122,7 +121,7 @@ func BenchmarkSort(b *testing.B) {
 	}
 }
 
-// BenchmarkFirstSort is the first in an order, and pays for all.
+// BenchmarkFirstSort measures the first find with a given sort, which has to build the ordered index.
 func BenchmarkFirstSort(b *testing.B) {
 	store, _, _ := people(b, 100_000)
 	sort, err := filter.ParseSort([]string{"-score"})
@@ -138,7 +137,7 @@ func BenchmarkFirstSort(b *testing.B) {
 	}
 }
 
-// BenchmarkFirstFind is the first that names a field, and pays for all.
+// BenchmarkFirstFind measures the first find that filters on a field, which has to build the field's index.
 func BenchmarkFirstFind(b *testing.B) {
 	store, _, _ := people(b, 100_000)
 	f, err := filter.Parse([]byte(`{"city":"city77"}`))
@@ -177,7 +176,7 @@ func BenchmarkWriteAndFind(b *testing.B) {
 	}
 }
 
-// BenchmarkWrite replaces documents with other values, without ordered indexes and with three.
+// BenchmarkWrite overwrites documents in a collection that has either no ordered indexes or three.
 func BenchmarkWrite(b *testing.B) {
 	for name, fields := range map[string][]string{"plain": nil, "indexed": {"-score", "email", "address.zip"}} {
 		b.Run(name, func(b *testing.B) {
@@ -198,8 +197,8 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkRestore reads a million documents from a snapshot, as a start does,
-// and builds their index.
+// BenchmarkRestore reads a million documents from a snapshot and builds their index, as a starting node
+// does.
 func BenchmarkRestore(b *testing.B) {
 	store, _, _ := people(b, 1_000_000)
 	var blocks [][]byte

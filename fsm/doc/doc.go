@@ -1,25 +1,26 @@
-// Package doc searches documents. A document is an item of the key-value state, under
-// the key doc:{collection}:{id}. The Index is updated with every change of the state.
-// It can be rebuilt from it, so snapshots and checksums do not contain it. Only the
-// goroutine that applies entries writes. To search, take a Reader or Keys while holding
-// the lock that excludes changes, which takes constant time. The search itself needs no
-// lock and sees the documents at that offset. So searches do not delay writes.
+// Package doc searches documents. A document is an item of the key-value state, under the key
+// doc:{collection}:{id}. The Index is updated with every change of the state. It can be rebuilt
+// from the state, so snapshots and checksums do not contain it. Only the goroutine that applies
+// entries writes to it.
 //
-// A collection is a sequence of rows in segments. Writing a document appends a
-// row and marks the previous one as dead. When most rows of a segment are dead,
-// the others are appended again and the segment is dropped. Rows never change,
-// so a segment keeps what was computed for it: an index of a field is built when
-// a filter first names the field. That is an entry of the node's cache; where that has
-// no room, rows are scanned. A find prefers an ordered index of the state, from which
-// it reads only its page.
+// To search, obtain a Reader or Keys while holding the lock that excludes changes; this takes
+// constant time. The search itself needs no lock and sees the documents as they were at that
+// moment, so searches do not delay writes.
+//
+// A collection is a sequence of rows in segments. Writing a document appends a row and marks the
+// document's previous row as dead. When most rows of a segment are dead, its live rows are appended
+// again and the segment is dropped. Rows never change, so an index of a segment stays valid. The
+// index of a field is built when a filter first names the field, and is kept in the node's cache.
+// If the cache has no room, the rows are scanned instead. A find prefers an ordered index from
+// package state, from which it reads only the requested page.
 //
 //	doc.go      the index: all collections
 //	segment.go  rows, and the segments they are in
 //	reader.go   a collection at one offset, and the rows that match a filter
-//	find.go     a find: from an ordered index, or else from those rows
+//	find.go     finds, which read an ordered index or sort the matching rows
 //	page.go     the first documents of an order, and the position at which a page begins
 //	search.go   a ranked search; package search has the ranking
-//	keys.go     the read-only docidx: keys of the older server
+//	keys.go     the read-only docidx: keys, for compatibility with RustKissVDB
 package doc
 
 import (
@@ -35,17 +36,18 @@ import (
 
 // Index is the index of all documents.
 type Index struct {
-	// collections has all collections with documents. The keys are their names with a
-	// colon, which results in the order of the documents' keys.
+	// collections holds all collections that have documents. Each map key is the collection's name followed
+	// by a colon, so that collections sort in the same order as the keys of their documents.
 	collections *btree.Map[string, *collection]
 	live        int
 	cache       *cache.Cache
 	store       *state.Store
 
-	minSorted, minFiltered int // see minSortedDocuments
+	minSorted, minFiltered int // minSortedDocuments and minFilteredDocuments, except in tests
 }
 
-// New returns the index of the documents in s. Searches keep what they build in c; nil = no limit.
+// New returns the index of the documents in s. The indexes that searches build are charged to the cache c.
+// If c is nil, their memory is unlimited.
 func New(s *state.Store, c *cache.Cache) *Index {
 	x := &Index{
 		collections: &btree.Map[string, *collection]{}, cache: c, store: s,
@@ -64,7 +66,7 @@ func New(s *state.Store, c *cache.Cache) *Index {
 // yet.
 func (x *Index) Len() int { return x.live }
 
-// LenOf is Len for one collection.
+// LenOf is like Len, but counts only the documents of the given collection.
 func (x *Index) LenOf(collection string) int {
 	if c, ok := x.collections.Get(collection + ":"); ok {
 		return c.live
@@ -72,8 +74,8 @@ func (x *Index) LenOf(collection string) int {
 	return 0
 }
 
-// Size returns a function that computes the approximate size of the index in bytes.
-// That function may be called without the lock.
+// Size returns a function that computes the approximate size of the index in bytes. The returned function
+// may run concurrently with changes to the index.
 func (x *Index) Size() func() int64 {
 	var (
 		segments    []*segment
@@ -100,9 +102,9 @@ func (x *Index) Size() func() int64 {
 	}
 }
 
-// Replace updates the index after a change of the state by the entry whose last event
-// has this offset. old is the previous item and item the new one; either may be nil.
-// Items that are not documents are ignored. The caller excludes readers.
+// Replace updates the index after item has replaced old in the state; either may be nil. offset is the
+// offset of the last event of the entry that made the change. Items that are not documents are ignored. The
+// caller must hold the lock that excludes readers.
 func (x *Index) Replace(offset uint64, old, item *state.Item) {
 	name, ok := collectionOf(old, item)
 	if !ok {
@@ -126,7 +128,8 @@ func (x *Index) Replace(offset uint64, old, item *state.Item) {
 	}
 }
 
-// collectionOf returns the name, with a colon, of the collection that a change affects.
+// collectionOf returns the collection name, followed by a colon, of the document that changes from old to
+// item. ok is false if the item is not a document.
 func collectionOf(old, item *state.Item) (name string, ok bool) {
 	if item == nil {
 		item = old

@@ -1,4 +1,4 @@
 package doc
 
-// OrderAll gives collections of any size ordered indexes.
+// OrderAll enables ordered indexes for collections of any size.
 func (x *Index) OrderAll() { x.minSorted, x.minFiltered = 1, 1 }

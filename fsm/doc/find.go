@@ -8,35 +8,41 @@ import (
 )
 
 const (
-	// The size from which a collection gets an ordered index for a sort, and for equalities alone. The
-	// indexes of fields serve the latter well, and cost writes nothing.
+	// A collection gets an ordered index for a sorted find once it has minSortedDocuments, and for an
+	// unsorted find with equality conditions once it has minFilteredDocuments. The second threshold is
+	// higher because the per-field indexes already serve equality conditions well, and do not slow down
+	// writes.
 	minSortedDocuments   = 1024
 	minFilteredDocuments = 64 * segmentRows
 
-	// A find first reads probeFactor times its limit and probeSlack more documents of an ordered index.
+	// A find first tries to fill its page by reading at most probeFactor*limit + probeSlack documents from
+	// an ordered index.
 	probeFactor = 4
 	probeSlack  = 64
 )
 
 // Query selects documents.
 type Query struct {
-	Filter *filter.Filter // nil = all
-	Sort   *filter.Sort   // nil = by id; documents with equal fields are by id, too
-	After  string         // begin after this position, which Next returns; without a Sort it is an id
-	Limit  int            // at least 1
+	Filter *filter.Filter // nil matches all documents
+	Sort   *filter.Sort   // nil sorts by id; ties are also broken by id
+	After  string         // the position after which the page begins, as returned by Next
+	Limit  int            // the maximum number of results, at least 1
 }
 
-// order is an ordered index that has the results of a find.
+// order is an ordered index, together with the range of the index that contains the results of a find.
 type order struct {
 	*state.Ordered
-	span filter.Span // without an Order for the order of the ids
-	// selective: the span ignores an equality, so it probably has few matches.
+	span filter.Span // the range to read; span.Order is nil if the documents are ordered by id
+	// selective is set if the filter has an equality condition that span does not use, so that probably few
+	// documents in the span match.
 	selective bool
 }
 
-// Prepare gives r an ordered index, after which all its finds must have this filter and sort. If the
-// index for a sort is being built, it returns a channel that is closed when a later Reader would get
-// it. The caller excludes changes since r was made, and has called Within.
+// Prepare attaches a suitable ordered index to r, if there is one. Afterwards, every find on r must use the
+// same filter and sort. If the index for the sort is still being built, Prepare returns a channel that is
+// closed when the build ends.
+//
+// The index must not have changed since r was created, and any call of r.Within must come first.
 func (x *Index) Prepare(r *Reader, f *filter.Filter, by *filter.Sort) (built <-chan struct{}) {
 	_, single := f.ID()
 	if r.documents < x.minSorted || single || by.IsByScore() {
@@ -57,8 +63,8 @@ func (x *Index) Prepare(r *Reader, f *filter.Filter, by *filter.Sort) (built <-c
 	return nil
 }
 
-// Find returns the first documents that match, in the order of the query, and whether
-// there are more. The error is that of ctx, or fault.InvalidArgument for After or the filter.
+// Find returns the first q.Limit documents that match, in the order of the query, and reports whether there
+// are more. It fails with ctx.Err(), or with fault.InvalidArgument if q.After or the filter is refused.
 func (r *Reader) Find(ctx context.Context, q *Query) (found []*state.Item, more bool, err error) {
 	f := finder{Reader: r, filter: q.Filter, page: page{by: q.Sort, limit: q.Limit + 1}}
 	if err := f.seek(q); err != nil {
@@ -71,13 +77,13 @@ func (r *Reader) Find(ctx context.Context, q *Query) (found []*state.Item, more 
 	return found[:min(len(found), q.Limit)], len(found) > q.Limit, nil
 }
 
-// finder fills the page of a find.
+// finder collects one page of results for Reader.Find.
 type finder struct {
 	*Reader
 	filter *filter.Filter
 	page   page
 
-	key, id string // the ordered index was read up to here
+	key, id string // the order key and the id up to which the ordered index was read
 }
 
 // seek moves to the start of the page.
@@ -104,7 +110,8 @@ func (f *finder) seek(q *Query) error {
 	return nil
 }
 
-// run reads the ordered index while that is cheaper than sorting all matches.
+// run fills the page. It walks the ordered index as long as walking is expected to be cheaper, and
+// otherwise collects and sorts all matches.
 func (f *finder) run(ctx context.Context) error {
 	if err := f.CheckWork(ctx, f.filter); err != nil {
 		return err
@@ -133,11 +140,12 @@ func (f *finder) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// walk reads at most some more documents of the ordered index, and reports whether that has completed
-// the page.
+// walk reads up to steps more documents from the ordered index, and reports whether the page is then
+// complete.
 func (f *finder) walk(ctx context.Context, steps int) (complete bool) {
 	for key, item := range f.order.After(f.key, f.id) {
-		tied := key == f.key && len(key) >= filter.MaxOrderKey // it may belong before the last one
+		// If two truncated order keys are equal, this document may still sort before the previous document.
+		tied := key == f.key && len(key) >= filter.MaxOrderKey
 		if f.order.span.Beyond(key) || len(f.page.entries) >= f.page.limit && !tied {
 			break
 		}
@@ -152,7 +160,7 @@ func (f *finder) walk(ctx context.Context, steps int) (complete bool) {
 	return true
 }
 
-// collect adds some rows of a segment to the page.
+// collect offers the live rows in matches, which belong to the given segment, to the page.
 func (f *finder) collect(segment int, matches filter.Bitmap) {
 	rows := f.rows(segment)
 	for i := range matches.All {

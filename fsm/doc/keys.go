@@ -16,25 +16,25 @@ import (
 )
 
 const (
-	// KeyPrefix is the prefix of the keys under which the index itself can be read. The
-	// value of docidx:{collection}:{field}:{value} is {"ids":[...]}: the documents with
-	// this string in this top-level field. It is computed when it is read.
+	// KeyPrefix is the prefix of the read-only keys that expose the index. The value of
+	// docidx:{collection}:{field}:{value} is {"ids":[...]}, the ids of the documents whose top-level field
+	// equals that string value. The list is computed when the key is read.
 	KeyPrefix = "docidx:"
-	// maxKeyLen is the maximum length of such a key, as in the older server. Documents
-	// with longer values can still be found by other means.
+	// maxKeyLen is the maximum length of a docidx: key, as in RustKissVDB. Documents with longer values can
+	// still be found with a filter.
 	maxKeyLen = filter.MaxTermLen
 )
 
-// Keys is a range of index keys at one offset.
+// Keys is a view of a range of docidx: keys at one offset.
 type Keys struct {
 	prefix, after string
-	readers       []*Reader // of the collections in the range, in order
-	more          bool      // there are further collections
+	readers       []*Reader // one reader for each collection in the range, in key order
+	more          bool      // whether the range has more collections than readers covers
 }
 
-// Keys returns the keys that start with prefix and are greater than after, for the first
-// maxCollections collections; nil = there are none. It only considers collections whose
-// keys are in the spans of within.
+// Keys returns the docidx: keys that start with prefix and are greater than after, for the first
+// maxCollections collections. It considers only collections whose keys lie in the spans of within, and
+// returns nil if there is no such collection.
 func (x *Index) Keys(prefix, after string, maxCollections int, offset uint64, now int64, within []state.Span) *Keys {
 	if !strings.HasPrefix(prefix, KeyPrefix) && !strings.HasPrefix(KeyPrefix, prefix) {
 		return nil
@@ -70,7 +70,7 @@ func (x *Index) Keys(prefix, after string, maxCollections int, offset uint64, no
 	return k
 }
 
-// Within limits k to the documents in a scope, and returns it.
+// Within limits k to the documents in scope, and returns k.
 func (k *Keys) Within(scope *filter.Scope) *Keys {
 	for _, r := range k.readers {
 		r.Within(scope)
@@ -81,8 +81,8 @@ func (k *Keys) Within(scope *filter.Scope) *Keys {
 // overlap reports whether one of two prefixes is a prefix of the other.
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// List returns the first keys in byte order. ok is false if there may be more in
-// further collections. It fails if ctx ends or the values exceed room.
+// List returns up to limit keys in byte order. ok is false if the list may be incomplete because k does not
+// cover all collections in the range. List fails if ctx ends or the values do not fit in room.
 func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.Item, ok bool, err error) {
 	for _, r := range k.readers {
 		base := KeyPrefix + r.name
@@ -105,8 +105,8 @@ func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.
 	return items, !k.more, nil
 }
 
-// Lookup returns the items of those index keys that exist in the collection, by key. It fails if ctx ends
-// or the values exceed room.
+// Lookup returns a map with an item for each of the given docidx: keys that exists in the collection. It
+// fails if ctx ends or the values do not fit in room.
 func (r *Reader) Lookup(ctx context.Context, keys []string, room *Room) (map[string]*state.Item, error) {
 	var terms []string
 	for _, key := range keys {
@@ -147,10 +147,11 @@ type Room struct {
 	exceeded bool
 }
 
-// idOverhead is approximately what an id takes beside its text, while it is collected and in JSON.
+// idOverhead is the approximate memory use of an id in addition to its text, both in the collected list and
+// in the JSON value.
 const idOverhead = 20
 
-// take counts an id, and reports whether all have fit so far.
+// take charges the memory of id to r, and reports whether all ids so far have fit.
 func (r *Room) take(id string) bool {
 	if r == nil {
 		return true
@@ -170,7 +171,7 @@ func (r *Room) release(ids []string) {
 	}
 }
 
-// err returns the refusal of the request if an id did not fit.
+// err returns an error for the client if the memory limit was exceeded.
 func (r *Room) err() error {
 	if r == nil || !r.exceeded {
 		return nil
@@ -179,8 +180,8 @@ func (r *Room) err() error {
 		"that the node can spare: read fewer keys at a time, or use find", KeyPrefix, r.Bytes>>20)
 }
 
-// terms returns an item for each of the first terms that start with prefix, are greater
-// than after and occur in a document.
+// terms returns the docidx: items of the first limit terms that start with prefix, are greater than after,
+// and occur in a document. A term has the form {field}:{value}.
 func (r *Reader) terms(ctx context.Context, prefix, after string, limit int, room *Room) ([]*state.Item, error) {
 	page := termPage{limit: limit, room: room}
 	longest, idStart := maxKeyLen-len(KeyPrefix)-len(r.name), len(record.DocumentPrefix)+len(r.name)
@@ -210,14 +211,15 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int, roo
 	return items, nil
 }
 
-// termPage collects the lowest terms, with the ids of their documents.
+// termPage collects the first limit terms in byte order, with the ids of their documents.
 type termPage struct {
 	limit int
 	room  *Room
 	ids   btree.Map[string, *[]string]
 }
 
-// add adds a document with a term. It returns false if the term is too high for the page, or there is no room.
+// add records that the document with the given id contains term. It returns false if term sorts after the
+// end of a full page, or if the memory limit is exceeded.
 func (p *termPage) add(term, id string) bool {
 	if p.ids.Len() >= p.limit {
 		if highest, _, _ := p.ids.Max(); term > highest {
@@ -251,7 +253,7 @@ func idList(ids []string) string {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out, _ = jsontext.AppendQuote(out, id) // ids are valid UTF-8
+		out, _ = jsontext.AppendQuote(out, id) // This cannot fail, because ids are valid UTF-8.
 	}
 	return string(append(out, "]}"...))
 }

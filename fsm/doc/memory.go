@@ -2,8 +2,8 @@ package doc
 
 import "unsafe"
 
-// Memory returns about how many bytes of the heap the rows take, with the replaced documents that
-// they retain, and without the entries of the cache. The caller excludes changes.
+// Memory returns the approximate heap size of the rows in bytes. It includes the replaced documents that
+// dead rows keep alive, but not the cached indexes. It must not run concurrently with changes to the index.
 func (x *Index) Memory() (bytes int64) {
 	x.collections.Scan(func(_ string, c *collection) bool {
 		bytes += int64(unsafe.Sizeof(*c))

@@ -24,14 +24,14 @@ type world struct {
 	cache  *cache.Cache
 	t      *testing.T
 	rng    *rand.Rand
-	ids    int // how many ids there are
+	ids    int // the number of distinct document ids
 	store  *state.Store
 	index  *doc.Index
 	change record.Change
-	offset uint64 // of the last commit
+	offset uint64 // the offset at the last commit
 }
 
-// collection returns the name of one: nearly always that of the large one.
+// collection returns a random collection name, usually "a", which therefore becomes large.
 func (w *world) collection() string {
 	return []string{"a", "a", "a", "a", "a", "a", "a", "a-b", "b", "a.b"}[w.rng.IntN(10)]
 }
@@ -40,7 +40,7 @@ func (w *world) key() []byte {
 	id := fmt.Sprintf("%04d", w.rng.IntN(w.ids))
 	switch w.rng.IntN(20) {
 	case 0:
-		return []byte("k" + id) // no document
+		return []byte("k" + id) // This key is not a document.
 	case 1:
 		return []byte("doc:no document:" + id)
 	case 2:
@@ -49,7 +49,7 @@ func (w *world) key() []byte {
 	return []byte(record.DocumentKey(w.collection(), id))
 }
 
-// long is a text whose order key is cut.
+// long is a string so long that its order key is truncated.
 var long = strings.Repeat("l", filter.MaxOrderKey)
 
 func (w *world) value() []byte {
@@ -76,7 +76,7 @@ func (w *world) put() record.StatePut {
 	return p
 }
 
-// stage stages some records.
+// stage stages the given number of random records without committing them.
 func (w *world) stage(records int) {
 	for range records {
 		switch w.rng.IntN(10) {
@@ -97,7 +97,7 @@ func (w *world) stage(records int) {
 	}
 }
 
-// step completes an entry.
+// step applies and commits an entry of random records.
 func (w *world) step() {
 	w.change.Reset(w.change.Time+int64(w.rng.IntN(3)), w.change.Offset)
 	w.stage(w.rng.IntN(4))
@@ -112,7 +112,7 @@ func (w *world) restore() {
 	w.index.OrderAll()
 }
 
-// reader returns a reader for a query. Most wait for their ordered index.
+// reader returns a reader that is prepared for q. It usually waits until the ordered index is built.
 func (w *world) reader(collection string, scope *filter.Scope, q *doc.Query) *doc.Reader {
 	for {
 		r := w.index.Reader(collection, w.offset, w.change.Time).Within(scope)
@@ -120,15 +120,15 @@ func (w *world) reader(collection string, scope *filter.Scope, q *doc.Query) *do
 		if built == nil || w.rng.IntN(10) == 0 {
 			return r
 		}
-		w.stage(1) // into the backlog
+		w.stage(1) // This change goes into the backlog of the index that is being built.
 		<-built
 	}
 }
 
-// document is one of the naive model.
+// document is a document in the reference model.
 type document struct{ collection, id, value string }
 
-// documents returns all live documents, by key.
+// documents returns all live documents, sorted by key.
 func (w *world) documents() []document {
 	var all []document
 	for _, item := range w.store.List("doc:", "", 1<<30, w.change.Time, state.AllKeys) {
@@ -187,8 +187,7 @@ func (w *world) probe(all []document) probe {
 	return l
 }
 
-// sort gives a query one of some orders. It returns the documents after its start in
-// that order.
+// sort gives q a random sort order. It returns the documents that follow q.After in that order.
 func (w *world) sort(q *doc.Query, all []document) []document {
 	fields := [][]string{nil, nil, {"n"}, {"-n"}, {"-a", "n"}, {"a.b", "-u"}, {"-$id"}, {"a", "-$id"}}[w.rng.IntN(8)]
 	if fields == nil {
@@ -255,7 +254,7 @@ func (w *world) collections(all []document) {
 	}
 }
 
-// keys is the index's keys, made from the documents themselves.
+// keys computes the expected docidx: keys, with their ids, directly from the documents.
 func keys(t *testing.T, all []document) map[string][]string {
 	t.Helper()
 	want := map[string][]string{}
@@ -277,7 +276,7 @@ func keys(t *testing.T, all []document) map[string][]string {
 	return want
 }
 
-// span is a range of the index's keys with what it must hold.
+// span is a range of docidx: keys with its expected content.
 type span struct {
 	keys  *doc.Keys
 	limit int
@@ -304,7 +303,8 @@ func (w *world) span(all []document) span {
 			s.want = append(s.want, fmt.Sprintf("%s %q", key, ids[key]))
 		}
 	}
-	// All collections are four. A span of fewer says when it may miss keys.
+	// There are four collections. If Keys is limited to fewer, it must report when its list may be
+	// incomplete.
 	for few := range 4 {
 		s.keys = w.index.Keys(prefix, after, few+1, w.offset, w.change.Time, state.AllKeys)
 		s.check(w.t, few == 3)
@@ -348,8 +348,8 @@ func (w *world) checkKey(key string, ids []string) {
 	}
 }
 
-// TestModel compares the index with a scan of all documents, for readers that are used at
-// once or after many more changes, beside staged changes, with ample, little and no memory for indexes.
+// TestModel compares the index with a scan of all documents. It uses readers both immediately and after
+// many more changes, while other changes are staged, and with ample, little and no memory for indexes.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ ids, steps, every, memory int }{
@@ -376,9 +376,9 @@ func TestModel(t *testing.T) {
 				if n := w.index.Len(); n < len(all) {
 					t.Fatalf("%d documents, want %d", n, len(all))
 				}
-				w.stage(w.rng.IntN(20)) // readers must not see these
+				w.stage(w.rng.IntN(20)) // Readers must not see these uncommitted changes.
 				if w.rng.IntN(3) == 0 {
-					w.store.DropIndexes() // so that other orders get one
+					w.store.DropIndexes() // Make room for the indexes of other sort orders.
 				}
 				for range 12 {
 					l := w.probe(all)

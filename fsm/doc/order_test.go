@@ -11,7 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// find returns a page of people, once its ordered index is built.
+// find runs q on the collection "people" once the ordered index is built, and returns the position of the
+// next page.
 func find(tb testing.TB, index *doc.Index, offset uint64, q *doc.Query) (next string) {
 	tb.Helper()
 	for {
@@ -31,7 +32,8 @@ func find(tb testing.TB, index *doc.Index, offset uint64, q *doc.Query) (next st
 	}
 }
 
-// TestOrderedIndexIsAnEntryOfTheCache follows an index that a find has built.
+// TestOrderedIndexIsAnEntryOfTheCache checks that the cache manages the memory of an ordered index that a
+// find has built.
 func TestOrderedIndexIsAnEntryOfTheCache(t *testing.T) {
 	t.Parallel()
 	const documents = 5000
@@ -65,7 +67,8 @@ func TestOrderedIndexIsAnEntryOfTheCache(t *testing.T) {
 	}
 }
 
-// TestLogAdoptsTheIndexOfAFind: records that name a local index act as on a node that lacks it.
+// TestLogAdoptsTheIndexOfAFind checks that index records have the same effect whether or not a find has
+// already built the index locally.
 func TestLogAdoptsTheIndexOfAFind(t *testing.T) {
 	t.Parallel()
 	store, _, change := people(t, 2000)

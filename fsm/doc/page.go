@@ -24,9 +24,9 @@ func (a *position) less(by *filter.Sort, b *position) bool {
 	return order < 0 || order == 0 && a.id < b.id
 }
 
-// Next returns the After for the page that follows a document: its id, or in a sorted
-// search the sort fields followed by the id. So the next page begins at the same position
-// even if the document was changed or deleted.
+// Next returns the value of After for the page that follows item. The value is the item's id, preceded by
+// its sort fields if the query is sorted. So the next page begins at the same position even if the document
+// is changed or deleted.
 func (q *Query) Next(item *state.Item) string {
 	id := idOf(item)
 	if q.Sort == nil {
@@ -42,20 +42,21 @@ func (q *Query) splitAfter() (fields, id string, err error) {
 	}
 	d := jsontext.NewDecoder(strings.NewReader(q.After))
 	if fields, err := d.ReadValue(); err != nil || fields.Kind() != '{' {
-		return "", "", fault.New(fault.InvalidArgument, "after must be the next of the page before, with the same sort")
+		return "", "", fault.New(fault.InvalidArgument,
+			`after must be the "next" value of the previous page, with the same sort`)
 	}
 	return q.After[:d.InputOffset()], q.After[d.InputOffset():], nil
 }
 
-// page collects the first documents of an order.
+// page collects the first limit documents in a sort order.
 type page struct {
 	by      *filter.Sort
-	after   *position // only documents after it are added; nil = all
+	after   *position // the position after which the page begins, or nil for the first page
 	limit   int
 	entries []entry
-	cutoff  *position // documents from here on cannot be on the page; nil = none
+	cutoff  *position // the position from which documents no longer fit, or nil until the page is full
 
-	values filter.Place // buffer of position
+	values filter.Place // a buffer that the position method reuses
 }
 
 type entry struct {
@@ -71,7 +72,7 @@ func (p *page) position(item *state.Item) position {
 	return position{values: p.values, id: id}
 }
 
-// add adds an item, if it may be on the page. score is that of a ranked search.
+// add adds item unless it sorts outside the page. score is the item's relevance in a ranked search.
 func (p *page) add(item *state.Item, score float64) {
 	at := p.position(item)
 	p.by.SetScore(at.values, score)
@@ -85,12 +86,12 @@ func (p *page) add(item *state.Item, score float64) {
 	}
 }
 
-// admits reports whether a position may be on the page.
+// admits reports whether the given position lies between the start of the page and its cutoff.
 func (p *page) admits(at *position) bool {
 	return (p.after == nil || p.after.less(p.by, at)) && (p.cutoff == nil || at.less(p.by, p.cutoff))
 }
 
-// trim sorts the entries and keeps those that fit on the page.
+// trim sorts the entries and keeps the first p.limit of them.
 func (p *page) trim() {
 	slices.SortFunc(p.entries, func(a, b entry) int {
 		if a.less(p.by, &b.position) {

@@ -13,17 +13,19 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// Reader is the documents of a collection at one offset.
+// Reader is a read-only view of the documents of a collection at one offset.
 type Reader struct {
-	name      string     // with a colon
-	segments  []*segment // of the last one, only the rows in last are visible
+	name string // the collection's name followed by a colon
+	// segments holds the collection's segments. The final segment may still grow, so the reader sees only
+	// the rows that were captured in last.
+	segments  []*segment
 	last      []row
-	documents int // including expired ones, and those outside its scope
-	live      int // the number of documents; -1 = they must be counted
+	documents int // the number of documents, including expired and out-of-scope documents
+	live      int // the number of visible documents, or -1 if they must be counted
 	offset    uint64
 	now       int64
-	where     *filter.Filter // of the documents that exist for the reader
-	order     *order         // nil = its finds have none
+	where     *filter.Filter // the filter for the documents that the reader may see; nil allows all
+	order     *order         // the ordered index that Prepare has chosen, or nil
 
 	vocabulary *search.Vocabulary
 }
@@ -62,7 +64,7 @@ func (c *collection) reader(name string, offset uint64, now int64) *Reader {
 		documents: c.live, offset: offset, now: now, vocabulary: &c.vocabulary}
 }
 
-// Within limits r to the documents in a scope, and returns it.
+// Within limits r to the documents in scope, and returns r.
 func (r *Reader) Within(scope *filter.Scope) *Reader {
 	if r.where = scope.Of(record.Documents, r.Name()); r.where != nil {
 		r.live = -1
@@ -70,7 +72,7 @@ func (r *Reader) Within(scope *filter.Scope) *Reader {
 	return r
 }
 
-// rows returns the visible rows of a segment.
+// rows returns the rows that segment i had when the reader was created.
 func (r *Reader) rows(i int) []row {
 	if i == len(r.segments)-1 {
 		return r.last
@@ -78,13 +80,14 @@ func (r *Reader) rows(i int) []row {
 	return r.segments[i].rows
 }
 
-// source returns the documents of a segment.
+// source returns a function that looks up the id and the document in a row of segment i.
 func (r *Reader) source(i int) filter.Source {
 	rows, idStart := r.rows(i), len(record.DocumentPrefix)+len(r.name)
 	return func(row uint32) (id, doc string) { return rows[row].item.Key()[idStart:], rows[row].item.Value() }
 }
 
-// liveRows returns the rows of a segment that exist for the reader, in the memory of dst.
+// liveRows returns the rows of segment i that are alive and within the reader's scope. It reuses the memory
+// of dst.
 func (r *Reader) liveRows(dst filter.Bitmap, i int) filter.Bitmap {
 	rows := r.rows(i)
 	live := r.segments[i].index.Rows(dst, r.where, uint32(len(rows)), r.source(i))
@@ -98,7 +101,7 @@ func (r *Reader) liveRows(dst filter.Bitmap, i int) filter.Bitmap {
 	return live
 }
 
-// Count returns the number of documents that match. The errors are those of Find.
+// Count returns the number of documents that match f. It returns the same errors as Find.
 func (r *Reader) Count(ctx context.Context, f *filter.Filter) (n int, err error) {
 	if f == nil && r.live >= 0 {
 		return r.live, ctx.Err()
@@ -119,7 +122,8 @@ func (r *Reader) Count(ctx context.Context, f *filter.Filter) (n int, err error)
 	return n, nil
 }
 
-// matches returns the visible rows of a segment that match, dead ones included, in the memory of dst.
+// matches returns the rows of segment i that match f and are within the reader's scope, including dead
+// rows. It reuses the memory of dst.
 func (r *Reader) matches(dst filter.Bitmap, f *filter.Filter, i int) filter.Bitmap {
 	n, source, index := uint32(len(r.rows(i))), r.source(i), &r.segments[i].index
 	dst = index.Rows(dst, cmp.Or(f, r.where), n, source)
@@ -129,17 +133,18 @@ func (r *Reader) matches(dst filter.Bitmap, f *filter.Filter, i int) filter.Bitm
 	return dst
 }
 
-// bitmapPool reuses two bitmaps for each segment.
+// bitmapPool holds scratch buffers for searches. Each buffer has two bitmaps per segment.
 var bitmapPool = sync.Pool{New: func() any { return new([][2]text.Set) }}
 
-// takeBitmaps returns the bitmaps of some segments from bitmapPool.
+// takeBitmaps returns a buffer from bitmapPool that is sized for the given number of segments.
 func takeBitmaps(segments int) *[][2]text.Set {
 	buffers := bitmapPool.Get().(*[][2]text.Set)
 	*buffers = slices.Grow((*buffers)[:0], segments)[:segments]
 	return buffers
 }
 
-// CheckWork returns the error with which Find would refuse a filter for its work, or that of ctx.
+// CheckWork returns the error that Find would return if f is too expensive to evaluate on some document. It
+// also fails if ctx ends.
 func (r *Reader) CheckWork(ctx context.Context, f *filter.Filter) error {
 	for i := range r.segments {
 		if err := r.check(ctx, f, i); err != nil {
@@ -149,8 +154,7 @@ func (r *Reader) CheckWork(ctx context.Context, f *filter.Filter) error {
 	return nil
 }
 
-// check returns the error of ctx, or that of a filter which takes too much work on a document of a
-// segment.
+// check returns an error if ctx has ended, or if f is too expensive to evaluate on a document in segment i.
 func (r *Reader) check(ctx context.Context, f *filter.Filter, i int) error {
 	if err := ctx.Err(); err != nil {
 		return err

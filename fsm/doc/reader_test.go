@@ -13,9 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// TestConcurrentReaders gives all documents the same new version in every entry. Readers
-// see all of them at one version, while rows die, segments are rebuilt and cached indexes
-// are shared.
+// TestConcurrentReaders writes the same new version to all documents in every entry. Each reader must see a
+// single version, while rows are replaced, segments are rebuilt and cached indexes are shared.
 func TestConcurrentReaders(t *testing.T) {
 	t.Parallel()
 	const documents, entries, readers = 300, 60, 2
@@ -79,7 +78,7 @@ func TestConcurrentReaders(t *testing.T) {
 	wg.Wait()
 }
 
-// findVersion finds all documents of a version, and reads their key of the index.
+// findVersion checks that both a find and the docidx: key return all documents with the given version.
 func findVersion(t *testing.T, reader *doc.Reader, q *doc.Query, version string) {
 	documents := q.Limit
 	found, more, err := reader.Find(t.Context(), q)
@@ -94,7 +93,7 @@ func findVersion(t *testing.T, reader *doc.Reader, q *doc.Query, version string)
 	}
 }
 
-// TestScanEndsWithItsContext: a canceled request stops its scan.
+// TestScanEndsWithItsContext checks that canceling a request stops its scan.
 func TestScanEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	store := state.New()

@@ -8,13 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// Search asks for documents by their relevance to a text.
+// Search is a full-text query, which ranks documents by their relevance to a text.
 type Search struct {
 	Text      *search.Query
-	Filter    *filter.Filter // nil = all
-	Sort      *filter.Sort   // of filter.ParseSearchSort; nil = by score
-	Offset    int            // hits to skip
-	Limit     int            // at least 1
+	Filter    *filter.Filter // nil matches all documents
+	Sort      *filter.Sort   // a result of filter.ParseSearchSort; nil sorts by score
+	Offset    int            // the number of hits to skip
+	Limit     int            // the maximum number of hits, at least 1
 	Facets    []string       // paths whose values are counted
 	Highlight bool
 }
@@ -22,7 +22,7 @@ type Search struct {
 // Results is the answer to a Search.
 type Results struct {
 	Hits   []Hit
-	Count  int // of all matches
+	Count  int // the total number of matches
 	Facets map[string][]search.FacetValue
 }
 
@@ -30,11 +30,11 @@ type Results struct {
 type Hit struct {
 	Item       *state.Item
 	Score      float64
-	Highlights map[string][]search.Range // nil unless they were requested
+	Highlights map[string][]search.Range // nil unless Search.Highlight is set
 }
 
-// Search returns the first matches in the order of q, and by id where that ties. The error is
-// that of search.Run.
+// Search returns the requested page of matches in the order of q, with ties broken by id. It fails if ctx
+// ends, if the filter is too expensive, or if search.Run fails.
 func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	segments := make([]search.Segment, len(r.segments))
 	buffers := takeBitmaps(len(segments))
@@ -106,8 +106,9 @@ func (r *Reader) first(
 	return hits, ctx.Err()
 }
 
-// addBounded adds matches whose scores are upper bounds. It computes the scores, which is slow, in the
-// order that the bounds give, until a match cannot be on the page.
+// addBounded adds matches to p for which only an upper bound of the score is known. Exact scores are slow
+// to compute, so it sorts the matches by their best possible position, and stops at the first match that
+// cannot reach the page.
 func (r *Reader) addBounded(ctx context.Context, p *page, matches []search.Hit, scores *search.Scores) {
 	atBest := page{by: p.by, limit: len(matches) + 1, cutoff: p.cutoff}
 	byItem := make(map[*state.Item]search.Hit, len(matches))

@@ -18,10 +18,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// TestSortedSearch compares sorted pages with all ranked hits, sorted afterwards.
+// TestSortedSearch compares the pages of a sorted search with the result of fetching all hits and then
+// sorting them.
 func TestSortedSearch(t *testing.T) {
 	t.Parallel()
-	const size = 3000 // more than get a bonus
+	const size = 3000 // more documents than the number of top hits that get a score bonus
 	store, change, random := state.New(), record.Change{}, rand.New(rand.NewPCG(1, 2))
 	for i := range size {
 		text := ""
@@ -71,7 +72,7 @@ func TestSortedSearch(t *testing.T) {
 
 var texts = flag.Int("texts", 100_000, "the documents of BenchmarkSearch")
 
-// BenchmarkSearch asks for the best 10 of texts with 100 words.
+// BenchmarkSearch searches for the 10 best hits among documents of 100 words each.
 func BenchmarkSearch(b *testing.B) {
 	var (
 		store, change = state.New(), record.Change{}

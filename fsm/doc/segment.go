@@ -15,8 +15,9 @@ import (
 const (
 	// segmentRows is the number of rows in a full segment.
 	segmentRows = 4096
-	// The dead rows of a segment may take as much memory as the live ones, or else minDeadBytes and
-	// deadBytesPerRow for each of those. A row takes rowOverhead beside its key and value.
+	// A segment is rebuilt when its dead rows take more memory than its live rows, and also more than
+	// minDeadBytes plus deadBytesPerRow for each live row. rowOverhead is the memory use of a row in
+	// addition to its key and value.
 	minDeadBytes    = 4096
 	deadBytesPerRow = 256
 	rowOverhead     = 64
@@ -25,7 +26,7 @@ const (
 // row is a version of a document.
 type row struct {
 	item      *state.Item
-	deletedAt uint64 // atomic: the offset of its deletion; 0 = it is live
+	deletedAt uint64 // the offset at which the row was deleted, or zero if it is live; accessed atomically
 }
 
 // alive reports whether a document exists at an offset and time of the store.
@@ -37,18 +38,18 @@ func (r *row) alive(offset uint64, now int64) bool {
 // segment is a block of rows of a collection. Rows are only appended, and never change
 // except for deletedAt.
 type segment struct {
-	slot uint32 // its index in collection.slots
-	rows []row  // readers keep a slice of it
-	// mortal has a bit for each row that is dead or has an expiry. The others are alive for all
-	// readers that see them.
+	slot uint32 // the segment's index in collection.slots
+	rows []row  // the rows, whose array is shared with readers
+	// mortal has a bit set for each row that is dead or has an expiry time. Readers can assume that all
+	// other rows are alive.
 	mortal [segmentRows / 64]atomic.Uint64
 
-	// Used by the writer only.
+	// The following counters are used only by the writer.
 	dead      int
-	bytes     int // of all rows
+	bytes     int // the total size of all rows, live and dead
 	deadBytes int
 
-	index filter.Index // built by readers
+	index filter.Index // the indexes of fields, which readers build on demand
 }
 
 func (s *segment) setMortal(item *state.Item) {
@@ -56,20 +57,20 @@ func (s *segment) setMortal(item *state.Item) {
 	s.mortal[i/64].Or(1 << (i % 64))
 }
 
-// collection is the rows of a collection.
+// collection holds the rows of one document collection.
 type collection struct {
-	// segments is in the order of the rows. All but the last are full. Readers keep the
-	// slice, whose elements never change.
+	// segments lists the segments, oldest first. All but the last are full. Readers share the slice, so its
+	// elements are never modified.
 	segments []*segment
-	// slots has the segments by the Row of their items, divided by segmentRows; nil = free.
+	// slots locates the segment of an item, which is slots[item.Row/segmentRows]. A nil slot is free.
 	slots      []*segment
 	live       int
-	expiring   int // live documents with an expiry
+	expiring   int // the number of live documents that have an expiry time
 	cache      *cache.Cache
 	vocabulary search.Vocabulary
 }
 
-// count adds by to the counters that include item.
+// count updates the counters when item is added (by is 1) or removed (by is -1).
 func (c *collection) count(item *state.Item, by int) {
 	c.live += by
 	if item.ExpiresAt != 0 {
@@ -82,7 +83,7 @@ func (c *collection) add(item *state.Item) {
 	last := len(c.segments) - 1
 	if last < 0 || len(c.segments[last].rows) == segmentRows {
 		s := c.newSegment()
-		if last >= 0 { // a large collection will probably fill it
+		if last >= 0 { // The collection has already filled a segment, so it will probably fill this segment too.
 			s.rows = make([]row, 0, segmentRows)
 		}
 		c.segments = append(c.segments, s)
@@ -112,8 +113,8 @@ func (c *collection) newSegment() *segment {
 // remove marks the row of an item as dead.
 func (c *collection) remove(offset uint64, item *state.Item) {
 	s := c.slots[item.Row/segmentRows]
-	// Readers of the rows before they were moved see an offset at which this one is
-	// alive, so they need not be updated.
+	// Older readers may still have an earlier copy of this row, from before an append or a rebuild moved
+	// it. The row is alive at their offset, so that copy need not be marked.
 	atomic.StoreUint64(&s.rows[item.Row%segmentRows].deletedAt, offset)
 	s.setMortal(item)
 	s.dead++
@@ -125,8 +126,8 @@ func (c *collection) remove(offset uint64, item *state.Item) {
 	}
 }
 
-// rebuildSegment removes a segment and appends its live rows again. Readers that have
-// the segment do not see the copies, and others no longer see the segment.
+// rebuildSegment removes s and appends its live rows to the collection again. Existing readers keep s and
+// do not see the copies; later readers see only the copies.
 func (c *collection) rebuildSegment(s *segment) {
 	i := slices.Index(c.segments, s)
 	c.slots[s.slot] = nil
