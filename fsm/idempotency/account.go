@@ -9,39 +9,43 @@ import (
 const (
 	// accountOverhead is the memory of an account without its rows.
 	accountOverhead = 512
-	// largeOutcome is the size above which a result is worth giving up without its key.
+	// largeOutcome is the size in bytes above which a result may be evicted while its key is kept.
 	largeOutcome = 256
-	// operationOutcome exceeds the size of the result of a put or a delete in a transaction.
+	// operationOutcome is an upper bound on the encoded size of the result of one put or delete in a
+	// transaction.
 	operationOutcome = 32
-	// sizeStep is the precision with which the sizes of accounts are compared. So among many small
-	// accounts the oldest row is evicted, and not a new one that is a few bytes larger.
+	// sizeStep is the granularity at which the sizes of accounts are compared. Among many small accounts,
+	// eviction therefore picks the oldest row, instead of a recent row whose account is a few bytes larger.
 	sizeStep = 4 << 10
 )
 
-// queueName names one of the queues that may have the rows of a principal.
+// queueName identifies one of the queues that can hold a principal's rows.
 type queueName uint8
 
 const (
-	sharedQueue queueName = iota // the keys of Table.shared
+	sharedQueue queueName = iota // the only queue of the account Table.shared
 	keyQueue
 	answerQueue
 )
 
-// account has the rows of one principal. Those with large outcomes have a queue of their own, so
-// that they do not push out the small ones of other clients with the same principal.
+// account holds the rows of one principal. Rows with large results are in the answers queue and all other
+// rows are in the keys queue, so that large results do not evict the small results of other clients with
+// the same principal.
 type account struct {
 	principal     string
-	shared        bool // it has the rows whose principal is not known
+	shared        bool // whether this is Table.shared, which holds the rows without a known principal
 	keys, answers queue
-	// evictedUpTo is the time of the newest row that was removed from it; 0 = there is none.
+	// evictedUpTo is the time of the newest row that was evicted from the account, or zero if none was
+	// evicted.
 	evictedUpTo int64
 
-	// As the ledger knows the account.
+	// bytes and oldest are the account's size and the time of its oldest row, as of the last ledger.update.
+	// The ledger sorts by them.
 	bytes  int
 	oldest int64
 }
 
-// size returns the memory that the account takes at present; 0 = it is empty.
+// size returns the current memory use of the account in bytes, or 0 if it has no rows.
 func (a *account) size() int {
 	rows := a.keys.bytes + a.answers.bytes
 	if rows == 0 || a.shared {
@@ -64,9 +68,9 @@ func (a *account) queueFor(r *row) queueName {
 // push adds a row.
 func (a *account) push(r *row) place {
 	p := place{queue: a.queueFor(r)}
-	chunkBytes := a.keys.bytes / 8 // so a small account wastes little
+	chunkBytes := a.keys.bytes / 8 // Chunks grow with the account, so that a small account wastes little memory.
 	if p.queue == answerQueue {
-		chunkBytes = 0 // each has a chunk of its own size
+		chunkBytes = 0 // Each large result gets a chunk of its own size.
 	}
 	p.chunk, p.at = a.queue(p.queue).push(r, chunkBytes)
 	return p
@@ -97,8 +101,8 @@ func (a *account) older() *queue {
 
 // ledger orders the accounts that have rows, and sums their sizes.
 type ledger struct {
-	byAge  *btree.BTreeG[*account] // the one with the oldest row first
-	bySize *btree.BTreeG[*account] // the largest first
+	byAge  *btree.BTreeG[*account] // the accounts ordered by their oldest row, oldest first
+	bySize *btree.BTreeG[*account] // the accounts ordered by size, largest first
 	bytes  int
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// BenchmarkDo measures what an idempotency key adds to a put, in a full table that evicts
-// a row for each new one, and the memory of a row.
+// BenchmarkDo measures the time that an idempotency key adds to a put, and the memory per row. The table is
+// full, so each new row evicts an old row.
 func BenchmarkDo(b *testing.B) {
 	before := heap()
 	table := New()
@@ -22,7 +22,7 @@ func BenchmarkDo(b *testing.B) {
 	}
 	do := func() {
 		n++
-		now := storeTime + int64(n/20) // 20,000 in a second
+		now := storeTime + int64(n/20) // Simulate 20,000 writes per second.
 		binary.BigEndian.PutUint64(made[:], uint64(now)<<16)
 		hex.Encode(named.Key, made[:4])
 		hex.Encode(named.Key[9:], made[4:6])

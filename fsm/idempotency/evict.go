@@ -2,7 +2,8 @@ package idempotency
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// The work of one call, in rows, so that no write is slow after a long pause or a lower bound.
+// These constants limit how many rows one call of Expire or Trim processes, so that no write is slow after
+// a long idle period or after the memory limit was lowered.
 const (
 	maxExpired = 1024
 	maxTrimmed = 4096
@@ -19,10 +20,10 @@ func (t *Table) Expire(now int64) {
 	}
 }
 
-// expiry returns when the oldest row of an account is too old.
+// expiry returns the store's time at which the oldest row of the account expires.
 func (t *Table) expiry(a *account) int64 { return a.oldest + t.limits.window + t.limits.slack + 1 }
 
-// SetBounds applies the bounds of the table that are set in b. Trim enforces them.
+// SetBounds sets the table's memory limits from the nonzero fields of b. Trim enforces the limits.
 func (t *Table) SetBounds(b *record.Bounds) {
 	t.bounds.keys = t.nextBound(t.bounds.keys, b.Keys)
 	t.bounds.answers = t.nextBound(t.bounds.answers, b.Answers)
@@ -38,8 +39,8 @@ func (t *Table) nextBound(current int, wanted uint64) int {
 	return t.limits.bytes
 }
 
-// Trim evicts rows while the table is above its bounds. It is called after each entry, and reports
-// whether it has left some of that for the next call.
+// Trim evicts rows while the table exceeds its memory limits. It is called after each entry and does a
+// bounded amount of work. It reports whether it has left work for the next call.
 func (t *Table) Trim(now int64) (more bool) {
 	for work := 0; t.bounds.set() && t.ledger.bytes > t.bounds.keys; {
 		if work >= maxTrimmed {
@@ -55,11 +56,14 @@ func (t *Table) Trim(now int64) (more bool) {
 	return false
 }
 
-// victim returns the largest account with a row that may be evicted at now, and the queue of that
-// row; nil = there is none. Larger accounts are spared because their rows are too young. Nobody else
-// pays for that: they count as no larger than the victim.
+// victim returns the largest account with a row that may be evicted at now, and the queue of that row. It
+// returns nil if nothing should be evicted.
+//
+// spared is the number of larger accounts that were skipped because their rows are too recent. So that
+// their excess does not cause evictions from other accounts, each of them is counted as if it had the
+// victim's size.
 func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
-	rest := t.ledger.bytes // without the spared accounts
+	rest := t.ledger.bytes // the size of the table without the spared accounts
 	t.ledger.bySize.Scan(func(candidate *account) bool {
 		if rest+spared*candidate.bytes <= t.bounds.keys {
 			return false
@@ -75,10 +79,10 @@ func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
 	return a, q, spared
 }
 
-// expendable returns the queue of an account whose oldest row may be evicted at now, or nil. Keys
-// never make room for answers.
+// expendable returns a queue of the account whose oldest row may be evicted at now, or nil if there is
+// none. Keys are never evicted to make room for large results.
 func (t *Table) expendable(a *account, now int64) *queue {
-	retried := now - t.limits.retry // since then, clients may still retry
+	retried := now - t.limits.retry // Clients may still retry requests that were made after this time.
 	switch larger := a.larger(); {
 	case larger.oldest() < retried:
 		return larger
@@ -98,8 +102,8 @@ func (t *Table) makeRoom(now int64) {
 	}
 }
 
-// evict removes the oldest row of a queue of a. The key of a large answer stays, as a new row
-// without an outcome, so that its record is not applied again.
+// evict removes the oldest row of q, a queue of the account a. If the row has a large result, its key is
+// stored again without the result, so that a retry is not applied a second time.
 func (t *Table) evict(a *account, q *queue, now int64) {
 	if q == &a.keys {
 		t.forget(a, q)
@@ -110,7 +114,7 @@ func (t *Table) evict(a *account, q *queue, now int64) {
 	t.store(a, &row{key: r.key, sum: r.sum, time: now})
 }
 
-// forget removes the oldest row of a queue of a, with its key.
+// forget removes the oldest row of q, a queue of the account a. Unlike evict, it never keeps the row's key.
 func (t *Table) forget(a *account, q *queue) {
 	r := q.pop()
 	t.index.remove(r.key)

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// bench applies an entry with one record for each call of send.
+// bench is a test fixture for a Table. Each call of send applies an entry with one record.
 type bench struct {
 	t     *testing.T
 	table *Table
@@ -19,7 +19,8 @@ type bench struct {
 	value []byte
 }
 
-// newBench returns a table that is full at bytes, after a record with bounds.
+// newBench returns a fixture whose table has a hard limit of the given number of bytes, and the given
+// bounds.
 func newBench(t *testing.T, bytes int, bounds record.Bounds) *bench {
 	l := defaultLimits()
 	l.bytes = bytes
@@ -28,7 +29,8 @@ func newBench(t *testing.T, bytes int, bounds record.Bounds) *bench {
 	return b
 }
 
-// send returns what happens to a record whose answer has about this size; see outcomeOf.
+// send applies a record whose result has about answer bytes, and returns its outcome as classified by
+// outcomeOf.
 func (b *bench) send(principal, key string, answer int) string {
 	b.t.Helper()
 	b.table.Expire(b.now)
@@ -80,13 +82,14 @@ func TestLargestBearerLosesItsOldest(t *testing.T) {
 	b.expectAtMost(100 << 10)
 	b.expect("ann", "add", "replayed")
 	b.expect("ann", "patch", "replayed")
-	b.expect("ann", early, "ran") // none of hers is forgotten
+	b.expect("ann", early, "ran") // None of Ann's keys was evicted, so her early key is accepted.
 	b.expect("bob", early, "expired")
 	b.expect("bob", "flood1999", "replayed")
 	b.expect("bob", "flood0", "ran")
 }
 
-// TestLargeAnswersPushOutNoKeys: many clients share the principal of the API key.
+// TestLargeAnswersPushOutNoKeys checks that large results do not evict other keys of the same principal.
+// This matters because all clients that use the API key share one principal.
 func TestLargeAnswersPushOutNoKeys(t *testing.T) {
 	b := newBench(t, 1<<20, record.Bounds{Keys: 100 << 10})
 	b.send("", "add", 0)
@@ -107,7 +110,7 @@ func TestBoundsSpareWhatClientsRetry(t *testing.T) {
 	b.flood("eve", 100, 10_000)
 	b.now += b.table.limits.retry
 	b.expectAtMost(500 << 10)
-	b.expect("ann", "add", "replayed") // she does not pay for the others
+	b.expect("ann", "add", "replayed") // The floods of other principals do not evict Ann's key.
 	b.expect("bob", "flood0", "replayed")
 	b.expect("eve", "flood0", "known")
 	b.expect("eve", "flood99", "replayed")
@@ -119,7 +122,8 @@ func TestBoundsSpareWhatClientsRetry(t *testing.T) {
 	b.expect("bob", "flood0", "ran")
 }
 
-// TestRowsFromBeforeTheBounds: they are found for every principal, and count as one bearer.
+// TestRowsFromBeforeTheBounds checks that rows stored before the first Bounds record are still found for
+// every principal, and are evicted as if they belonged to a single principal.
 func TestRowsFromBeforeTheBounds(t *testing.T) {
 	b := newBench(t, 100<<10, record.Bounds{})
 	b.table = newTable(b.table.limits)
@@ -131,8 +135,8 @@ func TestRowsFromBeforeTheBounds(t *testing.T) {
 	b.expect("ann", "flood0", "ran")
 }
 
-// TestRestoredTableEvictsAlike runs random records through two tables, of which one is often restored.
-// Neither may run a record twice within the time for retries.
+// TestRestoredTableEvictsAlike runs random records through two tables, one of which is often restored from
+// a snapshot. Neither table may apply a record twice within the retry period.
 func TestRestoredTableEvictsAlike(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	kept, restored := newBench(t, 1<<20, record.Bounds{}), newBench(t, 1<<20, record.Bounds{})
@@ -168,7 +172,8 @@ func TestRestoredTableEvictsAlike(t *testing.T) {
 	}
 }
 
-// TestBytesFollowTheHeap also checks that a table that shrinks returns its memory.
+// TestBytesFollowTheHeap checks that the table's reported size is close to its real heap use, and that a
+// shrinking table releases its memory.
 func TestBytesFollowTheHeap(t *testing.T) {
 	for _, c := range []struct{ principals, rows, answer int }{{1, 100_000, 0}, {10_000, 1, 0}, {2, 200, 20_000}} {
 		before := heap()

@@ -6,13 +6,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// The blocks of a frozen table. The first byte of each is its kind. There are any number of blocks
-// with shared rows. If the table has bounds, one block with those follows, and any number with
-// accounts. The last one is an end block:
+// A frozen table is encoded as a sequence of blocks, each of which begins with its kind. First come any
+// number of blocks with the rows of the shared account. If memory limits were set, one bounds block and
+// any number of account blocks follow. The last block is an end block. Their layouts are:
 //
 //	rows:     as in queue.go, oldest first; repeated to the end of the block
 //	bounds:   keys, answers
-//	accounts: a tag and what it names; repeated to the end of the block
+//	accounts: a tag followed by an account or a row; repeated to the end of the block
 //	end:      number of rows, time of the newest evicted shared row
 const (
 	BlockRows     = 16
@@ -20,20 +20,20 @@ const (
 	blockBounds   = 18
 	blockAccounts = 19
 
-	tagAccount = 1 // principal, time of its newest evicted row
-	tagRow     = 2 // a row of the last account, which may be in an earlier block
-	tagGroup   = 3 // such a row that is among the keys although its outcome is large
+	tagAccount = 1 // precedes an account: its principal, and the time of its newest evicted row
+	tagRow     = 2 // precedes a row of the most recent account, which may have begun in an earlier block
+	tagGroup   = 3 // like tagRow, for a row that is in the keys queue despite a large result
 
 	// blockBytes is the size at which a block of rows is complete. It affects the hash
 	// of the state, so it must not change.
 	blockBytes = 256 << 10
 )
 
-// Frozen is a table after one entry. It does not change.
+// Frozen is an immutable copy of a Table, taken between two entries.
 type Frozen struct {
 	bounds   bounds
 	shared   account
-	accounts []account // by principal
+	accounts []account // the accounts, sorted by principal
 	rows     int
 }
 
@@ -54,8 +54,8 @@ func (a *account) copy() account {
 	return c
 }
 
-// Encode passes the table to emit in blocks. They are the same for equal tables. emit
-// must not keep them.
+// Encode passes the encoded table to emit in blocks. Equal tables produce identical blocks. emit must not
+// retain a block.
 func (z *Frozen) Encode(emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(BlockRows)
@@ -80,20 +80,21 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	return w.err
 }
 
-// blockWriter emits the blocks that are not empty. After an error it emits nothing.
+// blockWriter passes blocks to emit, skipping empty blocks. After an error it emits nothing.
 type blockWriter struct {
 	emit  func(block []byte) error
 	block []byte
 	err   error
 }
 
-// begin ends the block and starts one of a kind.
+// begin flushes the current block and starts a new block of the given kind.
 func (w *blockWriter) begin(kind byte) {
 	w.flush()
 	w.block = append(w.block[:0], kind)
 }
 
-// rows writes the rows of a queue of a. Shared rows have no tag.
+// rows writes all rows in the named queue of the account. Each row is preceded by a tag, except in the
+// shared queue.
 func (w *blockWriter) rows(a *account, name queueName) {
 	for rest := a.queue(name).copy(); !rest.empty() && w.err == nil; {
 		r := rest.pop()
@@ -118,7 +119,7 @@ func (w *blockWriter) flush() {
 // Builder restores a Table from the blocks of Encode.
 type Builder struct {
 	table   *Table
-	account *account               // that the next row of an account belongs to; nil = none
+	account *account               // the account whose rows are being read, or nil before the first account
 	newest  [answerQueue + 1]int64 // the time of the last row in each queue
 	closed  bool
 }
@@ -131,7 +132,7 @@ func newBuilder(l limits) *Builder { return &Builder{table: newTable(l)} }
 // Done reports whether the end block was read.
 func (b *Builder) Done() bool { return b.closed }
 
-// Table returns the table after the end block was read.
+// Table returns the restored table. It is complete once Done returns true.
 func (b *Builder) Table() *Table { return b.table }
 
 // Add reads the next block. It does not keep the block.
@@ -175,16 +176,16 @@ func (b *Builder) addAccounts(r *record.Reader) (err error) {
 		case (tag == tagRow || tag == tagGroup) && b.account != nil:
 			err = b.addRow(b.account, r, tag == tagGroup)
 		default:
-			err = corrupt("a tag out of place")
+			err = corrupt("unexpected tag")
 		}
 	}
 	return err
 }
 
 func (b *Builder) addAccount(r *record.Reader) error {
-	principal, evictedUpTo := r.Bytes("principal"), r.Time("idempotency forgotten")
+	principal, evictedUpTo := r.Bytes("principal"), r.Time("idempotency eviction time")
 	if r.Failed() || b.account != nil && string(principal) <= b.account.principal {
-		return corrupt("an account")
+		return corrupt("invalid account")
 	}
 	b.account = b.table.payer(nil, principal)
 	b.account.evictedUpTo = evictedUpTo
@@ -195,7 +196,7 @@ func (b *Builder) addAccount(r *record.Reader) error {
 func (b *Builder) addRow(a *account, r *record.Reader, group bool) error {
 	row, ok := readRow(r)
 	if !ok {
-		return corrupt("a row")
+		return corrupt("invalid row")
 	}
 	row.group = group
 	name := a.queueFor(&row)
@@ -208,7 +209,7 @@ func (b *Builder) addRow(a *account, r *record.Reader, group bool) error {
 }
 
 func (b *Builder) end(r *record.Reader) error {
-	rows, evictedUpTo := r.Uint("idempotency rows"), r.Time("idempotency forgotten")
+	rows, evictedUpTo := r.Uint("idempotency rows"), r.Time("idempotency eviction time")
 	if err := r.Done("idempotency end"); err != nil {
 		return err
 	}

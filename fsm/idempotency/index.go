@@ -2,19 +2,19 @@ package idempotency
 
 import "maps"
 
-// index finds the row of a key. A Go map never returns its memory, so the index consists of many
-// small ones, each of which is rebuilt when it has shrunk.
+// index maps the hash of a key to the location of its row. A Go map never releases memory, so the index
+// consists of many small maps, each of which is rebuilt when it has shrunk.
 type index struct {
-	shards [256]shard // by the first byte of the hash
+	shards [256]shard // the shards, indexed by the first byte of the key's hash
 	len    int
 }
 
 type shard struct {
 	places map[keyHash]place
-	peak   int // the most entries that places has had
+	peak   int // the largest size of the places map since it was allocated
 }
 
-// place is where a row is among those of its principal.
+// place is the location of a row within its account: a queue, a chunk, and a byte position in the chunk.
 type place struct {
 	chunk uint32
 	at    uint16
@@ -42,7 +42,7 @@ func (x *index) remove(key keyHash) {
 	s := &x.shards[key[0]]
 	delete(s.places, key)
 	x.len--
-	const slack = 8 // entries that are not worth a rebuild
+	const slack = 8 // Saving this few entries is not worth rebuilding the map.
 	if len(s.places)+slack < s.peak*3/4 {
 		smaller := make(map[keyHash]place, len(s.places))
 		maps.Copy(smaller, s.places)

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// keyTime returns the time in a key, in Unix ms, if it is a UUID of version 7 or a
-// ULID. For other keys, it is impossible to determine whether they were evicted. Quotes
-// around the key, which some clients send, are ignored.
+// keyTime returns the timestamp in key, in Unix ms, if key is a version 7 UUID or a ULID. Only with a
+// timestamp can the table tell whether an unknown key may have been evicted. Quotes around the key, which
+// some clients send, are ignored.
 func keyTime(key []byte) (ms int64, ok bool) {
 	if n := len(key); n > 2 && key[0] == '"' && key[n-1] == '"' {
 		key = key[1 : n-1]
@@ -51,7 +51,7 @@ func uuidTime(key []byte) (ms int64, ok bool) {
 
 // ulidTime parses 26 digits of Crockford's base 32. The first 10 are the time.
 func ulidTime(key []byte) (ms int64, ok bool) {
-	if key[0] > '7' { // 130 bits do not fit in 128
+	if key[0] > '7' { // The 26 digits hold 130 bits, so a higher first digit overflows a 128-bit ULID.
 		return 0, false
 	}
 	for i, c := range key {

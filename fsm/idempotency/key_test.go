@@ -4,7 +4,7 @@ import "testing"
 
 func TestKeyTime(t *testing.T) {
 	for key, want := range map[string]int64{
-		"017F22E2-79B0-7CC3-98C4-DC0C0C07398F":   1645557742000, // RFC 9562
+		"017F22E2-79B0-7CC3-98C4-DC0C0C07398F":   1645557742000, // the example in RFC 9562
 		"017f22e2-79b0-7cc3-98c4-dc0c0c07398f":   1645557742000,
 		`"017f22e2-79b0-7cc3-98c4-dc0c0c07398f"`: 1645557742000,
 		"01ARZ3NDEKTSV4RRFFQ69G5FAV":             1469922850259,
@@ -19,14 +19,14 @@ func TestKeyTime(t *testing.T) {
 	for _, key := range []string{
 		"", "k", `""`,
 		"017f22e2-79b0-4cc3-98c4-dc0c0c07398f",  // version 4
-		"017f22e2-79b0-7cc3-c8c4-dc0c0c07398f",  // another variant
-		"017f22e2-79b0-7cc3-98c4-dc0c0c07398g",  // no digit
-		"017f22e2079b0-7cc3-98c4-dc0c0c07398f",  // no hyphen
-		"017f22e279b07cc398c4dc0c0c07398f",      // without any
+		"017f22e2-79b0-7cc3-c8c4-dc0c0c07398f",  // wrong UUID variant
+		"017f22e2-79b0-7cc3-98c4-dc0c0c07398g",  // "g" is not a hex digit
+		"017f22e2079b0-7cc3-98c4-dc0c0c07398f",  // one hyphen missing
+		"017f22e279b07cc398c4dc0c0c07398f",      // all hyphens missing
 		"81ARZ3NDEKTSV4RRFFQ69G5FAV",            // over 128 bits
-		"01ARZ3NDEKTSV4RRFFQ69G5FAU",            // no digit
+		"01ARZ3NDEKTSV4RRFFQ69G5FAU",            // "U" is not a base 32 digit
 		"01ARZ3NDEKTSV4RRFFQ69G5FA",             // too short
-		"order-2026-12-17-customer-0000000017x", // not made for this
+		"order-2026-12-17-customer-0000000017x", // an arbitrary key
 	} {
 		if got, ok := keyTime([]byte(key)); ok {
 			t.Errorf("madeAt(%s) = %d", key, got)

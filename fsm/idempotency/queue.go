@@ -8,15 +8,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// row is a record with an idempotency key and its result. Layout: key hash and sum as
-// one byte string, time, outcome.
+// row is the stored result of one record with an idempotency key. Layout: key hash and sum as one byte
+// string, time, outcome.
 type row struct {
 	key     keyHash
-	sum     uint64 // of the record's bytes
-	time    int64  // the store's time when it was stored
-	outcome []byte // the encoded result; empty = it was given up
+	sum     uint64 // a hash of the record, which detects the reuse of a key for another request
+	time    int64  // the store's time when the row was stored
+	outcome []byte // the encoded result, or empty if the result was evicted
 
-	// group puts a row with a large outcome among the keys; see isGroup. It is not part of the layout.
+	// group keeps the row in the keys queue even if its result is large; see isGroup. It is not encoded
+	// with the row.
 	group bool
 }
 
@@ -34,7 +35,7 @@ func (r *row) append(dst []byte) []byte {
 // readRow reads the next row. ok is false after an error. The outcome refers to the
 // input.
 func readRow(r *record.Reader) (row, bool) {
-	header := r.Bytes("name of an idempotent record")
+	header := r.Bytes("key hash of an idempotent record")
 	if len(header) != headerBytes {
 		return row{}, false
 	}
@@ -47,7 +48,8 @@ func readRow(r *record.Reader) (row, bool) {
 // rowOverhead is the memory for a row's entry in the index.
 const rowOverhead = 48
 
-// maxChunkBytes is the size limit of a chunk with several rows; see place.at.
+// maxChunkBytes is the size limit of a chunk that holds several rows, so that their positions fit in the
+// uint16 place.at.
 const maxChunkBytes = 64 << 10
 
 // queue is a list of rows, oldest first, stored one after the other in chunks without
@@ -55,16 +57,16 @@ const maxChunkBytes = 64 << 10
 // never change.
 type queue struct {
 	chunks  [][]byte
-	number  uint32 // of the first chunk; it may overflow
-	start   int    // of the oldest row in the first chunk
-	dropped int    // chunks since the list was allocated
-	bytes   int    // by rowOverhead and the size of the rows
+	number  uint32 // the sequence number of chunks[0], which may wrap around
+	start   int    // the byte position of the oldest row in chunks[0]
+	dropped int    // the number of chunks dropped since the chunks slice was last cloned
+	bytes   int    // the encoded size of all rows, plus rowOverhead for each
 }
 
-// push adds a row and returns its position. If that takes a new chunk, it has at least chunkBytes.
+// push appends r and returns its position. chunkBytes is the preferred capacity if a new chunk is needed.
 func (q *queue) push(r *row, chunkBytes int) (chunk uint32, at uint16) {
 	last := len(q.chunks) - 1
-	const maxFixed = headerBytes + 32 // of a row without its outcome
+	const maxFixed = headerBytes + 32 // the maximum size of a row without its outcome
 	if need := len(r.outcome) + maxFixed; last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < need {
 		q.chunks = append(q.chunks, make([]byte, 0, max(min(chunkBytes, maxChunkBytes), need)))
 		last++
@@ -83,7 +85,7 @@ func (q *queue) at(chunk uint32, at uint16) row {
 
 func (q *queue) empty() bool { return q.bytes == 0 }
 
-// oldest returns the time of the oldest row; math.MaxInt64 = there is none.
+// oldest returns the time of the oldest row, or math.MaxInt64 if the queue is empty.
 func (q *queue) oldest() int64 {
 	if q.empty() {
 		return math.MaxInt64
@@ -110,7 +112,7 @@ func (q *queue) dropChunk() {
 	q.chunks[0] = nil
 	q.chunks, q.number, q.start = q.chunks[1:], q.number+1, 0
 	q.dropped++
-	if q.dropped > len(q.chunks) { // the list has shrunk, but still has its memory
+	if q.dropped > len(q.chunks) { // Reslicing does not free the start of the array, so copy the slice.
 		q.chunks, q.dropped = slices.Clone(q.chunks), 0
 	}
 }

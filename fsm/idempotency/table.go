@@ -7,8 +7,8 @@
 //
 //	table.go    applying a record with a key
 //	key.go      the time in a key
-//	account.go  the rows of each principal, and who has the most
-//	evict.go    which rows are given up, and when
+//	account.go  the rows of each principal, and the accounts ordered by size and age
+//	evict.go    which rows are evicted, and when
 //	queue.go    rows in the order of their time; index.go finds them by key
 //	frozen.go   the table at one entry, for snapshots and checksums
 package idempotency
@@ -25,21 +25,21 @@ import (
 )
 
 const (
-	// MaxBytes is the size at which the table is full, whatever its bounds are.
+	// MaxBytes is the hard limit on the size of the table. No record.Bounds can raise it.
 	MaxBytes = 128 << 20
-	// MinLife is how long a key is kept under the lowest bounds. The clients retry for a minute, and
-	// the last attempt may take half a minute to reach the log.
+	// MinLife is how long a key is kept however low record.Bounds sets the memory limits. Clients retry for
+	// a minute, and the last attempt may take half a minute to reach the log.
 	MinLife = 90 * time.Second
 )
 
-// limits determine which results are kept. They affect results, so they are the same on
+// limits determine which results are kept. They affect the outcome of apply, so they must be the same on
 // every node. Only tests change them.
 type limits struct {
-	window  int64 // ms; keys with an older time are refused
-	slack   int64 // additional ms for which a row is kept, for clients whose clock is ahead
-	retry   int64 // ms for which no bound removes a key
-	bytes   int   // of all rows, by rowOverhead and their size
-	outcome int   // of a single result
+	window  int64 // the age in ms from which an unknown key with a timestamp is refused
+	slack   int64 // how many ms a row is kept beyond window, for clients whose clock is ahead
+	retry   int64 // the age in ms below which Trim does not evict a key
+	bytes   int   // the maximum size of the table
+	outcome int   // the maximum size of a single stored result
 }
 
 func defaultLimits() limits {
@@ -52,7 +52,7 @@ func defaultLimits() limits {
 	}
 }
 
-// bounds are the sizes from record.Bounds. They are 0 before the first such record.
+// bounds holds the memory limits that a record.Bounds has set. Both are zero before the first such record.
 type bounds struct{ keys, answers int }
 
 func (b bounds) set() bool { return b.keys != 0 }
@@ -64,12 +64,12 @@ type Table struct {
 	index  index
 	ledger ledger
 
-	accounts btree.Map[string, *account] // by principal; none is empty
-	// shared has the rows from before the first record.Bounds. Its evictedUpTo holds for all
-	// principals, and includes that of the accounts that have become empty.
+	accounts btree.Map[string, *account] // the non-empty accounts, keyed by principal
+	// shared holds the rows that were stored before the first record.Bounds. Its evictedUpTo applies to all
+	// principals, and absorbs the evictedUpTo of each account that becomes empty and is deleted.
 	shared *account
 
-	encoded []byte // the newest result, until it is stored
+	encoded []byte // a reusable buffer for encoding a result
 }
 
 // New returns an empty Table.
@@ -82,8 +82,8 @@ func newTable(l limits) *Table {
 // Stats describes a Table.
 type Stats struct {
 	Rows   int
-	Bytes  int   // approximate memory
-	Expiry int64 // when the next row is too old, in the store's time; 0 = there are no rows
+	Bytes  int   // the approximate memory use
+	Expiry int64 // the store's time at which the oldest row expires, or zero if there are no rows
 }
 
 // Stats returns the size of the table.
@@ -95,7 +95,7 @@ func (t *Table) Stats() Stats {
 	return s
 }
 
-// Bounds returns the bounds that are in effect; 0 before the first SetBounds.
+// Bounds returns the memory limits that are in effect. Both are zero before the first SetBounds.
 func (t *Table) Bounds() (keys, answers uint64) {
 	return uint64(t.bounds.keys), uint64(t.bounds.answers)
 }
@@ -123,8 +123,8 @@ func (t *Table) Do(
 	if err != nil {
 		return record.Result{}, err
 	}
-	// Records of older formats store this refusal like any other; their effect must not
-	// change.
+	// An Overloaded refusal is not stored, so that a retry can succeed. Records of older formats do store
+	// it, because their effect must not change.
 	if res.Fault != nil && res.Fault.Code == fault.Overloaded &&
 		(c.Format >= record.FormatNoOverload || record.FormatOf(rec.Record) >= record.FormatRetryOverloaded) {
 		return res, nil
@@ -136,16 +136,19 @@ func (t *Table) Do(
 	return res, nil
 }
 
-// MinGroup is the number of puts and deletes below which the result of a transaction is small in any format.
+// MinGroup is the number of puts and deletes from which record.FormatGroups can matter for a transaction.
+// With fewer operations, the result never counts as large.
 const MinGroup = largeOutcome / operationOutcome
 
-// isGroup reports whether a result of this size belongs to a transaction of small writes, as clients make from
-// concurrent calls. It takes less memory than the keys of those writes would, so it is kept as long.
+// isGroup reports whether res, whose encoding has the given size, is the result of a transaction of small
+// writes. Clients combine concurrent calls into such transactions. The result takes less memory than
+// separate keys for the writes would, so it is kept for as long as a key.
 func isGroup(res *record.Result, size int) bool {
 	return res.Kind == record.KindTx && size <= len(res.Batch)*operationOutcome
 }
 
-// row returns a row of the principal with the account own, which may be nil.
+// row returns the row at p. own is the account of the row's principal; it may be nil if the row is in the
+// shared queue.
 func (t *Table) row(own *account, p place) row {
 	if p.queue == sharedQueue {
 		own = t.shared
@@ -153,7 +156,8 @@ func (t *Table) row(own *account, p place) row {
 	return own.queue(p.queue).at(p.chunk, p.at)
 }
 
-// replay returns the result of a record with this sum, whose key has the row first.
+// replay returns the result for a record whose key is already in the table. first is the stored row, and
+// sum is the hash of the new record.
 func replay(c *record.Change, first row, sum uint64) (res record.Result, err error) {
 	switch {
 	case first.sum != sum:
@@ -168,8 +172,8 @@ func replay(c *record.Change, first row, sum uint64) (res record.Result, err err
 	return res, err
 }
 
-// evictedUpTo returns the time up to which rows may be missing of the principal with the account
-// own, which may be nil.
+// evictedUpTo returns the time up to which a principal's rows may have been evicted. own is the principal's
+// account, or nil if it has none.
 func (t *Table) evictedUpTo(own *account) int64 {
 	if own == nil {
 		return t.shared.evictedUpTo
@@ -177,7 +181,8 @@ func (t *Table) evictedUpTo(own *account) int64 {
 	return max(own.evictedUpTo, t.shared.evictedUpTo)
 }
 
-// payer returns the account for a new row of a principal. own is its account so far, or nil.
+// payer returns the account to which a new row of principal is charged, and creates the account if
+// necessary. own is the principal's existing account, or nil.
 func (t *Table) payer(own *account, principal []byte) *account {
 	switch {
 	case !t.bounds.set():
@@ -199,15 +204,15 @@ func refused(c *record.Change, f *fault.Error) record.Result {
 	return record.Result{Kind: record.KindIdempotent, Offset: c.Offset, Fault: f}
 }
 
-// outcome returns what is stored of a result. For a very large one, such as the rows of
-// a statement, that is only the fact that it succeeded.
+// outcome encodes res for storage in the table. A result above the size limit, such as the rows of a large
+// SQL statement, is replaced by an error which says that the request was carried out.
 func (t *Table) outcome(res *record.Result) []byte {
 	t.encoded = res.Append(t.encoded[:0])
 	length := len(t.encoded)
 	if length <= t.limits.outcome {
 		return t.encoded
 	}
-	t.encoded = nil // release the memory
+	t.encoded = nil // Do not keep the oversized buffer.
 	short := record.Result{Kind: res.Kind, Offset: res.Offset, Fault: fault.New(fault.IdempotencyExpired,
 		"the request was carried out, but its answer of %d bytes was too long to be kept", length)}
 	return short.Append(nil)

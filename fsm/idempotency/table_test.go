@@ -16,7 +16,7 @@ import (
 
 const storeTime = 1767225600000
 
-// small are limits that a test reaches.
+// small returns limits that are low enough for a test to reach.
 func small() limits { return limits{window: 1000, slack: 100, bytes: 4000, outcome: 200} }
 
 // twin is a reference model of the table: a list that is searched linearly.
@@ -140,7 +140,8 @@ func outcomeOf(res record.Result, ran bool) string {
 	return "expired"
 }
 
-// sameResult compares refusals of the table's own by their code alone.
+// sameResult reports whether two results are equal. Errors that are not replayed are compared only by their
+// code.
 func sameResult(got, want record.Result) bool {
 	if want.Fault != nil && !want.Replayed {
 		return got.Fault != nil && got.Fault.Code == want.Fault.Code && !got.Replayed
@@ -192,8 +193,8 @@ func blocks(t testing.TB, table *Table) [][]byte {
 	return all
 }
 
-// rebuilt returns what a snapshot of table restores to, which has the same
-// snapshot.
+// rebuilt restores a new table from a snapshot of table, and checks that both tables encode to the same
+// blocks.
 func rebuilt(t testing.TB, table *Table) *Table {
 	t.Helper()
 	all := blocks(t, table)
@@ -212,7 +213,7 @@ func rebuilt(t testing.TB, table *Table) *Table {
 	return b.Table()
 }
 
-// fill remembers n puts.
+// fill stores the results of n puts in table.
 func fill(t testing.TB, table *Table, n int) {
 	t.Helper()
 	var c record.Change
@@ -227,7 +228,8 @@ func fill(t testing.TB, table *Table, n int) {
 	}
 }
 
-// TestFrozenIsImmutable evicts all rows from the table after Freeze.
+// TestFrozenIsImmutable checks that a frozen table does not change when all its rows are evicted from the
+// live table.
 func TestFrozenIsImmutable(t *testing.T) {
 	l := defaultLimits()
 	l.bytes = 2 << 20
@@ -236,7 +238,7 @@ func TestFrozenIsImmutable(t *testing.T) {
 	want := blocks(t, table)
 	frozen := table.Freeze()
 	done := make(chan error)
-	go func() { // beside the writer
+	go func() { // Encode concurrently with the writes below.
 		n := 0
 		done <- frozen.Encode(func(b []byte) error {
 			if n++; !bytes.Equal(b, want[n-1]) {
@@ -245,7 +247,7 @@ func TestFrozenIsImmutable(t *testing.T) {
 			return nil
 		})
 	}()
-	fill(t, table, 1) // known: nothing is added
+	fill(t, table, 1) // This key is already known, so nothing is added.
 	var c record.Change
 	for i := range 60_000 {
 		c.Reset(storeTime+1000, 0)
@@ -262,7 +264,8 @@ func TestFrozenIsImmutable(t *testing.T) {
 	}
 }
 
-// TestExpireIsBounded: one entry does not expire all rows after a long pause.
+// TestExpireIsBounded checks that a single call of Expire does not remove all rows after a long idle
+// period.
 func TestExpireIsBounded(t *testing.T) {
 	table := New()
 	fill(t, table, 3*maxExpired)
@@ -275,7 +278,7 @@ func TestExpireIsBounded(t *testing.T) {
 	}
 }
 
-// TestBuilderRefuses passes blocks that Encode never writes.
+// TestBuilderRefuses checks that Builder rejects blocks that Encode never writes.
 func TestBuilderRefuses(t *testing.T) {
 	table := New()
 	fill(t, table, 2000)
@@ -331,7 +334,8 @@ func TestBlocks(t *testing.T) {
 	}
 }
 
-// TestOverloadIsNotStored: a record that was refused because of others runs when it is sent again.
+// TestOverloadIsNotStored checks that a record which was refused with fault.Overloaded is applied when it
+// is retried.
 func TestOverloadIsNotStored(t *testing.T) {
 	var (
 		table = New()
