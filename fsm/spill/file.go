@@ -1,6 +1,6 @@
-// Package spill has ordered sets that are either B-trees in memory, or parts of a temporary
-// file. A node uses the trees. A tool that reads a backup uses the file, so that it applies the same
-// log with the same code in a small, fixed amount of memory.
+// Package spill provides ordered sets that are stored either in in-memory B-trees or in a temporary file. A
+// node uses the B-trees. A tool that reads a backup uses the file, so that it can apply the same log with
+// the same code in a small, fixed amount of memory.
 package spill
 
 import (
@@ -13,16 +13,18 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// A File holds any number of sets. They and the File belong to one goroutine. Their methods
-// return no errors: after one, they appear empty, and Err reports it.
+// A File is a temporary file that holds any number of sets. The File and its sets must be used by a single
+// goroutine. The methods of a set return no errors: after a failure, reads find nothing, and Err reports
+// the failure.
 type File struct {
 	conn                  *sqlite3.Conn
 	get, seek, put, erase *sqlite3.Stmt
-	parts                 uint32 // how many sets there are
+	parts                 uint32 // the number of sets in the file
 	err                   error
 }
 
-// The transaction is never committed. SQLite writes pages when its cache of 8 MiB is full.
+// schema sets up the database and begins a transaction that is never committed. SQLite writes pages to the
+// file when its 8 MiB cache is full.
 const schema = `PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-8192;
 	CREATE TABLE entries (key BLOB PRIMARY KEY, value BLOB); BEGIN`
 
@@ -54,7 +56,7 @@ func (f *File) Err() error {
 	if f == nil || f.err == nil {
 		return nil
 	}
-	return fmt.Errorf("the temporary copy of the keys: %w", f.err)
+	return fmt.Errorf("access the temporary file that holds the keys: %w", f.err)
 }
 
 // Close closes the file. f may be nil.
@@ -65,7 +67,7 @@ func (f *File) Close() error {
 	return errors.Join(f.get.Close(), f.seek.Close(), f.put.Close(), f.erase.Close(), f.conn.Close())
 }
 
-// run runs a statement, and returns the columns of its first row; nil = there is none.
+// run executes stmt and returns the columns of its first row, or nil if there is no row.
 func (f *File) run(stmt *sqlite3.Stmt, params ...[]byte) (columns [][]byte) {
 	for i, param := range params {
 		f.err = cmp.Or(f.err, stmt.BindBlob(i+1, param))
@@ -82,7 +84,7 @@ func (f *File) run(stmt *sqlite3.Stmt, params ...[]byte) (columns [][]byte) {
 	return columns
 }
 
-// A part is the entries of a File whose keys begin with its number.
+// A part stores one set within a File. It consists of the entries whose keys begin with the part's number.
 type part struct {
 	file   *File
 	number uint32
@@ -95,7 +97,8 @@ func (f *File) newPart() part {
 	return part{f, f.parts}
 }
 
-// prefix returns the beginning of its keys, which the other methods expect.
+// prefix returns the prefix of all keys in the part. Keys that are passed to the other methods must include
+// it.
 func (p part) prefix() []byte { return binary.BigEndian.AppendUint32(make([]byte, 0, 64), p.number) }
 
 func (p part) get(key []byte) (value []byte, ok bool) {
@@ -109,7 +112,8 @@ func (p part) put(key, value []byte) { p.file.run(p.file.put, key, value) }
 
 func (p part) delete(key []byte) { p.file.run(p.file.erase, key) }
 
-// ascend yields the entries from a key on, with keys that lack the prefix. yield may use the file.
+// ascend calls yield, in key order, for each entry whose key is at least from. It strips the part's prefix
+// from the keys. yield may use the file.
 func (p part) ascend(from []byte, yield func(key, value []byte) bool) {
 	end := part{number: p.number + 1}.prefix()
 	for {
@@ -117,6 +121,6 @@ func (p part) ascend(from []byte, yield func(key, value []byte) bool) {
 		if columns == nil || !yield(columns[1][prefixBytes:], columns[0]) {
 			return
 		}
-		from = append(columns[1], 0) // the least greater key
+		from = append(columns[1], 0) // Appending a zero byte gives the next possible key.
 	}
 }

@@ -4,18 +4,21 @@ import "github.com/tidwall/btree"
 
 // A Codec converts the elements of a Set to bytes and back.
 type Codec[T any] struct {
-	// AppendKey appends bytes that sort like the elements.
+	// AppendKey appends the key of element to dst. The byte order of the keys must match the order of the
+	// elements.
 	AppendKey func(dst []byte, element T) []byte
-	// Value returns the rest of an element; nil = elements with equal keys are identical.
+	// Value encodes the data of element that is not in its key. Value may be nil if elements with equal
+	// keys are identical.
 	Value func(element T) []byte
-	// Decode fails only after an error of the File.
+	// Decode rebuilds an element from its key and value. It may fail only after an error of the File.
 	Decode func(key, value []byte) (element T, ok bool)
 }
 
-// A Set is an ordered set. The methods that it only inherits see a Set in a File as empty.
+// A Set is an ordered set, stored in memory or in a File. If it is in a File, the embedded B-tree stays
+// empty, so only the methods that Set itself declares see the elements.
 type Set[T any] struct {
 	*btree.BTreeG[T]
-	stored *storedSet[T] // nil = in memory
+	stored *storedSet[T] // nil if the set is in memory
 }
 
 type storedSet[T any] struct {
@@ -53,7 +56,7 @@ func (s *storedSet[T]) scan(from []byte, yield func(T) bool) {
 	})
 }
 
-// NewSet returns an empty Set in a file; nil = in memory.
+// NewSet returns an empty Set that is stored in f, or in memory if f is nil.
 func NewSet[T any](f *File, less func(a, b T) bool, codec Codec[T]) Set[T] {
 	s := Set[T]{BTreeG: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 	if f != nil {
@@ -62,7 +65,8 @@ func NewSet[T any](f *File, less func(a, b T) bool, codec Codec[T]) Set[T] {
 	return s
 }
 
-// Copy returns a copy in constant time. That of a Set in a File is the same Set.
+// Copy returns a copy of s in constant time. A Set in a File is not really copied: the result shares its
+// content with s.
 func (s Set[T]) Copy() Set[T] { return Set[T]{s.BTreeG.Copy(), s.stored} }
 
 // Len returns the number of elements.
@@ -73,7 +77,7 @@ func (s Set[T]) Len() int {
 	return s.stored.len
 }
 
-// Get returns the element that sorts like another.
+// Get returns the stored element that compares equal to the given element.
 func (s Set[T]) Get(element T) (found T, ok bool) {
 	if s.stored == nil {
 		return s.BTreeG.Get(element)
@@ -81,7 +85,7 @@ func (s Set[T]) Get(element T) (found T, ok bool) {
 	return s.stored.find(element)
 }
 
-// Set adds an element, and returns the one that it replaces.
+// Set adds element. If an equal element was present, Set replaces and returns it.
 func (s Set[T]) Set(element T) (old T, replaced bool) {
 	if s.stored == nil {
 		return s.BTreeG.Set(element)
@@ -93,7 +97,8 @@ func (s Set[T]) Set(element T) (old T, replaced bool) {
 	return old, replaced
 }
 
-// Load adds an element that the Set lacks. It is fastest for one that is greater than all others.
+// Load adds element, which must not be in the Set yet. It is fastest if elements are added in ascending
+// order.
 func (s Set[T]) Load(element T) {
 	if s.stored == nil {
 		s.BTreeG.Load(element)
@@ -103,7 +108,7 @@ func (s Set[T]) Load(element T) {
 	s.stored.store(element)
 }
 
-// Delete removes and returns the element that sorts like another.
+// Delete removes and returns the stored element that compares equal to the given element.
 func (s Set[T]) Delete(element T) (old T, deleted bool) {
 	if s.stored == nil {
 		return s.BTreeG.Delete(element)

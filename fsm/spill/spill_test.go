@@ -28,7 +28,8 @@ func newTexts(f *File) Set[text] {
 	})
 }
 
-// TestFileEqualsMemory changes two sets of one file, with keys that are empty or prefixes of others.
+// TestFileEqualsMemory checks that two sets in one file behave like sets in memory, even with keys that are
+// empty or are prefixes of other keys.
 func TestFileEqualsMemory(t *testing.T) {
 	f, rng := create(t), rand.New(rand.NewPCG(1, 2))
 	random := func() (s string) {
