@@ -10,15 +10,18 @@ import (
 	"strings"
 )
 
-// An ambiguity is a column that cannot be read without an option.
+// An ambiguity describes a CSV column whose type or number format cannot be inferred, so that the user must
+// choose it with a flag.
 type ambiguity struct {
 	column *column
 	name   string
-	at     cellRef        // the cell that is in doubt
-	among  *numberSummary // the numbers of the column; nil if the doubt is about the separator of a number
+	at     cellRef // the ambiguous cell
+	// among describes the numbers in the column if the cell is a non-number among them. It is nil if the
+	// cell is a number such as 1,234, whose separator is ambiguous.
+	among *numberSummary
 }
 
-// String describes the cell that is in doubt.
+// String describes the ambiguous cell for an error message.
 func (a *ambiguity) String() string {
 	text := fmt.Sprintf("line %d, column %s: %s", a.at.line, a.name, clip(a.at.cell))
 	if a.among == nil {
@@ -27,9 +30,8 @@ func (a *ambiguity) String() string {
 	return fmt.Sprintf("%s is not a number, but %s in line %d is", text, a.among.first.cell, a.among.first.line)
 }
 
-// ambiguityError returns an error that names all ambiguous columns, and flags with which the table
-// is read. It repeats the inference with those flags, because settling a column can reveal another
-// ambiguity.
+// ambiguityError returns an error that names all ambiguous columns and suggests flags that resolve them. It
+// repeats the type inference with the suggested flags, because resolving one ambiguity can reveal another.
 func (t *table) ambiguityError(columns []column, open []*ambiguity) error {
 	trial := *t.tableOptions
 	trial.notes, trial.types = io.Discard, maps.Clone(t.types)
@@ -45,7 +47,7 @@ func (t *table) ambiguityError(columns []column, open []*ambiguity) error {
 	return errors.New(strings.Join(parts, "; ") + "; import the file with " + trial.flags())
 }
 
-// settle changes o so that it resolves an ambiguity without rejecting a row.
+// settle changes the options o so that they resolve the ambiguity a without causing any row to be rejected.
 func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 	switch marker := a.column.placeholder.cell; {
 	case a.among == nil:
@@ -54,7 +56,9 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 			usual, separator = decimalComma, ","
 		}
 		if slices.ContainsFunc(columns, func(c column) bool { return c.implies(usual.other()) }) {
-			o.types[a.name] = typeText // --decimal would change that other column
+			// Another column uses the opposite decimal separator, and --decimal would affect that column
+			// too.
+			o.types[a.name] = typeText
 		} else {
 			o.decimal = separator
 		}
@@ -91,7 +95,7 @@ func (t *table) remarks(suggested *tableOptions, columns []column) (remarks []st
 	return remarks
 }
 
-// flags returns the options that decide the types, as they are typed in a shell.
+// flags formats the --decimal, --null and --types options as shell arguments.
 func (o *tableOptions) flags() string {
 	var types, flags []string
 	for _, name := range slices.Sorted(maps.Keys(o.types)) {

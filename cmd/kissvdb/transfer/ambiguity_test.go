@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestSuggestedFlags checks that the flags in the error for an ambiguous table import all rows.
+// TestSuggestedFlags checks that the flags suggested by the error for an ambiguous CSV file make the import
+// accept all rows.
 func TestSuggestedFlags(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -211,7 +211,8 @@ func TestRepeatedIDs(t *testing.T) {
 	}
 }
 
-// TestNewIDs checks that each import generates different ids, and a resumed one the same.
+// TestNewIDs checks that each import generates different ids, but that a resumed import generates the same
+// ids as before.
 func TestNewIDs(t *testing.T) {
 	t.Parallel()
 	c := start(t)

@@ -17,16 +17,19 @@ import (
 type checkpoint struct {
 	Result
 	Into     string
-	Size     int64 // of the file
+	Size     int64 // the size of the input file
 	Modified time.Time
-	Rows     int    // rows done: written, rejected or expired
+	Rows     int    // the number of rows processed, whether written or not
 	Key      string // prefix of the idempotency keys
-	Staged   bool   // the rows come from the staged database, not from the script
-	// Aborted has the idempotency keys of aborted requests, under which the cluster would repeat the refusal.
+	// Staged is true if an SQL script was first run in a temporary SQLite database, and the import reads
+	// from that database.
+	Staged bool
+	// Aborted lists the idempotency keys of aborted requests. They cannot be reused, because the cluster
+	// would replay the stored error.
 	Aborted []string `json:",omitempty"`
 
 	resumed bool
-	path    string // "" = not stored
+	path    string // the checkpoint file, or empty if progress is not saved
 }
 
 func openCheckpoint(im *Import, src *source) (*checkpoint, error) {

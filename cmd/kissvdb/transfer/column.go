@@ -20,7 +20,8 @@ const databaseNull = `\N`
 // phoneNumber matches an international phone number.
 var phoneNumber = regexp.MustCompile(`^\+\d( ?\d){6,}$`)
 
-// A cellRef is a cell and its line, kept for messages. The zero value refers to none.
+// A cellRef holds the text and line number of a cell, for use in messages. The zero value means that no
+// such cell was found.
 type cellRef struct {
 	line int
 	cell string
@@ -37,44 +38,69 @@ func (p *cellRef) set(line int, cell string) {
 
 // A column summarizes the cells of a table column, for type inference.
 type column struct {
-	used        bool
-	cells       int     // cells that are neither empty nor a placeholder
-	addresses   int     // IPv4 addresses
-	code        bool    // some cell is a code, such as 007 or a phone number, or is marked as text
-	plus        bool    // some number has a plus sign
-	quantity    bool    // some number is negative or has a fraction
-	placeholder cellRef // the first cell that is in missing
-	null        cellRef // the first cell that is databaseNull
-	ambiguous   cellRef // the first cell that is a different number in each notation
-	notations   [2]numberSummary
-	json        jsonSummary
+	used bool
+	// cells counts the cells that are neither empty nor a missing-value placeholder such as N/A.
+	cells int
+	// addresses counts the cells that are IPv4 addresses.
+	addresses int
+	// code is true if some cell must stay text although it may look numeric: 007, a phone number, or a cell
+	// escaped with an apostrophe.
+	code     bool
+	plus     bool // whether any number has a plus sign
+	quantity bool // whether any number is negative or has a fraction
+	// placeholder is the first cell that is a missing-value placeholder such as N/A.
+	placeholder cellRef
+	// null is the first cell that contains \N (databaseNull).
+	null cellRef
+	// ambiguous is the first cell, such as 1,234, whose value depends on the decimal separator.
+	ambiguous cellRef
+	notations [2]numberSummary
+	json      jsonSummary
 
-	placeholders      map[string]bool // the cells that are in missing
-	quotedPlaceholder bool            // some placeholder is quoted, so --null does not apply to it
+	// placeholders is the set of missing-value placeholders that occur in the column.
+	placeholders map[string]bool
+	// quotedPlaceholder is true if a placeholder occurs in quotes, where --null does not apply to it.
+	quotedPlaceholder bool
 }
 
-// nulledBy reports whether a value of --null covers all placeholders of the column.
+// nulledBy reports whether setting --null to the given text would turn every missing-value placeholder in
+// the column into null.
 func (c *column) nulledBy(null string) bool {
 	return len(c.placeholders) == 1 && c.placeholders[null] && !c.quotedPlaceholder
 }
 
-// A numberSummary describes the cells of a column when parsed in one notation. Each
-// cellRef is the first cell of its kind.
+// A numberSummary describes the cells of a column when they are parsed as numbers in one notation, that is,
+// with either a decimal point or a decimal comma.
 type numberSummary struct {
-	numbers   int
-	integers  int     // numbers without a fraction or an exponent
-	integral  bool    // some other number may have the value of an integer
-	exclusive bool    // some number is invalid in the other notation
-	certain   bool    // some number has both separators
-	first     cellRef // a number
-	invalid   cellRef // neither a number nor true, false, null, an array or an object
-	separated cellRef // has one kind of separator, which JSON does not allow: 1,5 or 1,234
-	long      cellRef // has more digits than SQL preserves
-	zero      cellRef // its fraction ends with a zero, as in 1.10
-	whole     cellRef // its fraction is .0
-	bare      bool    // some number has no fraction
-	scale     int     // digits in the fraction of first
-	scales    bool    // other numbers have a different scale
+	numbers int
+	// integers counts the numbers that have neither a fraction nor an exponent.
+	integers int
+	// integral is true if a number with a fraction or an exponent may have an integer value, like 2.0 or
+	// 1e3.
+	integral bool
+	// exclusive is true if some number is valid only with this decimal separator.
+	exclusive bool
+	// certain is true if some number, like 1,234.5, has both a thousands separator and a decimal separator.
+	certain bool
+	// first is the first cell that is a number.
+	first cellRef
+	// invalid is the first cell that is not a number, true, false, null, an array or an object.
+	invalid cellRef
+	// separated is the first number with only a decimal comma (1,5) or only thousands separators (1,234),
+	// neither of which JSON allows.
+	separated cellRef
+	// long is the first number with more digits than an SQL INTEGER or REAL preserves.
+	long cellRef
+	// zero is the first number with a trailing zero in a fraction of several digits, like 1.10.
+	zero cellRef
+	// whole is the first number whose fraction is a single zero, like 2.0.
+	whole cellRef
+	// bare is true if some number has no fraction.
+	bare bool
+	// scale is the number of decimal places of the first number.
+	scale int
+	// scales is true if the numbers do not all have the same number of decimal places.
+	scales bool
 }
 
 // significantZero returns a number whose trailing zero may distinguish it from another,
@@ -95,7 +121,7 @@ type jsonSummary struct {
 	cells, valid, strings, numbers, nulls, blobs int
 
 	decoded *column // summary of the decoded strings
-	fragile bool    // some string is blank, or has CRLF
+	fragile bool    // whether any string is blank or contains CRLF
 }
 
 // add adds a cell to the summary.
@@ -207,9 +233,9 @@ func (j *jsonSummary) add(line int, cell string) {
 	}
 }
 
-// encoded reports whether a column holds its text as JSON strings, as export writes it
-// when the text is mixed with other types or would be mistaken for them. In any other
-// column, quotes and backslashes are literal text.
+// encoded reports whether the column appears to hold JSON-encoded strings. Export encodes text this way if
+// it is mixed with other types or could be mistaken for another type. In all other columns, quotes and
+// backslashes are literal text.
 func (j *jsonSummary) encoded() bool {
 	if j.valid < j.cells || j.strings == 0 {
 		return false
@@ -219,8 +245,8 @@ func (j *jsonSummary) encoded() bool {
 		!d.textual(decimalPoint) || !d.textual(decimalComma)
 }
 
-// sqlType returns the declared type for the values of a conversion. It is empty if each type would
-// change some of them.
+// sqlType returns the SQL type with which to declare the column, given how its cells are converted. It
+// returns "" if every type's affinity would alter some of the values.
 func (c *column) sqlType(how conversion) string {
 	switch s := &c.notations[how.notation]; {
 	case how.columnType == typeText:
@@ -240,7 +266,7 @@ func (c *column) sqlType(how conversion) string {
 // mostlyNumbers reports whether more than half of the cells are numbers.
 func (c *column) mostlyNumbers(in notation) bool { return 2*c.notations[in].numbers > c.cells }
 
-// textual reports whether a column is text, given a notation.
+// textual reports whether the column should be read as text when numbers are parsed in the given notation.
 func (c *column) textual(in notation) bool {
 	s := &c.notations[in]
 	return c.code || c.plus && !c.quantity ||
@@ -248,12 +274,13 @@ func (c *column) textual(in notation) bool {
 		s.invalid.found() && !c.mostlyNumbers(in)
 }
 
-// isText reports whether a column is text in every notation.
+// isText reports whether the column should be read as text whatever the decimal separator is.
 func (c *column) isText() bool {
 	return 2*c.addresses > c.cells || c.textual(decimalPoint) && c.textual(decimalComma)
 }
 
-// implies reports whether the column has numbers that are valid only in this notation.
+// implies reports whether the column is evidence that the file uses the given notation, because some of its
+// numbers are valid only in that notation.
 func (c *column) implies(in notation) bool {
 	return !c.isText() && !c.textual(in) && c.notations[in].exclusive && !c.notations[in.other()].exclusive
 }
@@ -266,7 +293,8 @@ func literalValue(cell string) jsontext.Value {
 			return value
 		}
 	}
-	for _, word := range []string{"true", "false", "null"} { // spreadsheets write TRUE
+	// Case is ignored because spreadsheets write TRUE and FALSE.
+	for _, word := range []string{"true", "false", "null"} {
 		if strings.EqualFold(strings.TrimSpace(cell), word) {
 			return jsontext.Value(word)
 		}

@@ -15,11 +15,12 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// maxParameters is SQLite's limit for one statement.
+// maxParameters is SQLite's limit on the number of parameters in one statement.
 const maxParameters = 32766
 
-// compare compares the tables with those of the cluster, and warns of rows that may be mistaken for
-// others: one with the same key and other values may be a changed row, or a new one with a reused key.
+// compare compares the rows in the file with the rows in the cluster. It warns about rows that have the
+// same key but different values, because the cluster's row may be either an updated version or an unrelated
+// row that has reused the key.
 func (m *merge) compare(ctx context.Context) error {
 	for _, obj := range m.objects {
 		if !obj.hasRows() {
@@ -49,11 +50,11 @@ func (m *merge) compare(ctx context.Context) error {
 	return nil
 }
 
-// suspects counts rows, and remembers the first keys that concern them.
+// suspects counts the rows that a warning is about, and keeps the first few keys as examples.
 type suspects struct {
 	rows int
 	keys []string
-	more bool // there are other keys
+	more bool // whether further keys were omitted
 }
 
 func (s *suspects) add(key string, rows int) {
@@ -77,8 +78,9 @@ func (s *suspects) examples() string {
 	return text
 }
 
-// matches compares the rows of the table with the cluster's. It adds the differing rows that will be
-// kept to kept, and passes the rows that will be written to refs.
+// matches yields each row of the table in the file, together with how it compares with the cluster. Rows
+// that differ but will not be overwritten are counted in kept. Rows that will be written are checked
+// against the foreign keys in refs.
 func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspects) iter.Seq2[matchedRow, error] {
 	return func(yield func(matchedRow, error) bool) {
 		for rows, err := range batches(t.set.rows) {
@@ -110,7 +112,8 @@ func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspe
 	}
 }
 
-// batches splits SQL rows into groups whose values can be the parameters of one statement.
+// batches splits SQL rows into groups that are small enough to bind all their values as parameters of one
+// statement.
 func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
 	return func(yield func([]row, error) bool) {
 		var rows []row
@@ -136,7 +139,8 @@ func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
 	}
 }
 
-// lookUp compares rows with those that the cluster's table has under the same keys.
+// lookUp looks up each of the rows by key in the cluster's table, and reports whether it is absent, equal
+// or different there.
 func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) ([]match, error) {
 	var tuples []string
 	var params []any
@@ -147,7 +151,7 @@ func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) (
 	}
 	query := fmt.Sprintf("SELECT r.column%d AS position, %s AS same FROM (VALUES %s) r CROSS JOIN %s t ON %s",
 		len(s.columns)+1, s.sameValues(), strings.Join(tuples, ","), sqlite3.QuoteIdentifier(s.name), s.sameKey())
-	result, err := patient(c).Query(ctx, query, params...)
+	result, err := withMaxTimeout(c).Query(ctx, query, params...)
 	if err != nil {
 		return nil, err
 	}
@@ -165,8 +169,9 @@ func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) (
 	return matches, nil
 }
 
-// sameKey returns the condition that the row t of the table has the key of the source row r. Only a
-// row with NULL in its key is identified by a hidden rowid.
+// sameKey returns an SQL condition that is true if the cluster's row (alias t) has the same key as the
+// source row (alias r). A primary key that contains NULL need not be unique, so such rows must also have
+// the same rowid.
 func (s *tableShape) sameKey() string {
 	var equal, same []string
 	for _, column := range s.key {
@@ -174,17 +179,18 @@ func (s *tableShape) sameKey() string {
 		equal = append(equal, has+" = "+source)
 		same = append(same, has+" IS "+source)
 	}
-	if !s.movable() {
+	if !s.rowidMayChange() {
 		return strings.Join(equal, " AND ")
 	}
 	return strings.Join(same, " AND ") + " AND (" + strings.Join(equal, " AND ") + " OR t." + s.rowid + " = r.column1)"
 }
 
-// sameValues returns the condition that the row t of the table has the values of the source row r.
+// sameValues returns an SQL condition that is true if the cluster's row (alias t) has the same values as
+// the source row (alias r).
 func (s *tableShape) sameValues() string {
 	var has, source []string
 	for i, column := range s.sourceColumns() {
-		if i > 0 || !s.movable() {
+		if i > 0 || !s.rowidMayChange() {
 			has = append(has, "t."+sqlite3.QuoteIdentifier(s.columns[i])+" COLLATE BINARY")
 			source = append(source, "r."+column)
 		}
@@ -192,18 +198,24 @@ func (s *tableShape) sameValues() string {
 	return "(" + strings.Join(has, ",") + ") IS (" + strings.Join(source, ",") + ")"
 }
 
-// A reference is a foreign key of a table of the file, whose parent the cluster has too.
+// A reference is a foreign key in the source file whose parent table also exists in the cluster.
 type reference struct {
-	child    *mergeTable
-	parent   tableShape // with the referenced columns as its key, and the columns that both databases have
-	join     string     // the condition that p is the parent of c
-	suspects suspects   // rows of the child whose parent differs in the cluster
+	child *mergeTable
+	// parent describes the referenced table. Its key is the referenced columns, and it has only the columns
+	// that exist in both the file and the cluster.
+	parent tableShape
+	// join is the SQL condition that joins a child row (alias c) to its parent row (alias p).
+	join string
+	// suspects counts the child rows whose parent row has different values in the cluster.
+	suspects suspects
 }
 
-// references returns the foreign keys of the table whose parents may remain different from the file's.
+// references returns the foreign keys of t whose parent rows may still differ from the file after the
+// merge, because the parent table exists in the cluster and will not be overwritten.
 func (t *mergeTable) references(ctx context.Context) (all []*reference, err error) {
 	if t.source != t.name {
-		return nil, nil // a renamed table has none
+		// A table that is restored under another name loses its foreign keys.
+		return nil, nil
 	}
 	m := t.merge
 	keys := `SELECT "table", seq, "from",` +
@@ -232,7 +244,8 @@ func (t *mergeTable) references(ctx context.Context) (all []*reference, err erro
 	}), nil
 }
 
-// sharedColumns returns the folded names of the stored columns that a table has in both databases.
+// sharedColumns returns the lowercase names of the stored columns that table has in both the file and the
+// cluster.
 func (m *merge) sharedColumns(ctx context.Context, table string) ([]string, error) {
 	query := "SELECT lower(name) FROM pragma_table_xinfo(" + literal(quote(table)) + ") WHERE hidden IN (0, 3)"
 	old, err := queryTexts(ctx, m.file, query)
@@ -243,7 +256,8 @@ func (m *merge) sharedColumns(ctx context.Context, table string) ([]string, erro
 	return slices.DeleteFunc(old, func(name string) bool { return !slices.Contains(live, name) }), err
 }
 
-// check compares the parents of rows in the file with those in the cluster.
+// check looks up the parent row of each of the children in both the file and the cluster. It adds the
+// children whose parent differs to ref.suspects.
 func (ref *reference) check(ctx context.Context, children []row) error {
 	counts := map[string]int{}
 	for parents, err := range batches(ref.parents(ctx, children, counts)) {
@@ -263,7 +277,8 @@ func (ref *reference) check(ctx context.Context, children []row) error {
 	return nil
 }
 
-// parents returns the rows that children reference in the file, and sets how many reference each id.
+// parents yields the rows in the file that children reference. For each such row, it sets counts[row.id] to
+// the number of children that reference it.
 func (ref *reference) parents(ctx context.Context, children []row, counts map[string]int) iter.Seq2[row, error] {
 	t := ref.child
 	tuples := make([]string, len(children))
@@ -292,7 +307,7 @@ func (ref *reference) parents(ctx context.Context, children []row, counts map[st
 	}
 }
 
-// qualify returns a list of columns of a table.
+// qualify returns the columns as a comma-separated SQL list, each quoted and prefixed with table.
 func qualify(table string, columns []string) string {
 	return table + "." + strings.Join(quoteNames(columns), ","+table+".")
 }

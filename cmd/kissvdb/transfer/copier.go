@@ -13,29 +13,32 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A copier writes rows to a cluster that may have some of them. It needs no checkpoint: writing
-// a row again changes nothing.
+// A copier writes rows to a cluster that may already have some of them. It needs no checkpoint file,
+// because writing a row again changes nothing.
 type copier struct {
 	*client.Client
-	overwrite bool // rows replace those with the same id
-	dryRun    bool // nothing is written, and rows that exist count as skipped
-	notes     io.Writer
-	bar       *bar
+	// overwrite makes the copier replace existing rows with the same id instead of skipping them.
+	overwrite bool
+	// dryRun makes the copier only count rows. Rows that already exist count as skipped.
+	dryRun bool
+	notes  io.Writer
+	bar    *bar
 }
 
-// A rowSet is the rows of a collection, a table or a range of keys.
+// A rowSet provides the rows to copy for one collection, table or range of keys.
 type rowSet struct {
-	name  string // such as doc/books
+	name  string // the name shown to the user, such as doc/books
 	model model
-	size  int                   // number of rows
-	rows  iter.Seq2[row, error] // always in the same order
+	size  int // number of rows
+	// rows yields the rows, in the same order each time it is iterated.
+	rows iter.Seq2[row, error]
 
-	// Set by copier.compare.
-	found    Result           // what a dry run reports
-	existing roaring64.Bitmap // the positions of the rows that the cluster has
+	// The following fields are set by copier.compare.
+	found    Result           // the counts that a dry run reports
+	existing roaring64.Bitmap // the indexes of the rows that already exist in the cluster
 }
 
-// A match is how a row compares with the cluster's row of the same id.
+// A match is the result of comparing a source row with the row that has the same id in the cluster.
 type match int
 
 const (
@@ -50,7 +53,8 @@ type matchedRow struct {
 	match match
 }
 
-// compare records which rows of a set the cluster has. matches yields them all, in their order.
+// compare records in set which of its rows already exist in the cluster. matches must yield all rows in the
+// same order as set.rows.
 func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[matchedRow, error]) error {
 	*c.bar = *newBar(c.bar.out, int64(set.size))
 	defer c.bar.clear()
@@ -76,7 +80,8 @@ func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[mat
 	return nil
 }
 
-// copy writes the rows of a set with a model.
+// copy writes the rows of set to the cluster, using m to turn each row into a write. Unless c.overwrite is
+// set, rows that already exist are skipped.
 func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error) {
 	if c.dryRun {
 		return set.found, nil
@@ -94,13 +99,14 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }
 	err := im.copyAll(ctx, rows)
 	done := im.checkpoint.Result
-	// The writer skips rows that were written since the comparison, or whose unique values others have.
+	// Rows that the writer skipped count as differing: either another client has written them since the
+	// comparison, or they conflict with another row on a unique column.
 	done.Differing = set.found.Differing + done.Skipped
 	done.Skipped += kept
 	return done, err
 }
 
-// missing returns the rows that the cluster is not known to have.
+// missing yields the rows that copier.compare did not find in the cluster.
 func (s *rowSet) missing() iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		position := 0

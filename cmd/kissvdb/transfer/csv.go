@@ -14,7 +14,7 @@ const maxQuoted = 16 << 20
 
 const quotesHint = "--quotes none reads quotes as ordinary characters"
 
-// dialect is the syntax of a table.
+// dialect describes the syntax of a CSV file: its delimiter, and whether it uses quoting.
 type dialect struct {
 	delimiter string
 	noQuotes  bool // quotes are ordinary characters
@@ -22,9 +22,9 @@ type dialect struct {
 
 // cell is a field of a record.
 type cell struct {
-	raw    string // as written, without the enclosing quotes
+	raw    string // the text as written, without the enclosing quotes
 	quoted bool
-	padded bool // has leading or trailing space
+	padded bool // whether the cell has leading or trailing whitespace
 }
 
 // text returns the cell without the space around it.
@@ -35,7 +35,7 @@ func (c cell) text() string {
 	return c.raw
 }
 
-// record is a line of a table, or several if a quoted cell has line breaks.
+// record is one row of a CSV file. It spans several lines if a quoted cell contains line breaks.
 type record struct {
 	line  int
 	cells []cell
@@ -61,7 +61,7 @@ func (r record) width() int {
 	return n
 }
 
-// text returns the text of a cell, or "" if the record is shorter.
+// text returns the text of cell i, or "" if the record has no such cell.
 func (r record) text(i int) string {
 	if i >= len(r.cells) {
 		return ""
@@ -69,8 +69,8 @@ func (r record) text(i int) string {
 	return r.cells[i].text()
 }
 
-// blank reports whether a record is a blank line rather than a row without values. Python
-// and export write such a row with quotes around its first cell only.
+// blank reports whether r is a blank line, as opposed to a row whose values are all empty. Python and
+// Export mark an all-empty row by quoting its first cell only.
 func (r record) blank() bool {
 	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
 }
@@ -85,12 +85,15 @@ type recordReader struct {
 	quotes quoteUsage
 }
 
-// quoteUsage collects evidence of whether quotes are syntax in a file.
+// quoteUsage collects evidence of whether a file uses double quotes for CSV quoting or as ordinary
+// characters.
 type quoteUsage struct {
-	bare      bool // a quote inside an unquoted cell
-	doubled   bool // a doubled quote inside a quoted cell
-	malformed bool // a quoted cell is not closed, or has text after it
-	merging   int  // first line of a quoted cell with a line break and a delimiter; 0 = none
+	bare      bool // whether an unquoted cell contains a quote
+	doubled   bool // whether a quoted cell contains a doubled quote
+	malformed bool // whether a quoted cell is unclosed or followed by text
+	// merging is the line of the first quoted cell that contains both a line break and a delimiter, and so
+	// may have swallowed several rows. It is zero if there is no such cell.
+	merging int
 }
 
 // read returns the next record, which is valid until the next call, or io.EOF.
@@ -101,7 +104,8 @@ func (r *recordReader) read() (record, error) {
 	}
 	rec := record{line: r.line, cells: r.cells[:0]}
 	for more := true; more; {
-		if r.delimiter == " " { // several spaces may align the columns
+		// A run of spaces counts as one delimiter, because columns may be aligned with spaces.
+		if r.delimiter == " " {
 			rest = strings.TrimLeft(rest, " ")
 		}
 		var c cell
@@ -147,7 +151,8 @@ func (r *recordReader) cut(line string) (text, rest string, more bool) {
 	return text, rest, more
 }
 
-// unclosedQuote is the error for a quote that is not closed. Its value is the line.
+// unclosedQuote is the error for a quote that is not closed. Its value is the number of the line with the
+// opening quote.
 type unclosedQuote int
 
 // Error implements error.

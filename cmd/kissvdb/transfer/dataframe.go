@@ -17,10 +17,11 @@ import (
 //	split    {"columns":["a"],"index":[0,1],"data":[[1],[2]]}
 //	table    {"schema":{"fields":[...]},"data":[{"a":1},{"a":2}]}
 
-// indexMember holds the index of a frame, unless that is just the row number.
+// indexMember is the name of the field that receives a DataFrame's index. An index that is just the row
+// number is normally dropped.
 const indexMember = "index"
 
-// prefixedRows yields buffered rows, and then those of another reader.
+// prefixedRows is a rowReader that returns some buffered rows before it continues with another reader.
 type prefixedRows struct {
 	first []row
 	then  rowReader
@@ -40,8 +41,9 @@ type errRows struct{ err error }
 
 func (f errRows) next() (row, error) { return row{}, f.err }
 
-// expandFrame returns the rows of a DataFrame if in consists of exactly one, and
-// otherwise the rows of in. keepIndex keeps the index even if it is the row number.
+// expandFrame returns the rows of a pandas DataFrame if the input consists of a single JSON object that
+// encodes a DataFrame. Otherwise it returns the input rows unchanged. keepIndex keeps the DataFrame's index
+// even if it is just the row number.
 func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowReader, isFrame bool) {
 	var first []row
 	r, err := in.next()
@@ -51,7 +53,7 @@ func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowRea
 			return &prefixedRows{first, in}, false
 		}
 	}
-	if len(first) == 0 || err != io.EOF { //nolint:errorlint // a wrapped one is a syntax error
+	if len(first) == 0 || err != io.EOF { //nolint:errorlint // a wrapped io.EOF is a syntax error
 		return &prefixedRows{first, errRows{err}}, false
 	}
 	frame, index := splitFrame(first[0].members)
@@ -77,8 +79,9 @@ func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowRea
 	return &prefixedRows{frame, errRows{err}}, true
 }
 
-// nestedFrame reads the orientations columns and index. Only an integer index
-// distinguishes them from each other and from an ordinary object.
+// nestedFrame decodes a pandas DataFrame saved with orient="columns" or orient="index". It returns nil
+// unless the index consists of integers, because nothing else distinguishes the two layouts from each other
+// and from an ordinary object.
 func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext.Value) {
 	inner := make([][]member, len(outer))
 	for i, m := range outer {
@@ -120,7 +123,8 @@ func integerNames(members []member) (names []jsontext.Value) {
 	return names
 }
 
-// splitFrame reads the orientations split and table.
+// splitFrame decodes a pandas DataFrame saved with orient="split" or orient="table". It returns nil for any
+// other object.
 func splitFrame(members []member) (frame []row, index []jsontext.Value) {
 	r := row{members: members}
 	names, schema, data := elements(r.take("columns")), r.take("schema"), elements(r.take("data"))
@@ -136,7 +140,8 @@ func splitFrame(members []member) (frame []row, index []jsontext.Value) {
 			return nil, nil
 		} else {
 			for i, value := range values {
-				name, _ := idText(names[i]) // empty unless it is a string or a number
+				// A column label that is neither a string nor a number yields an empty name.
+				name, _ := idText(names[i])
 				r.members = append(r.members, newMember(name, value))
 			}
 		}
@@ -145,7 +150,7 @@ func splitFrame(members []member) (frame []row, index []jsontext.Value) {
 	return frame, index
 }
 
-// elements returns the elements of a valid JSON array; nil for another value.
+// elements returns the elements of a valid JSON array, or nil if the value is not an array.
 func elements(array jsontext.Value) (all []jsontext.Value) {
 	d := jsontext.NewDecoder(bytes.NewReader(array))
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '[' {

@@ -73,7 +73,7 @@ func encoded(t *testing.T, e encoding.Encoding, text string) string {
 	return out
 }
 
-// semicolons is the table as a spreadsheet saves it where numbers have a decimal comma.
+// semicolons rewrites table with semicolons and decimal commas, as spreadsheets in many locales save it.
 func semicolons(table string) string {
 	return strings.NewReplacer(`"first, signed"`, "first, signed", ",", ";", "12.50", "12,50", "9.95", "9,95", "1034.00", "1.034,00", "8.75", "8,75").Replace(table)
 }
@@ -119,8 +119,8 @@ func TestTableDialects(t *testing.T) {
 	}
 }
 
-// TestAmbiguousTables checks that an ambiguous table is refused with the line and an
-// option, and that this option resolves it.
+// TestAmbiguousTables checks that the error for an ambiguous table names the line and a flag, and that this
+// flag resolves the ambiguity.
 func TestAmbiguousTables(t *testing.T) {
 	t.Parallel()
 	tests := []struct {

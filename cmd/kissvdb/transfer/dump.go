@@ -17,9 +17,14 @@ import (
 // A schemaObject is a table, index, view or trigger.
 type schemaObject struct {
 	kind, name, sql string
-	owner           string       // the table or view that it is, or belongs to
-	table           *schemaTable // nil = it has no rows to copy
-	source          string       // its name in the file, if it is copied under another
+	// owner is the table or view that an index or trigger belongs to. For a table or view, it is the
+	// object's own name.
+	owner string
+	// table describes the columns of a table. It is nil for other kinds of objects.
+	table *schemaTable
+	// source is the object's name in the source file if it is copied under a different name, and is
+	// otherwise empty.
+	source string
 }
 
 func (obj *schemaObject) nameInFile() string { return cmp.Or(obj.source, obj.name) }
@@ -30,7 +35,7 @@ type schemaTable struct {
 	columns []string // writable columns
 	parents []string // tables that its foreign keys reference
 
-	positional bool // an INSERT need not name the columns
+	positional bool // whether an INSERT may omit the column list
 }
 
 var (
@@ -39,12 +44,12 @@ var (
 )
 
 const (
-	internalTable = syntax.StoreTable // the API hides it
+	internalTable = syntax.StoreTable // KissVDB's own table, which the API hides
 	sequenceTable = "sqlite_sequence"
 )
 
-// listSchema returns the objects that match a condition on sqlite_schema, in the order of their
-// creation and without their tables.
+// listSchema returns the objects in sqlite_schema that satisfy the SQL condition where, in order of
+// creation. It does not fill in their table field.
 func listSchema(ctx context.Context, db database, where string) (objects []schemaObject, err error) {
 	query := "SELECT type, name, sql, tbl_name FROM sqlite_schema" +
 		" WHERE sql NOT NULL AND name <> '" + internalTable + "'" +
@@ -59,15 +64,17 @@ func listSchema(ctx context.Context, db database, where string) (objects []schem
 			return nil, fmt.Errorf("the definition of %s is not UTF-8", clip(r[1]))
 		}
 		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2]), owner: unquote(r[3])}
-		if !strings.HasPrefix(obj.name, "sqlite_") || obj.name == sequenceTable { // SQLite creates the others
+		// Skip the internal objects that SQLite creates itself, except for sqlite_sequence, whose rows must
+		// be copied.
+		if !strings.HasPrefix(obj.name, "sqlite_") || obj.name == sequenceTable {
 			objects = append(objects, obj)
 		}
 	}
 	return objects, nil
 }
 
-// readSchema returns the schema in dependency order. With only, it returns just those tables
-// with their indexes and triggers.
+// readSchema returns the schema of db in dependency order. If any table names are given, it returns just
+// those tables with their indexes and triggers.
 func readSchema(ctx context.Context, db database, only ...string) ([]schemaObject, error) {
 	where := "true"
 	if len(only) > 0 {
@@ -93,7 +100,8 @@ func readSchema(ctx context.Context, db database, only ...string) ([]schemaObjec
 	return sortSchema(objects), nil
 }
 
-// describe reads the table's columns and parents.
+// describe reads the table's writable columns and the tables that its foreign keys reference. sql is its
+// CREATE statement.
 func (t *schemaTable) describe(ctx context.Context, db database, sql string) error {
 	name := literal(quote(t.name))
 	if isFullText(sql) {
@@ -116,7 +124,7 @@ func isFullText(sql string) bool {
 	return module != nil && strings.EqualFold(module[1], "fts5")
 }
 
-// sortSchema orders tables after their parents, and all other objects after the tables.
+// sortSchema orders each table after the tables that it references, and all other objects after the tables.
 func sortSchema(objects []schemaObject) []schemaObject {
 	var sorted []schemaObject
 	seen := map[string]bool{}
@@ -149,8 +157,8 @@ func sortSchema(objects []schemaObject) []schemaObject {
 	return sorted
 }
 
-// dump returns the statements that recreate the database or only these tables. It calls split if the rows
-// do not all come from one snapshot.
+// dump returns the statements that recreate the named tables, or the whole database if no names are given.
+// It calls split if it needs several queries, in which case the rows do not come from a single snapshot.
 func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Seq2[dumpStatement, error] {
 	objects, err := readSchema(ctx, c, only...)
 	if err != nil {
@@ -196,7 +204,7 @@ func dumpSchema(
 			tables = append(tables, obj.table)
 		}
 	}
-	// A full-text table may have its content in a view.
+	// Full-text indexes are rebuilt last, because their content may come from a view.
 	return concat(sequence(before), data(tables), sequence(after), sequence(rebuilds))
 }
 

@@ -22,13 +22,16 @@ import (
 // An Export writes data from a cluster to a file.
 type Export struct {
 	Client *client.Client
-	From   string // state, doc/NAME, vector/NAME, sql or sql/TABLE
-	File   string // "-" = Stdout; any other file is replaced atomically
+	From   string // what to export: state, doc/NAME, vector/NAME, sql or sql/TABLE
+	// File is the output file, which is replaced atomically. The name "-" means Stdout.
+	File   string
 	Stdout io.Writer
-	Format string    // empty = by the file's extension
-	Plain  bool      // do not mark formulas in a table as text
+	// Format is the file format. If it is empty, the extension of File decides.
+	Format string
+	// Plain turns off the escaping of CSV and TSV cells that a spreadsheet would evaluate as formulas.
+	Plain  bool
 	Report io.Writer // receives notes and warnings
-	Bar    io.Writer // a terminal that shows the progress; nil = none
+	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
 // Run exports the data and returns the number of rows.
@@ -154,7 +157,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return errors.Join(write(f), f.Close())
 	}
 	part := fmt.Sprintf("%s.part-%d", path, os.Getpid())
-	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666) // subject to the umask
+	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666) // the umask restricts these permissions
 	if err != nil {
 		return err
 	}
@@ -167,7 +170,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 	return nil
 }
 
-// encode writes rows in a format.
+// encode writes the rows in data in the given text format. table is used only for CSV and TSV.
 func encode(to io.Writer, format format, data iter.Seq2[row, error], table *tableWriter) error {
 	out := bufio.NewWriterSize(to, 64<<10)
 	var err error
@@ -194,7 +197,7 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 			return err
 		}
 		if object == nil {
-			_, _ = out.WriteString(before) // bufio.Writer errors are sticky
+			_, _ = out.WriteString(before) // a write error is reported by a later Write or Flush
 		} else {
 			_, _ = out.WriteString(between)
 		}
@@ -205,7 +208,7 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 	}
 	if object == nil {
 		if before != "" {
-			_, _ = out.WriteString("[]\n") // as above
+			_, _ = out.WriteString("[]\n") // a write error is reported by Flush
 		}
 		return nil
 	}

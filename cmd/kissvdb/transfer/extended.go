@@ -12,12 +12,13 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// extendedRows turns the wrappers of MongoDB's Extended JSON into plain values. Our own exports may
-// have members of those names, but their _id is always a string. So only a row with another _id is
-// known to be of MongoDB.
+// extendedRows is a rowReader that converts the type wrappers of MongoDB's Extended JSON, such as {"$oid":
+// "..."}, to plain values. Documents exported from KissVDB may contain such objects as ordinary data, but
+// their _id is always a string. So without --extended-json, conversion starts only at a row whose _id is
+// not a string.
 type extendedRows struct {
 	rowReader
-	convert bool // the file is of MongoDB
+	convert bool // whether the file is known to come from MongoDB
 	warned  bool
 	notes   io.Writer
 }
@@ -52,10 +53,11 @@ func (in *extendedRows) next() (row, error) {
 	return r, nil
 }
 
-// maxUnwrapDepth is the nesting beyond which the nodes refuse a value.
+// maxUnwrapDepth limits the recursion of unwrapAll. The nodes refuse more deeply nested values anyway.
 const maxUnwrapDepth = 128
 
-// unwrapAll returns a value in which each wrapper is replaced.
+// unwrapAll recursively replaces each Extended JSON wrapper in value, such as {"$numberLong": "1"}, with
+// its plain value.
 func unwrapAll(value jsontext.Value, date dateFormat, depth int) (plain jsontext.Value, changed bool) {
 	kind := value.Kind()
 	if kind != '{' && kind != '[' || depth > maxUnwrapDepth || !bytes.Contains(value, []byte(`"$`)) {
@@ -73,7 +75,7 @@ func unwrapAll(value jsontext.Value, date dateFormat, depth int) (plain jsontext
 		}
 		return fmt.Appendf(nil, "[%s]", bytes.Join(all, []byte(","))), changed
 	}
-	members, _ := parseObject(value) // it is valid
+	members, _ := parseObject(value) // value is known to be a valid object
 	for i := range members {
 		members[i].value = inner(members[i].value)
 	}
@@ -85,7 +87,8 @@ func unwrapAll(value jsontext.Value, date dateFormat, depth int) (plain jsontext
 	return appendObject(nil, members), changed
 }
 
-// unwrap returns the plain value for the only member of an object, or nil if that is no wrapper.
+// unwrap returns the plain value of an Extended JSON wrapper whose only member is m. It returns nil if m is
+// not a known wrapper.
 func unwrap(m member, date dateFormat) jsontext.Value {
 	isText := m.value.Kind() == '"'
 	switch m.name {
@@ -99,7 +102,8 @@ func unwrap(m member, date dateFormat) jsontext.Value {
 	default:
 		return nil
 	}
-	if isText { // also NaN and Infinity, which JSON lacks
+	// Strings stay strings. This includes the numbers NaN and Infinity, which JSON cannot represent.
+	if isText {
 		return m.value
 	}
 	return nil
@@ -115,8 +119,8 @@ const (
 // A dateFormat returns the value of $date as a JSON string, or nil if the value is not a date.
 type dateFormat func(jsontext.Value) jsontext.Value
 
-// idDate is the dateFormat of ids. It must never change, or importing a file again would
-// duplicate its documents.
+// idDate is the dateFormat for dates that are used as document ids. Its output must never change, or
+// importing a file again would duplicate its documents.
 func idDate(value jsontext.Value) jsontext.Value {
 	if ms, err := strconv.ParseInt(string(value), 10, 64); err == nil {
 		return quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
@@ -130,8 +134,8 @@ func idDate(value jsontext.Value) jsontext.Value {
 	return value
 }
 
-// sortableDate is the dateFormat of fields. A date that is more precise than MongoDB's
-// milliseconds keeps its digits.
+// sortableDate is the dateFormat for dates outside the id. It writes UTC with exactly three fractional
+// digits, so that dates sort as text. A date with more than millisecond precision keeps its digits.
 func sortableDate(value jsontext.Value) jsontext.Value {
 	text := idDate(value)
 	at, err := time.Parse(time.RFC3339, unquote(text))
@@ -151,7 +155,8 @@ const (
 // parseBinary decodes a $binary of either version of Extended JSON. For any other value, data is nil.
 func parseBinary(value jsontext.Value) (data []byte, subtype uint64) {
 	var r row
-	r.members, _ = parseObject(value) // Other values have no members.
+	// If value is not an object, members stays empty and the lookups below fail.
+	r.members, _ = parseObject(value)
 	encoded, kind := r.takePath("$binary.base64"), r.takePath("$binary.subType")
 	if encoded == nil {
 		encoded, kind = r.take("$binary"), r.take("$type")

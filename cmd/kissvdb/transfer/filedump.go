@@ -11,8 +11,8 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// dump returns the statements that copy the file to a cluster. With inParts, they can be
-// split into transactions anywhere without violating a foreign key.
+// dump returns the statements that copy the file to a cluster. If inParts is set, the statements are
+// ordered so that they can be split into transactions at any point without violating a foreign key.
 func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpStatement, error] {
 	return func(yield func(dumpStatement, error) bool) {
 		objects, err := readSchema(ctx, f)
@@ -29,8 +29,8 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 				f.chooseColumns(ctx, obj)
 				settings = append(settings, f.fullTextSettings(ctx, obj)...)
 			} else if inParts && obj.kind == "index" {
-				// A foreign key may need the index, and building it later may exceed the
-				// limits of a request.
+				// Create indexes before inserting rows: a foreign key may need the index, and building it
+				// on a full table may exceed the limits of a request.
 				indexes = append(indexes, dumpStatement{sql: obj.sql})
 				objects[i].sql = ""
 			}
@@ -54,7 +54,8 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.conn.Close()) }()
 	for _, obj := range objects {
-		_ = f.exec(obj.sql) // on failure it stays unchanged, and the cluster reports the error
+		// If this fails, the object's SQL stays unchanged, and the cluster reports the error later.
+		_ = f.exec(obj.sql)
 	}
 	const rename = "PRAGMA writable_schema=ON; CREATE TABLE " + internalTable + " (a); " +
 		"ALTER TABLE " + internalTable + " RENAME a TO b"
@@ -76,8 +77,8 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	return nil
 }
 
-// chooseColumns adds the rowid to a table's columns if inserting its rows would renumber
-// them. Otherwise its INSERTs need no column list.
+// chooseColumns adds the rowid to the table's column list if its rows would otherwise get different rowids
+// on insertion. If not, it marks the table as needing no column list in INSERTs.
 func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	t := obj.table
 	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
@@ -85,7 +86,7 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	}
 	name := literal(quote(t.name))
 	t.positional = f.exists(ctx, "SELECT 1 FROM pragma_table_xinfo("+name+") WHERE name LIKE 'rowid'"+
-		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") || // is the rowid
+		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") || // an alias of rowid
 		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
 			" HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
 	if !t.positional {
@@ -93,7 +94,8 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	}
 }
 
-// fullTextSettings returns the statements that configure a full-text table, if it is one.
+// fullTextSettings returns the statements that restore the configuration of an FTS5 table. It returns nil
+// for any other object.
 func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (settings []dumpStatement) {
 	if !isFullText(obj.sql) {
 		return nil
@@ -101,23 +103,25 @@ func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (se
 	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
 	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.nameInFile()+"_config") + " WHERE k <> 'version'"
 	for r, err := range f.query(ctx, query) {
-		if err == nil { // otherwise the rows cannot be read either
+		// An error can be ignored here, because reading the table's rows then fails too.
+		if err == nil {
 			settings = append(settings, dumpStatement{sql: into.insert(), values: r})
 		}
 	}
 	return settings
 }
 
-// A tableGroup is one table whose rows can be inserted in their order, or tables whose rows may
-// reference later ones. Those are held: their rows go to holding tables without constraints,
-// from which one transaction moves them.
+// A tableGroup is a set of tables that are imported together. Usually it is a single table whose rows can
+// be inserted in order. If rows may reference rows that come later, held is true: the rows are first loaded
+// into "holding tables", which are staging tables without constraints, and one transaction then moves them
+// all to the real tables.
 type tableGroup struct {
 	tables []*schemaTable
 	held   bool
 }
 
-// groups splits tables, which are in dependency order, into groups that reference only
-// themselves and earlier ones.
+// groups splits tables, which must be in dependency order, into groups whose foreign keys reference only
+// the same group or earlier groups.
 func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups []tableGroup) {
 	incomplete, unread := map[string]bool{}, map[string]bool{}
 	for _, t := range tables {
@@ -143,11 +147,12 @@ func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups 
 	return groups
 }
 
-// checkKeysLast makes a request check the foreign keys at its end. Deferring them instead would
-// scan a child table for each row of its parent.
+// checkKeysLast is the statement that makes the cluster check foreign keys only once, at the end of the
+// request. Deferred foreign keys would instead scan the child table for each row inserted into the parent.
 const checkKeysLast = "PRAGMA foreign_keys=OFF"
 
-// insertsInParts returns the INSERTs for tables, which are in dependency order.
+// insertsInParts returns the statements that insert the rows of tables, in an order that can be split into
+// transactions at any point. tables must be in dependency order.
 func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 	var parts []iter.Seq2[dumpStatement, error]
 	for _, group := range f.groups(ctx, tables) {
@@ -202,7 +207,7 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 		if err != nil {
 			return true
 		}
-		// The query also fails for a table without a rowid.
+		// A failing query, as on a table without a rowid, conservatively counts as a forward reference.
 		query := "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM " + table + " c JOIN " + table + " p" +
 			" ON " + unquote(join[0]) + " WHERE p.rowid > c.rowid)"
 		if !f.exists(ctx, query) {

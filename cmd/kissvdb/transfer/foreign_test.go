@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestForeignFiles imports what other programs write, and compares the export of it.
+// TestForeignFiles imports files written by other programs, and verifies the result by exporting it.
 func TestForeignFiles(t *testing.T) {
 	t.Parallel()
 	const (
@@ -26,7 +26,8 @@ func TestForeignFiles(t *testing.T) {
 	for i, test := range []struct {
 		into, format, content string
 		options               Import
-		want, report          string // the export; a part of the notes and the error
+		// want is the expected export. report is a substring of the import's notes and error.
+		want, report string
 	}{
 		{"doc", "json", mongo, Import{},
 			`{"_id":"5c","n":9000,"l":[1.50,{"a":"NaN"}],"at":"1970-01-01T00:00:01.500Z","on":"2020-01-01T00:00:00.000Z","other":{"$minKey":1}}`, ""},
@@ -77,7 +78,8 @@ func TestForeignFiles(t *testing.T) {
 		if _, err := im.Run(t.Context()); err != nil {
 			fmt.Fprintln(&report, err)
 		}
-		_, _ = (&Export{Client: c, From: im.Into, File: "-", Stdout: &exported, Report: io.Discard}).Run(t.Context()) // it may be missing
+		// The error is ignored, because a failed import may not have created anything to export.
+		_, _ = (&Export{Client: c, From: im.Into, File: "-", Stdout: &exported, Report: io.Discard}).Run(t.Context())
 		got := strings.ReplaceAll(strings.TrimSpace(exported.String()), "\n", " ")
 		if got != test.want || !strings.Contains(report.String(), test.report) || test.report == "" && report.Len() > 0 {
 			t.Errorf("%s with %+v:\n%s\n%s\nwant\n%s\n%s", test.content, test.options, got, &report, test.want, test.report)
@@ -98,7 +100,8 @@ func TestGeoJSONByItsName(t *testing.T) {
 	}
 }
 
-// TestTypesOfNewTable creates a table from a file. No type may change a value.
+// TestTypesOfNewTable checks the column types of a table that an import creates. The chosen types must not
+// alter any value.
 func TestTypesOfNewTable(t *testing.T) {
 	t.Parallel()
 	c := startSQLCluster(t).Client()

@@ -2,9 +2,9 @@ package transfer
 
 import "strings"
 
-// A spreadsheet evaluates a cell that starts with one of formulaStarts. Export marks such
-// text with a leading apostrophe, and import removes the mark. Text that already looks
-// marked gets a second one, so that it round-trips.
+// A spreadsheet evaluates a cell that starts with one of formulaStarts. Export escapes ("marks") such text
+// with a leading apostrophe, and import removes the apostrophe. Text that already looks escaped gets
+// another apostrophe, so that it round-trips.
 const (
 	formulaStarts = "=+-@\t\r"
 	formulaMark   = "'"
@@ -17,8 +17,9 @@ func needsMark(text string) bool {
 
 func isMarked(cell string) bool { return strings.HasPrefix(cell, formulaMark) && needsMark(cell) }
 
-// formulaUsage collects evidence of whether a file has marks. A program that marks
-// formulas marks all of them; in other files the apostrophes are text.
+// formulaUsage records whether a file has formula-like cells with and without a leading apostrophe. A
+// program that escapes formulas escapes all of them, so if both kinds occur, the apostrophes are ordinary
+// text.
 type formulaUsage struct{ marked, unmarked bool }
 
 func (u *formulaUsage) add(cell string) {

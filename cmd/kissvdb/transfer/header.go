@@ -19,8 +19,8 @@ const delimiters = ",;\t|"
 // delimiterLine matches Excel's "sep=" line.
 var delimiterLine = regexp.MustCompile(`^(?i)sep=([,;\t|])[,;\t|]*\r?\n`)
 
-// chooseDelimiter returns the delimiter given by an option or a "sep=" line, or else the
-// one that splits the largest share of the first records into equally many cells.
+// chooseDelimiter returns the delimiter given by --delimiter or a "sep=" line. Otherwise it picks the
+// delimiter that gives the most consistent number of cells per record in head, the start of the file.
 func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	switch named := o.delimiter; {
 	case named == `\t`, named == "tab":
@@ -35,7 +35,7 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	}
 	best, bestShare, tie := ",", 0.0, false
 	for delimiter := range strings.SplitSeq(delimiters, "") {
-		switch width, share := shape(head, dialect{delimiter, o.quotes == quotesNone}); {
+		switch width, share := commonWidth(head, dialect{delimiter, o.quotes == quotesNone}); {
 		case width < 2, share < bestShare:
 		case share == bestShare:
 			tie = true
@@ -46,7 +46,9 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	if tie {
 		return "", errors.New("line 1: several characters can separate the cells: --delimiter says which")
 	}
-	if bestShare == 0 && o.columnNames == nil { // A preamble may have as many lines as its table.
+	// No delimiter fits a majority of the lines. That can happen if the text above the table (the preamble)
+	// is as long as the table, so look for a preamble with each delimiter.
+	if bestShare == 0 && o.columnNames == nil {
 		for delimiter := range strings.SplitSeq(delimiters, "") {
 			if o.hasPreamble(head, dialect{delimiter, o.quotes == quotesNone}) {
 				return delimiter, nil
@@ -56,9 +58,9 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	return best, nil
 }
 
-// shape returns the number of cells that more than half of the records have, or else 1,
-// and the share of those records.
-func shape(head []byte, d dialect) (width int, share float64) {
+// commonWidth returns the number of cells that more than half of the records in head have, and the fraction
+// of records that have it. If there is no such majority, it returns 1 and 0.
+func commonWidth(head []byte, d dialect) (width int, share float64) {
 	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head))}
 	widths, records := map[int]int{}, 0
 	for r, err := in.read(); err == nil; r, err = in.read() {
@@ -75,9 +77,10 @@ func shape(head []byte, d dialect) (width int, share float64) {
 	return 1, 0
 }
 
-// findHeader sets the header, which has no cells if the file is empty.
+// findHeader finds the header row below any title or preamble, and stores it in t.header. The header has no
+// cells if the file is empty.
 func (t *table) findHeader(head []byte) (err error) {
-	width, _ := shape(head, t.dialect)
+	width, _ := commonWidth(head, t.dialect)
 	if t.header, err = skipTitle(t.in, width); err != nil {
 		return err
 	}
@@ -89,7 +92,8 @@ func (t *table) findHeader(head []byte) (err error) {
 	return nil
 }
 
-// reportHeader names the lines that are skipped, and warns if the header may be the wrong line.
+// reportHeader tells the user which lines above the header are skipped, and warns if the wrong line may
+// have been chosen as the header.
 func (t *table) reportHeader() {
 	if line := t.header.line; line == 2 {
 		fmt.Fprintln(t.notes, "The table starts in line 2. Line 1 is skipped.")
@@ -107,7 +111,8 @@ func (t *table) reportHeader() {
 	}
 }
 
-// skipTitle returns the first record that is not a title, which is a line with a single value.
+// skipTitle skips title lines, which have a single non-empty cell, and returns the record that is probably
+// the header. width is the usual number of cells per record.
 func skipTitle(in *recordReader, width int) (record, error) {
 	var first, previous record
 	for {
@@ -121,17 +126,20 @@ func skipTitle(in *recordReader, width int) (record, error) {
 		switch filled := r.filled(); {
 		case filled == 0:
 		case filled == 1 && r.line == previous.line+1 && findColumn(previous.names(), idMember, "id") >= 0:
-			return previous, nil // a column of ids is not a title
+			// The previous line names an id column, so it is a header rather than a title.
+			return previous, nil
 		case filled == 1 && width > 1:
 			previous = r
 			if first.cells == nil && len(r.cells) == width {
 				first = r
 			}
-			if width == 2 && len(r.cells) == 2 && r.cells[0].text() == "" { // an index and a column
+			// A line such as ",price" is the header of an unnamed index column and one named column.
+			if width == 2 && len(r.cells) == 2 && r.cells[0].text() == "" {
 				return r, nil
 			}
 		case len(previous.cells) == width && dataCell(r) != "" && (width == 2 || previous.cells[width-1].text() != ""):
-			return previous, nil // the other columns have no names
+			// This line already holds data, so the previous line is a header that names only one column.
+			return previous, nil
 		default:
 			return r, nil
 		}
@@ -142,7 +150,8 @@ func skipTitle(in *recordReader, width int) (record, error) {
 var dataSyntax = regexp.MustCompile(`(?i)^([-+.$€£]?\d[-+\d.,:/ TZ%]*|true|false|\{".*\}|\[[-\d"].*\]` +
 	`|[\da-f]{8}-[-\da-f]{27}|\S+@\S+\.\w+|https?://.*)$`)
 
-// dataCell returns a cell of a record that is unlikely to be a name, or "".
+// dataCell returns the first cell of r that looks like data rather than a column name, or "" if there is
+// none.
 func dataCell(r record) string {
 	for _, c := range r.cells {
 		if dataSyntax.MatchString(c.text()) {

@@ -15,13 +15,17 @@ import (
 
 var errNoID = errors.New("has no id: --id-column names the column that has it, and --new-ids generates ids")
 
-// An idReader sets the id of each row.
+// An idReader wraps a rowReader and sets the id of each row, either from one of its fields or by generating
+// it.
 type idReader struct {
 	rowReader
-	names    []string               // members that may hold the id, in order of preference
-	stripsID func(name string) bool // reports whether that member is removed from the data
-	prefix   string                 // of generated ids; "" = the rows have their own
-	n        int
+	// names lists the fields that may hold the id, in order of preference.
+	names []string
+	// stripsID reports whether the named id field is removed from the row's data.
+	stripsID func(name string) bool
+	// prefix is the prefix of generated ids. If it is empty, ids are taken from the rows.
+	prefix string
+	n      int
 }
 
 func (in *idReader) next() (row, error) {
@@ -30,7 +34,7 @@ func (in *idReader) next() (row, error) {
 	switch {
 	case err != nil, r.err != nil:
 	case in.prefix != "":
-		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // sorts in file order
+		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // zero-padded so that the ids sort in file order
 	case r.id == "":
 		r.err = in.identify(&r)
 	}
@@ -44,7 +48,8 @@ func (in *idReader) identify(r *row) (err error) {
 	}
 	i := r.find(in.names...)
 	if i < 0 {
-		r.id, err = idText(source.at(in.names[0])) // --id-column may be a path
+		// No field has that name, but --id-column may be a dotted path to a nested field.
+		r.id, err = idText(source.at(in.names[0]))
 		return err
 	}
 	r.id, err = idText(source.members[i].value)
@@ -77,7 +82,8 @@ func idText(value jsontext.Value) (string, error) {
 	return "", fmt.Errorf("the id must be text or a number, not %s", clip(value))
 }
 
-// idLines maps each id written to its line. It stores only a hash of the id.
+// idLines maps each imported id to its line number, to detect duplicate ids. It stores only a hash of the
+// id.
 type idLines struct {
 	seed  maphash.Seed
 	lines map[uint64]int
@@ -85,7 +91,7 @@ type idLines struct {
 
 func newIDLines() idLines { return idLines{maphash.MakeSeed(), map[uint64]int{}} }
 
-// add returns the line of the row that r replaces, if there is one.
+// add records the id of r. If an earlier row had the same id, add returns that row's line and true.
 func (s idLines) add(r *row) (line int, replaces bool) {
 	if r.id == "" || r.line == 0 || r.err != nil {
 		return 0, false
@@ -106,7 +112,7 @@ func hashID(id string) [16]byte {
 
 func (s idSet) has(id string) bool { return len(s) > 0 && s[hashID(id)] }
 
-// readIDs returns the ids that the cluster has of a model.
+// readIDs returns the ids of all items that already exist in the cluster at the import destination m.
 func readIDs(ctx context.Context, c *client.Client, m model) (idSet, error) {
 	ids := idSet{}
 	for r, err := range m.read(ctx, c) {

@@ -11,44 +11,48 @@ import (
 // An Import writes the rows of a file to a cluster.
 type Import struct {
 	Client *client.Client
-	Into   string // state, doc/NAME, vector/NAME, sql or sql/TABLE
-	File   string // "-" = Stdin
+	Into   string // the destination: state, doc/NAME, vector/NAME, sql or sql/TABLE
+	File   string // the input file, or "-" for Stdin
 	Stdin  io.Reader
 
-	// These override what is detected from the file; empty = detect.
+	// The following options describe the file. An empty option is detected from the file or takes its
+	// default.
 	Format       string
 	Encoding     string
 	Delimiter    string
-	Decimal      string // . or ,
-	Quotes       string // csv or none
-	Columns      string // names of the columns of a table without a header, such as id,name
-	IDColumn     string // a name, or in a table a number from 1
+	Decimal      string // the decimal separator: "." or ","
+	Quotes       string // "csv" if double quotes enclose cells, or "none"
+	Columns      string // column names for a CSV file without a header, such as "id,name"
+	IDColumn     string // the name of the id column or, for CSV, its 1-based number
 	VectorColumn string
-	Records      string // the path of the array that has the rows of a JSON file, such as result.points
-	Null         string // the cell of a table that stands for null
-	Types        string // such as price=number,zip=text
-	Metric       string // of a new collection of vectors: cosine, which is the default, dot or euclidean
-	NewIDs       bool   // generate an id for each row
-	Plain        bool   // an apostrophe before a formula is text, not a mark
-	ExtendedJSON bool   // the file is of mongoexport
+	// Records is the path of the array that holds the rows of a JSON file, such as "result.points".
+	Records string
+	Null    string // the text of CSV cells that stand for null
+	Types   string // column types, such as "price=number,zip=text"
+	// Metric is the metric of a newly created vector collection: cosine (the default), dot or euclidean.
+	Metric       string
+	NewIDs       bool // generate an id for each row
+	Plain        bool // keep an apostrophe that precedes a spreadsheet formula
+	ExtendedJSON bool // convert MongoDB's Extended JSON to plain values
 
-	SkipExisting bool // a row whose id or key exists is not written
+	SkipExisting bool // skip rows whose id or key already exists
 
 	Resume bool      // continue an interrupted import of the same file
 	Report io.Writer // receives notes, warnings and a line for each rejected row
-	Bar    io.Writer // a terminal that shows the progress; nil = none
+	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// A Result counts the rows of an import. Each row counts once.
+// A Result counts the rows of an import by outcome. Apart from Differing, each row is counted in exactly
+// one field.
 type Result struct {
 	Written  int
-	Replaced int // by a later row with the same id
+	Replaced int // rows replaced by a later row with the same id
 	Rejected int
 	Expired  int // rows whose expiry is in the past
 	Skipped  int // rows that exist already
 
-	// Differing counts the rows that a restore has found in the cluster with other values. They are
-	// among Skipped or, if they were overwritten, among Written.
+	// Differing counts the rows that a restore found in the cluster with different values. These rows are
+	// also counted in Skipped or, if they were overwritten, in Written.
 	Differing int
 }
 
@@ -67,10 +71,11 @@ type importer struct {
 	model      model
 	src        *source
 	checkpoint *checkpoint
-	unit       string // what a row's position counts: line, row or statement
-	notes      io.Writer
-	bar        *bar
-	progress   func()
+	// unit is the word that precedes a row's position in messages, such as "line", "row" or "statement".
+	unit     string
+	notes    io.Writer
+	bar      *bar
+	progress func()
 }
 
 // Run imports the file. It reports rejected rows and writes the others.
@@ -179,7 +184,8 @@ func (im *importer) openJSON(format format, needsID bool) (in rowReader, err err
 	return &extendedRows{rowReader: in, convert: im.ExtendedJSON, notes: im.notes}, err
 }
 
-// openTable returns the rows of a table, and points ids at its id column.
+// openTable returns a reader for the rows of a CSV or TSV file, and configures ids to use the file's id
+// column.
 func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	o := &tableOptions{
 		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes,

@@ -10,16 +10,18 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// A columnType is the type of a column's cells; empty = unknown.
+// A columnType is the type of a column's cells. The empty string means that the type is unknown.
 type columnType string
 
 const (
 	typeText   columnType = "text"
 	typeNumber columnType = "number"
-	typeJSON   columnType = "json" // also TRUE, and numbers in the column's notation
+	// typeJSON accepts any JSON value, as well as spreadsheet spellings such as TRUE and 1,5.
+	typeJSON columnType = "json"
 )
 
-// columnTypes is the value of --types. The empty name holds the default.
+// columnTypes maps column names to the types given by --types. The entry for "" applies to all other
+// columns.
 type columnTypes map[string]columnType
 
 func parseTypes(list string) (columnTypes, error) {
@@ -82,17 +84,17 @@ func (r conversion) value(cell string) (jsontext.Value, error) {
 	return nil, fmt.Errorf("%s is not a JSON value", quote(cell))
 }
 
-// An inference chooses the conversion of each column. A type comes from --types, else
-// from the SQL table, else from the cells. A cell is converted silently only if that is
-// lossless or unambiguous; otherwise a warning or an error names the option that settles
-// it.
+// An inference chooses how the cells of each CSV column are converted. A column's type is taken from
+// --types if given, then from the destination SQL table, and is otherwise inferred from the cells. A
+// conversion is silent only if it is lossless or unambiguous; otherwise a warning or an error tells the
+// user which flag to set.
 type inference struct {
 	*tableOptions
-	evidence   []*column // columns that may reveal the file's notation
+	evidence   []*column // columns that may reveal the file's decimal separator
 	semicolons bool      // the delimiter is ";", as is usual with decimal commas
 }
 
-// choose returns the conversion of a column.
+// choose decides how to convert the cells of column c. It returns an ambiguity if the user has to decide.
 func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambiguity) {
 	given, declared := f.types.of(name), f.sql.column(name)
 	switch {
@@ -119,7 +121,7 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambi
 		}
 		return conversion{columnType: typeJSON, notation: in}, doubt
 	case isID:
-		// An invalid cell among numbers may be a row of totals.
+		// Warn about a non-numeric id among numeric ids, because it may belong to a row of totals.
 		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) {
 			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: "+
 				"--types %[2]s=text confirms it\n", invalid.line, name, clip(invalid.cell))
@@ -131,7 +133,8 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambi
 	return f.guess(c, name)
 }
 
-// guess returns the conversion of a column that may hold values other than text.
+// guess infers the conversion of column c from its cells alone. It is used for columns that are not clearly
+// text.
 func (f *inference) guess(c *column, name string) (conversion, *ambiguity) {
 	in, doubt := f.notation(c, name)
 	s := &c.notations[in]
@@ -159,7 +162,8 @@ func (f *inference) guess(c *column, name string) (conversion, *ambiguity) {
 	return conversion{columnType: typeJSON, notation: in}, nil
 }
 
-// notation returns the notation of the numbers in a column.
+// notation decides whether the numbers in column c use a decimal point or a decimal comma. It returns an
+// ambiguity if it cannot tell.
 func (f *inference) notation(c *column, name string) (notation, *ambiguity) {
 	point, comma := c.notations[decimalPoint].exclusive, c.notations[decimalComma].exclusive
 	if point == comma && c.ambiguous.found() {
@@ -174,7 +178,7 @@ func (f *inference) notation(c *column, name string) (notation, *ambiguity) {
 	return decimalPoint, nil
 }
 
-// implied reports whether a column other than c implies the notation.
+// implied reports whether a column other than c has numbers that are valid only in the given notation.
 func (f *inference) implied(in notation, c *column) bool {
 	return slices.ContainsFunc(f.evidence, func(other *column) bool { return other != c && other.implies(in) })
 }

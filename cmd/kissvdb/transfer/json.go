@@ -10,7 +10,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// maxRecord is the size limit of a record in a text file. It exceeds the nodes' limit.
+// maxRecord is the maximum size of one record in a text file, in bytes. It is well above the nodes' default
+// limit for a request.
 const maxRecord = 64 << 20
 
 // newJSON returns a reader of JSON objects: one per line, in an array, or concatenated. A
@@ -19,7 +20,7 @@ func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in rowReader,
 	head, _ := text.Peek(headBytes)
 	lines := bytes.SplitN(bytes.TrimLeft(head, " \t\r\n"), []byte("\n"), 3)
 	array := bytes.HasPrefix(lines[0], []byte("["))
-	// One malformed line does not rule out JSON Lines.
+	// Check the second line too, because a JSON Lines file may begin with a malformed line.
 	if !array && (isObject(lines[0]) || len(lines) > 1 && isObject(lines[1]) || len(lines) == 1) {
 		return expandFrame(&jsonLines{text: text}, keepIndex, notes)
 	}
@@ -115,7 +116,8 @@ func (j *jsonValues) next() (row, error) {
 	j.feed.recordBytes = 0
 	kind := j.decoder.PeekKind()
 	if j.array && kind == ']' {
-		for j.decoder.StackDepth() > 0 { // the array may be within objects
+		// Consume the end of the array and the rest of any objects that enclose it.
+		for j.decoder.StackDepth() > 0 {
 			j.feed.recordBytes = 0
 			if _, err := j.decoder.ReadToken(); err != nil {
 				return row{}, j.wrap(err)

@@ -24,10 +24,11 @@ import (
 // depends on the cluster's tables is sent unchanged.
 
 const (
-	// maxScript is the size limit of a script that is sent as one request, and so is atomic.
+	// maxScript is the size limit, in bytes, for a script that is sent as a single request and is therefore
+	// imported atomically.
 	maxScript = 8 << 20
-	// maxDump is the same for the dump of a file. It leaves room for the dump of such a
-	// script.
+	// maxDump is the size limit for a generated dump that is sent as a single request. It is larger than
+	// maxScript because staging a script and dumping it again can make it longer.
 	maxDump = maxScript + maxScript/4
 	// maxStatement is the nodes' limit for the text of a statement.
 	maxStatement = 2 << 20
@@ -58,7 +59,8 @@ func (im *importer) openSQLite(path, mode string) (*sqliteFile, error) {
 	return f, err
 }
 
-// foreignDumps has what the beginning of a dump of another system contains, and SQLite cannot run.
+// foreignDumps maps other database systems to patterns that recognize the beginning of their dumps, which
+// SQLite cannot run.
 var foreignDumps = map[string]*regexp.Regexp{
 	"PostgreSQL": regexp.MustCompile(`(?m)\A(\s|--.*|\\.*)*^SET [a-z_]+ = `),
 	"MySQL or MariaDB": regexp.MustCompile(
@@ -69,7 +71,8 @@ const exportTables = "export each table as CSV with a header, and import that in
 
 // loadScript imports a script, such as a dump.
 func (im *importer) loadScript(ctx context.Context) error {
-	head, _ := im.src.text().Peek(headBytes) // reading the script repeats an error
+	// A read error can be ignored here, because it recurs when the script is read.
+	head, _ := im.src.text().Peek(headBytes)
 	for system, pattern := range foreignDumps {
 		if pattern.Match(head) {
 			return fmt.Errorf("the file is a dump of %s, whose SQL is not that of SQLite: %s", system, exportTables)
@@ -100,14 +103,18 @@ func (im *importer) loadScript(ctx context.Context) error {
 			return nil
 		case wasAborted(err):
 			return err
-		case errors.Is(err, client.ErrSQLite): // the script may rely on the actions of foreign keys
+		// Fall back to the original script. It may rely on foreign key actions such as ON DELETE CASCADE,
+		// which did not run during staging.
+		case errors.Is(err, client.ErrSQLite):
 			if im.sendScript(ctx) == nil {
 				return nil
 			}
 			return err
 		case !errors.Is(err, errDumpTooLarge):
 			return err
-		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"): // some parts would be refused
+		// The staged data violates a foreign key, so importing it in several transactions would fail
+		// partway.
+		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
 			return im.sendScript(ctx)
 		}
 	}
@@ -124,7 +131,8 @@ func (im *importer) reportRejected(s *staged) {
 	}
 }
 
-// mergeFile adds what the cluster lacks of a file.
+// mergeFile imports the rows and schema objects of f that the cluster does not have yet. It implements
+// --skip-existing.
 func (im *importer) mergeFile(ctx context.Context, f *sqliteFile) error {
 	objects, err := selectObjects(ctx, f, nil)
 	if err != nil {
@@ -166,7 +174,7 @@ func (im *importer) sendParts(ctx context.Context, f *sqliteFile) error {
 	return im.copyAll(ctx, statementRows(f.dump(ctx, true)))
 }
 
-// statementRows numbers statements as rows.
+// statementRows wraps each statement in a row whose line is the statement's 1-based position.
 func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		n := 0
@@ -178,7 +186,8 @@ func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] 
 	}
 }
 
-// noOperation replaces a skipped statement, so that errors keep the script's numbering.
+// noOperation is a harmless statement that replaces a skipped statement, so that the statement numbers in
+// errors still match the script.
 const noOperation = "PRAGMA defer_foreign_keys=OFF"
 
 // sendScript runs the script in the cluster, in one request.
@@ -212,23 +221,23 @@ func (im *importer) sendScript(ctx context.Context) error {
 }
 
 func (im *importer) run(ctx context.Context, script string) error {
-	done, err := patient(im.Client).Script(ctx, script, nil)
+	done, err := withMaxTimeout(im.Client).Script(ctx, script, nil)
 	if err == nil {
 		im.checkpoint.Written = done.Statements
 	}
 	return err
 }
 
-// staged is the result of running a script in a temporary file.
+// staged is the result of running an SQL script in a temporary SQLite database.
 type staged struct {
 	file       *sqliteFile
 	statements int
 	rejected   []row // INSERTs of a large script that violate a constraint
 }
 
-// stage runs the script in a temporary file. It returns nil if the script must run in the
-// cluster, because it depends on existing tables, or fails with an error that the cluster
-// should report.
+// stage runs the script in a temporary SQLite database. It returns nil if the script must be sent to the
+// cluster unchanged, because it depends on existing tables or fails with an error that the cluster should
+// report.
 func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if im.checkpoint.resumed && !im.checkpoint.Staged {
 		return nil, nil
@@ -250,7 +259,8 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if s == nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
-	// Only a new connection sees the virtual tables that a dump writes to the schema.
+	// Reopen the file. A dump creates virtual tables by writing directly to sqlite_schema, and only a new
+	// connection sees them.
 	if s.file, err = im.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
@@ -262,8 +272,8 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 
 var creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
 
-// runLocally runs the script in a new file. It returns nil if that fails, or if the script
-// creates or drops something that existing matches.
+// runLocally runs the script in a new SQLite database at path. It returns nil if a statement fails, or if
+// the script creates or drops an object that exists in the cluster, as determined by the pattern existing.
 func (im *importer) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
 	f, err := openSQLite(path, "rwc")
 	if err != nil {
@@ -309,8 +319,8 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 	return s, nil
 }
 
-// namesPattern returns a pattern for the names in the schema of a database; nil if it is
-// empty.
+// namesPattern returns a pattern that matches the name of any user-defined object in db, or nil if there
+// are no such objects.
 func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
 	names, err := queryTexts(ctx, db,
 		"SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'")

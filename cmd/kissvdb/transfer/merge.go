@@ -12,20 +12,21 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A merge copies tables of a SQLite file into a database that is in use, and may have them.
+// A merge copies tables from a SQLite file into a live cluster, where the same tables may already exist.
 //
-// Each transaction makes the changes of schema that its tables need, and drops their triggers while it
-// inserts rows. So other clients always see whole schemas, and nothing is left to clean up after
-// an interruption, except holding tables.
+// Each transaction makes the schema changes that its tables need, drops their triggers, inserts rows, and
+// recreates the triggers. Other clients therefore always see a complete schema, and an interruption leaves
+// nothing to clean up except holding tables (see tableGroup).
 type merge struct {
 	*copier
 	file    *sqliteFile
-	objects []schemaObject         // the selected ones
-	tables  map[string]*mergeTable // those with rows to copy, by name
-	extends bool                   // existing tables get the indexes and triggers that they lack
+	objects []schemaObject         // the schema objects selected for copying
+	tables  map[string]*mergeTable // the tables that have rows to copy, by name
+	extends bool                   // whether to add missing indexes and triggers to existing tables
 }
 
-// selectObjects returns the named tables and views of a file with their indexes and triggers; nil = all.
+// selectObjects returns the named tables and views of f with their indexes and triggers. If names is nil,
+// it returns all objects.
 func selectObjects(ctx context.Context, f *sqliteFile, names []string) ([]schemaObject, error) {
 	objects, err := readSchema(ctx, f, names...)
 	if err != nil {
@@ -37,7 +38,8 @@ func selectObjects(ctx context.Context, f *sqliteFile, names []string) ([]schema
 
 func isSequenceTable(obj schemaObject) bool { return obj.name == sequenceTable }
 
-// planMerge checks that the cluster can take objects of a file.
+// planMerge checks that the given objects of f are compatible with the cluster's schema, and returns a
+// merge that copies them.
 func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaObject) (*merge, error) {
 	m := &merge{copier: c, file: f, objects: objects, tables: map[string]*mergeTable{}}
 	target, err := listSchema(ctx, cluster{c.Client}, "true")
@@ -45,14 +47,14 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 		return nil, err
 	}
 	for _, obj := range m.objects {
-		has := findObject(target, obj)
+		existing := findObject(target, obj)
 		switch {
-		case has == nil || has.sameAs(obj):
+		case existing == nil || existing.sameAs(obj):
 		case obj.kind == "table" || obj.kind == "view":
-			return nil, conflict("sql/%s is a %s, but the cluster has that name for a %s", obj.name, obj.kind, has.kind)
+			return nil, conflict("sql/%s is a %s, but the cluster has that name for a %s", obj.name, obj.kind, existing.kind)
 		default:
 			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s has one of that name\n",
-				obj.owner, obj.kind, obj.name, has.owner)
+				obj.owner, obj.kind, obj.name, existing.owner)
 		}
 		if !obj.hasRows() {
 			continue
@@ -64,14 +66,15 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 					obj.name, parent)
 			}
 		}
-		if m.tables[obj.name], err = newMergeTable(ctx, m, obj, has); err != nil {
+		if m.tables[obj.name], err = newMergeTable(ctx, m, obj, existing); err != nil {
 			return nil, err
 		}
 	}
 	return m, nil
 }
 
-// findObject returns the object that has the name of obj, or nil. Triggers have names of their own.
+// findObject returns the element of objects with the same name as obj, or nil. As in SQLite, triggers have
+// a separate namespace.
 func findObject(objects []schemaObject, obj schemaObject) *schemaObject {
 	for i, other := range objects {
 		if foldName(other.name) == foldName(obj.name) && (other.kind == "trigger") == (obj.kind == "trigger") {
@@ -81,7 +84,8 @@ func findObject(objects []schemaObject, obj schemaObject) *schemaObject {
 	return nil
 }
 
-// sameAs reports whether two objects of one name are versions of each other.
+// sameAs reports whether obj and other are of the same kind and belong to the same table. If they also
+// share a name, they are two versions of the same object.
 func (obj *schemaObject) sameAs(other schemaObject) bool {
 	return obj.kind == other.kind && foldName(obj.owner) == foldName(other.owner)
 }
@@ -90,7 +94,8 @@ func (obj *schemaObject) drop() client.Statement {
 	return client.Statement{SQL: "DROP " + obj.kind + " " + sqlite3.QuoteIdentifier(obj.name)}
 }
 
-// hasRows reports whether obj is a table whose rows are not derived from another.
+// hasRows reports whether obj is a table that stores its own rows, unlike a full-text table that derives
+// them from another table.
 func (obj *schemaObject) hasRows() bool {
 	module := virtualTable.FindStringSubmatch(obj.sql)
 	return obj.table != nil && !hasExternalContent(obj.sql) && (module == nil || foldName(module[1]) != "fts5vocab")
@@ -107,7 +112,7 @@ func (m *merge) run(ctx context.Context, report func(name string, done Result)) 
 			others = append(others, obj.name)
 		}
 	}
-	// They come first, because triggers of the tables may use them.
+	// Create the views and derived tables first, because the triggers of the other tables may use them.
 	if _, err := m.exec(ctx, others); err != nil {
 		return err
 	}
@@ -136,7 +141,9 @@ func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Resu
 	for _, t := range group.tables {
 		table := m.tables[t.name]
 		done, err := m.copy(ctx, table.set, table)
-		if err == nil && done.Written == 0 { // perhaps no transaction has changed its schema
+		// If no row was written, the table's schema changes may not have been applied yet. An empty batch
+		// applies them.
+		if err == nil && done.Written == 0 {
 			_, err = m.exec(ctx, []string{t.name})
 		}
 		if err != nil {
@@ -147,7 +154,8 @@ func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Resu
 	return results, nil
 }
 
-// copyHeld copies a group through holding tables.
+// copyHeld copies tables whose rows may reference later rows. It loads the rows into holding tables, which
+// have no constraints, and then moves them all to the real tables in one transaction.
 func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []Result, err error) {
 	var names, drops []string
 	moves := []string{checkKeysLast}
@@ -180,7 +188,7 @@ func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []
 	return results, nil
 }
 
-// holdingTable is the model of a holding table.
+// holdingTable is the model that inserts rows into a staging table without constraints. See tableGroup.
 type holdingTable struct {
 	statements
 	insert string
@@ -191,7 +199,8 @@ func (h holdingTable) write(b *batch, r row) error {
 	return nil
 }
 
-// exec runs statements in the frame of the named tables and views.
+// exec runs the statements in one transaction, together with the pending schema changes of the named tables
+// and views. See merge.frame.
 func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]client.Result, error) {
 	if m.dryRun {
 		return nil, nil
@@ -204,17 +213,17 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 	return b.results, err
 }
 
-// reindex rebuilds the full-text tables that were copied without rows, or index a copied table,
-// whose triggers have not told them.
+// reindex rebuilds each external-content full-text index that was copied, or whose content table was
+// copied. Such an index is out of date, because the triggers that maintain it do not fire during the copy.
 func (m *merge) reindex(ctx context.Context) error {
 	target, err := listSchema(ctx, cluster{m.Client}, "type = 'table'")
-	for _, has := range target {
-		if err != nil || !hasExternalContent(has.sql) {
+	for _, existing := range target {
+		if err != nil || !hasExternalContent(existing.sql) {
 			continue
 		}
-		content := schemaObject{name: strings.Trim(contentOption.FindStringSubmatch(has.sql)[1], "'\"`[]")}
-		if findObject(m.objects, has) != nil || findObject(m.objects, content) != nil {
-			_, err = m.exec(ctx, nil, rebuild(has.name))
+		content := schemaObject{name: strings.Trim(contentOption.FindStringSubmatch(existing.sql)[1], "'\"`[]")}
+		if findObject(m.objects, existing) != nil || findObject(m.objects, content) != nil {
+			_, err = m.exec(ctx, nil, rebuild(existing.name))
 		}
 	}
 	return err

@@ -13,16 +13,17 @@ import (
 // A SchemaChange is the creation, replacement or removal of a table, view, index, trigger or
 // collection of vectors.
 type SchemaChange struct {
-	Part   string `json:"part"`   // what the object is or belongs to, such as sql/orders
+	Part   string `json:"part"`   // the affected table or collection, such as sql/orders
 	Action string `json:"action"` // create, replace or drop
 	Type   string `json:"type"`
 	Name   string `json:"name"`
 }
 
-// An objectChange puts an object of the file into the cluster.
+// An objectChange creates or replaces a schema object in the cluster, using its definition in the source
+// file.
 type objectChange struct {
 	to   *schemaObject
-	from *schemaObject // the version that it replaces; nil = none
+	from *schemaObject // the cluster's object that is replaced, or nil
 }
 
 func (c objectChange) describe() []SchemaChange {
@@ -38,23 +39,25 @@ func (c objectChange) describe() []SchemaChange {
 	return []SchemaChange{change("drop", c.from), change("create", c.to)}
 }
 
-// differences returns the changes that give the cluster, whose schema is target, the objects of the
-// file. They leave the definitions of tables, and objects that the file lacks. But a trigger replaces
-// itself under another name, because its action would otherwise run twice.
+// differences returns the changes needed to bring the file's objects into the cluster, whose current schema
+// is target. Existing table definitions are never changed, and objects that exist only in the cluster are
+// kept. The exception is a trigger that was merely renamed: it is replaced, because its action would
+// otherwise run twice.
 func (m *merge) differences(target []schemaObject) (changes []objectChange) {
 	for i := range m.objects {
 		obj := &m.objects[i]
-		switch has := findObject(target, *obj); {
-		case has == nil:
+		switch existing := findObject(target, *obj); {
+		case existing == nil:
 			changes = append(changes, objectChange{to: obj, from: m.findRenamed(target, obj)})
-		case has.sameAs(*obj) && has.sql != obj.sql && obj.kind != "table":
-			changes = append(changes, objectChange{to: obj, from: has})
+		case existing.sameAs(*obj) && existing.sql != obj.sql && obj.kind != "table":
+			changes = append(changes, objectChange{to: obj, from: existing})
 		}
 	}
 	return changes
 }
 
-// findRenamed returns the trigger of target that is obj under a name which the file lacks, or nil.
+// findRenamed returns the trigger in target that has the same definition as obj, but a name that does not
+// occur in the file. It returns nil if there is no such trigger.
 func (m *merge) findRenamed(target []schemaObject, obj *schemaObject) *schemaObject {
 	for i, other := range target {
 		if obj.isRenamedAs(other) && findObject(m.objects, other) == nil {
@@ -64,22 +67,24 @@ func (m *merge) findRenamed(target []schemaObject, obj *schemaObject) *schemaObj
 	return nil
 }
 
-// isRenamedAs reports whether two triggers differ only in their names and their layout.
+// isRenamedAs reports whether obj and other are triggers that differ only in name and formatting.
 func (obj *schemaObject) isRenamedAs(other schemaObject) bool {
 	if obj.kind != "trigger" || !obj.sameAs(other) {
 		return false
 	}
-	const afterName = 3 // CREATE TRIGGER name
+	const afterName = 3 // skips the tokens "CREATE TRIGGER <name>"
 	return slices.Equal(tokenize(obj.sql).texts()[afterName:], tokenize(other.sql).texts()[afterName:])
 }
 
-// allows reports whether a change was asked for.
+// allows reports whether the options of the merge permit the change c. Replacing an object requires
+// overwrite, and adding an object to an existing table requires overwrite or extends.
 func (m *merge) allows(target []schemaObject, c objectChange) bool {
 	ownerIsNew := findObject(target, schemaObject{name: c.to.owner}) == nil
 	return m.overwrite || c.from == nil && (ownerIsNew || m.extends)
 }
 
-// changes returns the changes of schema that the merge will make, and warns of those that it omits.
+// changes returns the schema changes that the merge will make, and prints a warning for each change that it
+// skips.
 func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error) {
 	target, err := listSchema(ctx, cluster{m.Client}, "true")
 	if err != nil {
@@ -100,7 +105,8 @@ func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error)
 	return allowed, nil
 }
 
-// warnOfOtherTriggers warns if c, one of all changes, adds a trigger beside one that may be its successor.
+// warnOfOtherTriggers warns if c adds a trigger to a table that has another trigger which is not in the
+// backup, since that may be a newer version of the same trigger. all is the full list of changes.
 func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c objectChange) {
 	if c.from != nil || c.to.kind != "trigger" {
 		return
@@ -113,13 +119,14 @@ func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c
 	}
 }
 
-// replaces reports whether one of the changes replaces an object of the cluster.
-func replaces(changes []objectChange, has *schemaObject) bool {
-	return slices.ContainsFunc(changes, func(c objectChange) bool { return c.from == has })
+// replaces reports whether any of the changes replaces the given object of the cluster.
+func replaces(changes []objectChange, existing *schemaObject) bool {
+	return slices.ContainsFunc(changes, func(c objectChange) bool { return c.from == existing })
 }
 
-// frame returns the frame of a batch that writes to the named tables. It reads their schema for
-// each batch, because other clients may change it.
+// frame returns a function for batch.frame, which computes the statements to run before and after a batch
+// that writes to the named tables. These statements apply pending schema changes, and drop and recreate the
+// tables' triggers. The schema is read again for each batch, because other clients may change it.
 func (m *merge) frame(names ...string) func(context.Context) (before, after []client.Statement, err error) {
 	return func(ctx context.Context) (before, after []client.Statement, err error) {
 		target, err := listSchema(ctx, cluster{m.Client}, "true")
@@ -129,13 +136,13 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 		changes := slices.DeleteFunc(m.differences(target), func(c objectChange) bool {
 			return !hasName(names, c.to.owner) || !m.allows(target, c)
 		})
-		for i, has := range target {
-			if has.kind != "trigger" || !hasName(names, has.owner) {
+		for i, existing := range target {
+			if existing.kind != "trigger" || !hasName(names, existing.owner) {
 				continue
 			}
-			before = append(before, has.drop())
+			before = append(before, existing.drop())
 			if !replaces(changes, &target[i]) {
-				after = append(after, client.Statement{SQL: has.sql})
+				after = append(after, client.Statement{SQL: existing.sql})
 			}
 		}
 		for _, c := range changes {
@@ -146,16 +153,17 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 			}
 		}
 		for _, obj := range m.objects {
-			has := cmp.Or(findObject(target, obj), &obj)
-			if obj.kind == "table" && hasName(names, obj.name) && autoincrement.MatchString(has.sql) {
-				before = append(before, m.raiseSequence(ctx, obj.nameInFile(), has.name)...)
+			existing := cmp.Or(findObject(target, obj), &obj)
+			if obj.kind == "table" && hasName(names, obj.name) && autoincrement.MatchString(existing.sql) {
+				before = append(before, m.raiseSequence(ctx, obj.nameInFile(), existing.name)...)
 			}
 		}
 		return before, after, nil
 	}
 }
 
-// statements returns those that create or replace a table, a view or an index.
+// statements returns the SQL statements that carry out c, which creates or replaces a table, a view or an
+// index.
 func (m *merge) statements(ctx context.Context, c objectChange) (all []client.Statement) {
 	if c.from != nil {
 		all = append(all, c.from.drop())
@@ -169,11 +177,14 @@ func (m *merge) statements(ctx context.Context, c objectChange) (all []client.St
 
 var autoincrement = regexp.MustCompile(`(?i)\bAUTOINCREMENT\b`)
 
-// raiseSequence returns the statements that keep a table with AUTOINCREMENT from using an id that
-// it has used in the file. target is its name in the cluster.
+// raiseSequence returns the statements that raise a table's AUTOINCREMENT counter in the cluster to at
+// least its value in the file, so that no id is reused. table is the name in the file, and target is the
+// name in the cluster.
 func (m *merge) raiseSequence(ctx context.Context, table, target string) []client.Statement {
 	for r, err := range m.file.query(ctx, "SELECT seq FROM "+sequenceTable+" WHERE name = "+literal(quote(table))) {
-		if err == nil { // otherwise no table has AUTOINCREMENT
+		// An error means that the file has no sqlite_sequence, because none of its tables uses
+		// AUTOINCREMENT.
+		if err == nil {
 			return []client.Statement{
 				{SQL: "DELETE FROM sqlite_sequence WHERE name = ?1 AND seq < ?2", Params: []any{target, r[0]}},
 				{

@@ -14,27 +14,32 @@ import (
 // OR IGNORE, it reports other violations.
 const onConflictKeep = " ON CONFLICT DO NOTHING"
 
-// mergeTable is the model of a table of a merge. A row has the values of its columns, and is
-// identified by its key.
+// mergeTable is the model for one table that a merge copies. Each row carries its column values, and its id
+// is the text of its primary key.
 type mergeTable struct {
 	statements
 	tableShape
 	merge  *merge
-	source string // its name in the file
+	source string // the table's name in the source file
 	set    *rowSet
-	exists bool // in the cluster, before the merge
+	exists bool // whether the cluster had the table before the merge
 }
 
-// tableShape is what two tables must have in common to exchange rows.
+// tableShape describes the columns and key of a table. Rows can be copied only between tables with
+// compatible shapes.
 type tableShape struct {
-	name    string
-	columns []string // writable ones, after the rowid if it is hidden
-	key     []string // the primary key, or else the rowid
-	rowid   string   // its name if it is hidden, which means that no column is an alias of it
+	name string
+	// columns lists the writable columns, preceded by rowid if that field is not empty.
+	columns []string
+	// key lists the columns of the primary key, or the rowid if there is no primary key.
+	key []string
+	// rowid is the name under which SQL can access the table's implicit rowid. It is empty if the table has
+	// no rowid, or has a column that is an alias for it.
+	rowid   string
 	virtual bool
 }
 
-// readShape returns the shape of a table.
+// readShape reads the columns and key of the table obj from db.
 func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape, err error) {
 	t := &schemaTable{name: obj.name}
 	if err := t.describe(ctx, db, obj.sql); err != nil {
@@ -67,35 +72,37 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 	return s, err
 }
 
-// newMergeTable returns the model of a table of the file. has is the cluster's, or nil.
-func newMergeTable(ctx context.Context, m *merge, obj schemaObject, has *schemaObject) (t *mergeTable, err error) {
-	t = &mergeTable{merge: m, source: obj.nameInFile(), exists: has != nil}
+// newMergeTable returns the model for the table obj of the source file. existing is the cluster's table
+// with the same name, or nil. It is an error if the two tables are incompatible.
+func newMergeTable(ctx context.Context, m *merge, obj schemaObject, existing *schemaObject) (t *mergeTable, err error) {
+	t = &mergeTable{merge: m, source: obj.nameInFile(), exists: existing != nil}
 	if t.tableShape, err = readShape(ctx, m.file, schemaObject{name: t.source, sql: obj.sql}); err != nil {
 		return nil, err
 	}
 	t.name = obj.name
 	t.set = t.rowSet(ctx)
-	if has == nil {
+	if existing == nil {
 		return t, nil
 	}
-	target, err := readShape(ctx, cluster{m.Client}, *has)
+	target, err := readShape(ctx, cluster{m.Client}, *existing)
 	if err != nil {
 		return nil, err
 	}
 	if foldName(strings.Join(t.key, ",")) != foldName(strings.Join(target.key, ",")) ||
 		t.rowid != target.rowid || t.virtual != target.virtual {
-		return nil, conflict("sql/%s has another primary key in the cluster: %s", t.name, adviseAs)
+		return nil, conflict("sql/%s has another primary key in the cluster: %s", t.name, renameHint)
 	}
 	for _, column := range t.columns {
 		if !hasName(target.columns, column) {
-			return nil, conflict("sql/%s lacks the column %s in the cluster: add it, or %s", t.name, column, adviseAs)
+			return nil, conflict("sql/%s lacks the column %s in the cluster: add it, or %s", t.name, column, renameHint)
 		}
 	}
 	return t, nil
 }
 
-// movable reports whether a row may get another rowid, because that is not its key.
-func (s *tableShape) movable() bool { return s.rowid != "" && s.key[0] != s.rowid }
+// rowidMayChange reports whether a copied row may be given a different rowid. That is the case if the table
+// has a primary key that is separate from its rowid.
+func (s *tableShape) rowidMayChange() bool { return s.rowid != "" && s.key[0] != s.rowid }
 
 // sourceColumns returns the names that SQLite gives to the columns of a VALUES clause.
 func (s *tableShape) sourceColumns() []string {
@@ -106,24 +113,27 @@ func (s *tableShape) sourceColumns() []string {
 	return names
 }
 
-// hasFirst returns the condition that the table has a row with the first value of the source row r.
-func (s *tableShape) hasFirst() string {
+// firstValueExists returns an SQL condition that is true if the table already has a row whose first column,
+// usually the rowid, equals the first value of the source row (alias r).
+func (s *tableShape) firstValueExists() string {
 	return "EXISTS (SELECT 1 FROM " + sqlite3.QuoteIdentifier(s.name) + " t" +
 		" WHERE t." + sqlite3.QuoteIdentifier(s.columns[0]) + " = r.column1)"
 }
 
-// insert returns the text before and after a query, which together insert the rows of the query.
-// An overwrite updates rows, because a REPLACE would delete the rows that reference them.
+// insert returns the SQL text to put before and after a query to form an INSERT of the query's rows.
+// Overwriting uses an upsert, because REPLACE deletes the old row and could cascade to the rows that
+// reference it.
 func (t *mergeTable) insert() (before, after string) {
 	verb, values, rest := "INSERT OR ABORT", t.sourceColumns(), "true"
 	var updates []string
 	for _, column := range quoteNames(t.columns) {
 		updates = append(updates, column+"=excluded."+column)
 	}
-	if t.movable() {
-		// A newer row may have taken the rowid. Then this one gets another, after the others have
-		// theirs. Only a row with NULL in its key is identified by its rowid.
-		moves := t.hasFirst()
+	if t.rowidMayChange() {
+		// A newer row in the cluster may have taken the source row's rowid. The source row then gets a new
+		// rowid, and is inserted last so that it cannot take the rowid of another source row. A row with
+		// NULL in its primary key keeps its rowid, because nothing else identifies it.
+		moves := t.firstValueExists()
 		for _, column := range t.key {
 			moves += fmt.Sprintf(" AND r.column%d NOT NULL", slices.Index(t.columns, column)+1)
 		}
@@ -133,7 +143,7 @@ func (t *mergeTable) insert() (before, after string) {
 	case t.virtual && t.merge.overwrite:
 		verb = "INSERT OR REPLACE"
 	case t.virtual:
-		rest = "NOT " + t.hasFirst()
+		rest = "NOT " + t.firstValueExists()
 	case t.merge.overwrite:
 		rest += " ON CONFLICT (" + strings.Join(quoteNames(t.key), ",") + ")" +
 			" DO UPDATE SET " + strings.Join(updates, ",")
@@ -153,14 +163,15 @@ func (t *mergeTable) write(b *batch, r row) error {
 func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	set, file, table := &rowSet{name: "sql/" + t.name, model: t}, t.merge.file, sqlite3.QuoteIdentifier(t.source)
 	if count, err := queryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
-		set.size, _ = strconv.Atoi(count[0]) // only for the progress
+		set.size, _ = strconv.Atoi(count[0]) // the size is only used for the progress bar
 	}
 	query := "SELECT " + t.id(table) + "," + strings.Join(quoteNames(t.columns), ",") +
 		" FROM " + table + " NOT INDEXED"
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
 		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
 			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {
-		// The highest key comes first, so that rows that clients insert meanwhile get higher ones.
+		// Copy the row with the highest key first, so that keys generated for concurrent inserts do not
+		// collide with the rows still to be copied.
 		highest := "(SELECT max(" + key + ") FROM " + table + ")"
 		query += " WHERE " + key + " IS " + highest + " UNION ALL " + query + " WHERE " + key + " IS NOT " + highest
 	}
@@ -180,7 +191,8 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	return set
 }
 
-// id returns an expression for the key of a row as text. table is the name or the alias in the query.
+// id returns an SQL expression that formats a row's key as text. table is the table's name or alias in the
+// query.
 func (s *tableShape) id(table string) string {
 	return "quote(" + table + "." + strings.Join(quoteNames(s.key), ") || ',' || quote("+table+".") + ")"
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A model maps between rows and one kind of data in the store.
+// A model converts between rows and one kind of data in the store: keys, documents, vectors or SQL.
 type model interface {
 	// ids returns the columns that may hold the id, in order of preference, or nil if rows
 	// have no id.
@@ -23,9 +23,9 @@ type model interface {
 	stripsID(name string) bool
 	// prepare is called before each batch is written.
 	prepare(ctx context.Context, c *client.Client, batch []row) error
-	// write adds the write of a row to a transaction. An error rejects the row.
+	// write adds the operation that stores r to the batch b. If it returns an error, the row is rejected.
 	write(b *batch, r row) error
-	// read returns all rows. If they have ids, these are their first members.
+	// read yields all rows from the cluster. If rows have ids, the id is the first member of each row.
 	read(ctx context.Context, c *client.Client) iter.Seq2[row, error]
 }
 
@@ -38,8 +38,8 @@ func clip[T ~string | ~[]byte](value T) string {
 	return string(value)
 }
 
-// expiry converts an expires_at_ms to put options. expired reports whether it is in the
-// past.
+// expiry converts the value of an expires_at_ms field to a TTL option. expired reports whether that time
+// has already passed.
 func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err error) {
 	if value == nil {
 		return nil, false, nil
@@ -48,7 +48,7 @@ func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err
 	return []client.PutOption{client.TTL(left)}, left <= 0, err
 }
 
-// timeLeft returns the time until an expires_at_ms.
+// timeLeft returns the duration from now until value, a time in Unix milliseconds.
 func timeLeft(value jsontext.Value) (time.Duration, error) {
 	ms, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil {
@@ -80,7 +80,8 @@ func (keys) write(b *batch, r row) error {
 	if err != nil {
 		return err
 	}
-	r.take("revision") // present in API responses; the store assigns its own
+	// Discard the revision that saved API responses contain, because the store assigns its own.
+	r.take("revision")
 	i := r.find("value")
 	switch {
 	case i < 0:
@@ -98,7 +99,8 @@ func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		for item, err := range c.List(ctx, "") {
 			if strings.HasPrefix(item.Key, indexPrefix) {
-				continue // derived from the documents
+				// Index keys are derived from the documents, so they are not exported.
+				continue
 			}
 			members := []member{newMember("key", quote(item.Key)), newMember("value", jsontext.Value(item.Value))}
 			if !yield(row{members: appendExpiry(members, "expires_at_ms", item.Expires)}, err) {
@@ -117,10 +119,12 @@ const (
 // is in the member _id, which is stripped, or in another member, which is kept.
 type documents struct{ name string }
 
-// Members of a row that are not fields of the document.
+// These reserved JSON members of a row are not fields of the document.
 const (
-	idMember     = "_id"
-	wholeMember  = "_doc" // wraps a document that has such a member itself, or is not an object
+	idMember = "_id"
+	// wholeMember wraps an entire document that is not an object, or that itself uses one of these reserved
+	// names.
+	wholeMember  = "_doc"
 	expiryMember = "_expires_at_ms"
 )
 
@@ -167,8 +171,8 @@ func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, e
 	}
 }
 
-// documentMembers returns the fields of a document, or a single wholeMember if they would
-// not round-trip.
+// documentMembers returns the fields of doc for export. If they would not survive being imported again, it
+// returns a single "_doc" member that wraps the whole document.
 func documentMembers(doc []byte) []member {
 	members, err := parseObject(doc)
 	for _, m := range members {

@@ -33,9 +33,11 @@ const (
 // npyShape describes the values of an array.
 type npyShape struct {
 	rows, columns int64
-	size          int // bytes of a value
+	size          int // the size of one value in bytes
 	value         func([]byte) float64
-	columnMajor   bool // column-major, as transposed arrays and those from pandas are saved
+	// columnMajor is true if the array is stored in Fortran order, as transposed arrays and arrays from
+	// pandas are.
+	columnMajor bool
 }
 
 var npyFields = regexp.MustCompile(`'(descr|fortran_order|shape)': *(?:'([^']*)'|(True|False)|\(([\d, ]*)\))`)
@@ -135,10 +137,10 @@ func float16(bits uint16) float64 {
 // npyRows reads the vectors of an array.
 type npyRows struct {
 	shape   *npyShape
-	values  io.Reader // row by row
+	values  io.Reader // the array's values in row-major order
 	buffer  []byte
 	row     int64
-	sidecar *jsonLines // ids and metadata; nil = none
+	sidecar *jsonLines // the file with ids and metadata, or nil
 }
 
 func openNPY(src *source, path string) (*npyRows, error) {
@@ -206,7 +208,7 @@ const transposeBytes = 16 << 20
 type transposer struct {
 	stored io.ReaderAt
 	shape  *npyShape
-	step   int64 // bytes to read at once, at least a row
+	step   int64 // the number of bytes to buffer at once; must hold at least one row
 	row    int64 // the first row not yet read
 	buffer []byte
 	left   []byte // unread part of buffer
@@ -248,7 +250,7 @@ func (t *transposer) fill() error {
 // encodeNPY writes the vectors to f as an array, and the other members to sidecar.
 func encodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[row, error]) error {
 	out, lines := bufio.NewWriterSize(f, headBytes), bufio.NewWriterSize(sidecar, headBytes)
-	_, _ = out.Write(make([]byte, npyHeader)) // bufio.Writer errors are sticky
+	_, _ = out.Write(make([]byte, npyHeader)) // a write error is reported by a later Write or Flush
 	rows, columns := 0, 0
 	var buffer []byte
 	for r, err := range data {

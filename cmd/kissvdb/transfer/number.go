@@ -11,8 +11,8 @@ import (
 type notation int
 
 const (
-	decimalPoint notation = iota // 1,234.5
-	decimalComma                 // 1.234,5
+	decimalPoint notation = iota // numbers such as 1,234.5
+	decimalComma                 // numbers such as 1.234,5
 )
 
 func (n notation) other() notation { return 1 - n }
@@ -35,7 +35,8 @@ func parseNumber(cell string, n notation) (number, bool) {
 		return number{integer: cell}, cell != ""
 	}
 	m := numberSyntax[n].FindStringSubmatch(cell)
-	// Spaces also group the digits of phone numbers, which have no fraction.
+	// Digits grouped by spaces count as a number only if there is a fraction, because they could otherwise
+	// be a phone number.
 	if m == nil || m[3] == "" && (m[2] == "" || strings.Contains(m[2], " ")) {
 		return number{}, false
 	}
@@ -74,7 +75,7 @@ func fitsSQL(number string) bool {
 		_, err := strconv.ParseInt(number, 10, 64)
 		return err == nil
 	}
-	x, _ := strconv.ParseFloat(number, 64) // out of range is infinite
+	x, _ := strconv.ParseFloat(number, 64) // returns infinity if the number is out of range
 	if math.IsInf(x, 0) {
 		return strings.TrimPrefix(number, "-") == infinite
 	}

@@ -19,8 +19,8 @@ const (
 // period matches the years, months and days that name the columns of a time series.
 var period = regexp.MustCompile(`^((1[89]|2[01])\d\d([-/]\d\d){0,2}|\d\d?[./]\d\d?[./](\d\d){1,2})$`)
 
-// sampleRecords returns the first records of head that start at or after a line, without
-// leading empty records.
+// sampleRecords parses head, the start of the file, and returns enough records from the given line onward
+// to detect a preamble. Leading empty records are skipped.
 func sampleRecords(head []byte, d dialect, line int) (sample []record) {
 	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head))}
 	for r, err := in.read(); err == nil && len(sample) <= maxPreamble+sampleRows; r, err = in.read() {
@@ -32,11 +32,13 @@ func sampleRecords(head []byte, d dialect, line int) (sample []record) {
 	return sample
 }
 
-// skipPreamble returns the index of the header in sample, which is 0 if there is no preamble.
-// If a later record may be the header too, but the evidence is too weak to skip what may be
-// rows, doubt is its line.
+// skipPreamble returns the index of the header record in sample, which is 0 if there is no preamble. If a
+// later record might be the real header, but the evidence is too weak to risk skipping data, doubt is that
+// record's line number.
 func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
-	width, isTable := 0, false // These describe the records above the candidate.
+	// width is the greatest width of the records above the candidate header, and isTable is true if they
+	// already form a table.
+	width, isTable := 0, false
 	for i := 1; i < min(len(sample), maxPreamble+1) && !o.namesKnownColumns(sample[i-1]); i++ {
 		width = max(width, sample[i-1].width())
 		isTable = isTable || (i-1 == header || sample[i-2].filled() == 0) && startsTable(sample[i-1:])
@@ -53,7 +55,8 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 			certain   bool
 		)
 		if extra > 0 {
-			// A single extra cell may be a row name, for which R writes no column name.
+			// Being just one cell wider than the lines above is weak evidence of a header, because R writes
+			// data rows with a leading row name that its header lacks.
 			certain = (known || separated) && (distinct || overflows) || distinct && extra > 1 ||
 				findColumn(candidate.names(), o.ids...) >= 0
 		} else {
@@ -70,8 +73,8 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 	return header, doubt
 }
 
-// hasPreamble reports whether a dialect reveals a table below a preamble. A single column whose
-// values contain the delimiter does not count.
+// hasPreamble reports whether head, when parsed with dialect d, consists of a preamble followed by a table.
+// A single column whose values happen to contain the delimiter does not count as such a table.
 func (o *tableOptions) hasPreamble(head []byte, d dialect) bool {
 	sample := sampleRecords(head, d, 1)
 	i, _ := o.skipPreamble(sample)
@@ -79,8 +82,8 @@ func (o *tableOptions) hasPreamble(head []byte, d dialect) bool {
 		(sample[0].filled() > 1 || o.namesKnownColumns(sample[i]) || differsFromRows(sample[i], sample[i+1:]))
 }
 
-// namesKnownColumns reports whether a record names an id column, or only columns of the SQL
-// table. Such a record is never skipped.
+// namesKnownColumns reports whether r contains the name of an id column, or consists only of column names
+// of the destination SQL table. Such a record is never skipped as part of a preamble.
 func (o *tableOptions) namesKnownColumns(r record) bool {
 	names := r.names()
 	if findColumn(names, idMember, "id") >= 0 || findColumn(names, o.ids...) >= 0 {
@@ -92,7 +95,8 @@ func (o *tableOptions) namesKnownColumns(r record) bool {
 	})
 }
 
-// names returns the cells that are neither empty nor integers, which --id-column takes as positions.
+// names returns the cells of r that may be column names. It omits empty cells, and also integers, because
+// an integer in --id-column means a column position.
 func (r record) names() (names []string) {
 	for _, c := range r.cells {
 		if name := c.text(); digits(name) != name {
@@ -102,7 +106,8 @@ func (r record) names() (names []string) {
 	return names
 }
 
-// mayBeHeader reports whether a record has several different names, and most rows fit under it.
+// mayBeHeader reports whether r could be the header of rows: it has at least two names, all distinct and
+// unlike data, and most rows are no wider than r.
 func mayBeHeader(r record, rows []record) bool {
 	seen := map[string]bool{}
 	for _, c := range r.cells {
@@ -116,7 +121,8 @@ func mayBeHeader(r record, rows []record) bool {
 		!resemblesRows(r, rows)
 }
 
-// resemblesRows reports whether a record has a date or a year in a column of such values.
+// resemblesRows reports whether r looks like a data row because it has a date or a year in a column in
+// which most rows do too.
 func resemblesRows(r record, rows []record) bool {
 	for i, c := range r.cells {
 		if period.MatchString(c.text()) &&
@@ -127,8 +133,8 @@ func resemblesRows(r record, rows []record) bool {
 	return false
 }
 
-// differsFromRows reports whether a record has a word above a column of numbers or similar
-// data, or has consecutive years.
+// differsFromRows reports whether r stands out from rows as a header would: it has a word above a column of
+// numbers or similar data, or has consecutive years in adjacent cells.
 func differsFromRows(r record, rows []record) bool {
 	for i, c := range r.cells {
 		name := c.text()

@@ -11,8 +11,8 @@ import (
 
 // A bar is a one-line progress display on a terminal.
 type bar struct {
-	out   io.Writer // nil = nothing is shown
-	size  int64     // 0 = unknown
+	out   io.Writer // the terminal, or nil to show nothing
+	size  int64     // the total amount of work, or 0 if it is unknown
 	start time.Time
 	last  time.Time
 }

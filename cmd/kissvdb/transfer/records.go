@@ -12,16 +12,17 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// The responses of APIs, and GeoJSON, are one object with the records in an array, possibly within
-// other objects. Such a file is read as a stream, since it may exceed maxRecord.
+// API responses and GeoJSON files consist of a single JSON object, with the records in an array that may be
+// nested in further objects. Such a file is parsed as a stream, since the object may exceed maxRecord.
 
 // An envelope describes a file that is one JSON object.
 type envelope struct {
-	names  []string // of its members
-	arrays []string // the paths of its arrays of objects
+	names  []string // the names of the top-level members
+	arrays []string // the dotted paths of all arrays of objects
 }
 
-// readEnvelope returns nil if a file is not one JSON object, or is a DataFrame with a schema.
+// readEnvelope scans text and describes its top-level object. It returns nil if text is not a single JSON
+// object, or is a pandas DataFrame with a schema.
 func readEnvelope(text io.Reader) *envelope {
 	var (
 		e       envelope
@@ -37,7 +38,8 @@ func readEnvelope(text io.Reader) *envelope {
 			return false, nil
 		}
 		ofObjects, err := skipArray(d)
-		if _, notIndex := strconv.Atoi(name); ofObjects && notIndex != nil { // that would be a cell of a DataFrame
+		// Ignore an array under an integer name, because it is probably a cell of a pandas DataFrame.
+		if _, notIndex := strconv.Atoi(name); ofObjects && notIndex != nil {
 			e.arrays = append(e.arrays, path)
 		}
 		return false, err
@@ -51,8 +53,9 @@ func readEnvelope(text io.Reader) *envelope {
 	return &e
 }
 
-// walkMembers calls visit before the value of each member of the next object, and of the objects in
-// it. visit must consume the value if it is an array, unless it stops the walk there.
+// walkMembers reads the next object from d and calls visit for each member, including the members of nested
+// objects. During the call, d is positioned before the member's value. If that value is an array, visit
+// must either consume it or stop the walk.
 func walkMembers(
 	d *jsontext.Decoder, prefix string, visit func(path, name string) (stop bool, err error),
 ) (stopped bool, err error) {
@@ -98,8 +101,9 @@ func skipArray(d *jsontext.Decoder) (ofObjects bool, err error) {
 	return ofObjects, err
 }
 
-// findRecords returns the path of the records, or "" if the rows of the file are at its top. An object
-// with an id is one row. needsID says whether a row without one would be rejected.
+// findRecords returns the path of the array that holds the rows of a JSON file, or "" if the rows are at
+// the top level. A top-level object that has an id is itself a single row. needsID is true if rows without
+// an id would be rejected.
 func (im *importer) findRecords(format format, needsID bool) (path string, err error) {
 	if im.Records != "" || format == formatJSONLines && !needsID {
 		return im.Records, nil
@@ -121,7 +125,7 @@ func (im *importer) findRecords(format format, needsID bool) (path string, err e
 	return "", nil
 }
 
-// listArrays names the first arrays of objects in a message.
+// listArrays lists up to ten of the file's arrays of objects, for use in a message.
 func (e *envelope) listArrays() string {
 	const most = 10
 	switch {
@@ -133,7 +137,8 @@ func (e *envelope) listArrays() string {
 	return "the arrays " + strings.Join(e.arrays, ", ")
 }
 
-// openRecords returns the elements of the array at a path of the file's object.
+// openRecords returns a reader for the elements of the array at the given dotted path in the file's
+// top-level object.
 func openRecords(src *source, path string) (rowReader, error) {
 	feed := &lineCounter{Reader: src.text(), line: 1}
 	in := &jsonValues{feed: feed, decoder: jsontext.NewDecoder(feed), array: true}
@@ -145,7 +150,8 @@ func openRecords(src *source, path string) (rowReader, error) {
 		if at == path {
 			return true, nil
 		}
-		feed.recordBytes = math.MinInt // it is not kept
+		// Lift the size limit for this array, because it is skipped rather than held in memory.
+		feed.recordBytes = math.MinInt
 		return false, in.decoder.SkipValue()
 	})
 	switch {

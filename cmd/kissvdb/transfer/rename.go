@@ -10,9 +10,10 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// renameTable returns a table and its indexes under another name, without triggers and foreign keys,
-// so that the copy and the rest of the database do not affect each other. objects are those of one
-// table. The names of the indexes get the name of the table as a prefix.
+// renameTable returns the definitions of a table and its indexes under the new table name. objects must
+// hold one table, followed by its indexes and triggers. Triggers and foreign keys are dropped, so that the
+// copy and the rest of the database do not affect each other. Index names get the new table name as a
+// prefix.
 func renameTable(ctx context.Context, objects []schemaObject, name string) (renamed []schemaObject, err error) {
 	table := objects[0]
 	if !table.hasRows() {
@@ -34,7 +35,8 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 			return nil, err
 		}
 	}
-	// SQLite finds the other places that name the table, such as a CHECK.
+	// Let SQLite do the renaming, because it also updates other references to the table, such as in CHECK
+	// constraints.
 	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
 	if err := f.exec(rename); err != nil {
 		return nil, &OptionError{"--as", err.Error()}
@@ -62,12 +64,12 @@ func tokenize(sql string) tokens {
 	})}
 }
 
-// is reports whether there is a token i, and it is one of the words, which are in lower case.
+// is reports whether token i exists and equals one of words, ignoring case. words must be lowercase.
 func (t tokens) is(i int, words ...string) bool {
 	return i >= 0 && i < len(t.spans) && slices.Contains(words, foldName(t.sql[t.spans[i][0]:t.spans[i][1]]))
 }
 
-// texts returns the tokens, with those that are not quoted in lower case.
+// texts returns the text of each token. Unquoted tokens are converted to lowercase.
 func (t tokens) texts() (texts []string) {
 	for _, span := range t.spans {
 		text := t.sql[span[0]:span[1]]
@@ -79,7 +81,8 @@ func (t tokens) texts() (texts []string) {
 	return texts
 }
 
-// find returns the first token from i on that is one of the words, or the number of tokens.
+// find returns the index of the first token at or after i that equals one of words, or the number of tokens
+// if there is none.
 func (t tokens) find(i int, words ...string) int {
 	for i < len(t.spans) && !t.is(i, words...) {
 		i++
@@ -87,7 +90,8 @@ func (t tokens) find(i int, words ...string) int {
 	return i
 }
 
-// withIndexName returns a CREATE INDEX, as sqlite_schema has it, with another name for the index.
+// withIndexName returns the CREATE INDEX statement sql with the index renamed to name. sql must be in the
+// form that sqlite_schema stores.
 func withIndexName(sql, name string) string {
 	t := tokenize(sql)
 	old := t.spans[t.find(0, "index")+1]
@@ -98,7 +102,8 @@ func withIndexName(sql, name string) string {
 func withoutForeignKeys(sql string) string {
 	for !virtualTable.MatchString(sql) {
 		t := tokenize(sql)
-		first := t.find(0, "foreign", "references") // both are reserved words
+		// Both words are reserved in SQLite, so they cannot be unquoted names.
+		first := t.find(0, "foreign", "references")
 		if first == len(t.spans) {
 			break
 		}
@@ -114,7 +119,8 @@ func withoutForeignKeys(sql string) string {
 	return sql
 }
 
-// endOfForeignKey returns the token after the clause whose REFERENCES is token i.
+// endOfForeignKey returns the index of the first token after a foreign key clause. i is the index of the
+// clause's REFERENCES keyword.
 func (t tokens) endOfForeignKey(i int) int {
 	i += 2
 	if t.is(i, "(") {
@@ -122,7 +128,7 @@ func (t tokens) endOfForeignKey(i int) int {
 	}
 	for {
 		switch {
-		case t.is(i, "on") && t.is(i+2, "set", "no"): // such as ON DELETE SET NULL
+		case t.is(i, "on") && t.is(i+2, "set", "no"): // a two-word action, such as ON DELETE SET NULL
 			i += 4
 		case t.is(i, "on"):
 			i += 3

@@ -9,22 +9,23 @@ import (
 	"strings"
 )
 
-// fileErrors are the errors of a row that are usually those of the whole file. Each is explained once.
+// fileErrors are row errors that usually affect every row of a file. Each is printed in full only once.
 var fileErrors = []error{errNoID, errNoVector, errNamedVectors}
 
-// maxRanges is how many ranges of lines are listed for one of fileErrors.
+// maxRanges is the maximum number of line ranges that are listed for a repeated error.
 const maxRanges = 20
 
-// repeats has the lines that one of fileErrors has rejected.
+// repeats records, for each of fileErrors, the lines that were rejected with that error.
 type repeats map[error]*rejectedLines
 
 type rejectedLines struct {
 	first  int
-	ranges [][2]int // of the later ones
+	ranges [][2]int // the inclusive ranges of rejected lines after the first
 	more   bool
 }
 
-// add notes an error, and reports whether it is a repetition.
+// add records that the given line was rejected with err. It reports whether err is one of fileErrors and
+// has occurred before, in which case it need not be printed again.
 func (r repeats) add(line int, err error) (repeated bool) {
 	i := slices.IndexFunc(fileErrors, func(known error) bool { return errors.Is(err, known) })
 	if i < 0 {
@@ -46,7 +47,7 @@ func (r repeats) add(line int, err error) (repeated bool) {
 	return true
 }
 
-// report lists the lines of the repetitions.
+// report prints, for each repeated error, the lines on which it recurred.
 func (r repeats) report(notes io.Writer, unit string) {
 	for _, err := range fileErrors {
 		lines := r[err]

@@ -17,25 +17,34 @@ import (
 // A Restore copies parts of a backup into a running cluster. It deletes no data, and can be
 // repeated after an interruption.
 type Restore struct {
-	Client    *client.Client
-	Only      []Pattern
-	As        string // the name in the cluster of the one table or collection of Only; see SetName
-	Overwrite bool   // replace what has the same id, and indexes, triggers and views; otherwise they stay
-	DryRun    bool   // write nothing, and count what exists as skipped
+	Client *client.Client
+	Only   []Pattern
+	// As, if not empty, is the new name for the single table or collection that Only selects. Set it with
+	// SetName.
+	As string
+	// Overwrite replaces existing items with the same id, as well as existing indexes, triggers and views.
+	// By default they are kept.
+	Overwrite bool
+	// DryRun only counts the items and writes nothing. Existing items count as skipped.
+	DryRun bool
 
-	Change func(SchemaChange)             // is called for each change, before anything is written
-	Done   func(name string, done Result) // is called for each part, such as doc/books
-	Report io.Writer                      // receives warnings and a line for each rejected row
-	Bar    io.Writer                      // a terminal that shows the progress; nil = none
+	// Change is called for each planned schema change, before anything is written.
+	Change func(SchemaChange)
+	// Done is called after each collection, table or range of keys has been copied, with a name such as
+	// doc/books.
+	Done   func(name string, done Result)
+	Report io.Writer // receives warnings and a line for each rejected row
+	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// A Pattern selects keys, collections or tables by their name, or by its beginning.
+// A Pattern selects keys, collections or tables by exact name or by name prefix.
 type Pattern struct {
 	kind, name string
 	prefix     bool
 }
 
-// ParsePattern parses text such as doc/books or state/job:*. A kind alone selects all of it.
+// ParsePattern parses text such as doc/books or state/job:*. A kind without a name, such as "doc", selects
+// everything of that kind.
 func ParsePattern(text string) (p Pattern, err error) {
 	var named bool
 	p.kind, p.name, named = strings.Cut(text, "/")
@@ -64,7 +73,8 @@ func (p Pattern) matches(name string) bool {
 
 var collectionName = regexp.MustCompile(`^[\w-][\w.-]*$`)
 
-// SetName sets As, after Only. The name may begin with the kind of the part, as in sql/old.
+// SetName validates name and stores it in r.As. r.Only must already be set. The name may include the kind
+// as a prefix, as in sql/old.
 func (r *Restore) SetName(name string) error {
 	if len(r.Only) != 1 || r.Only[0].prefix || r.Only[0].kind == "state" {
 		return &OptionError{"--as", "needs one table or collection in --only, without *"}
@@ -83,8 +93,9 @@ func (r *Restore) SetName(name string) error {
 	return nil
 }
 
-// Run copies from a backup. It first compares all parts with the cluster. It writes nothing if the
-// backup lacks a part, which is a client.ErrNotFound, or if the cluster has one in another shape.
+// Run copies the selected data from the backup, after first comparing all of it with the cluster. It writes
+// nothing if a pattern matches nothing in the backup, which is reported as client.ErrNotFound, or if a
+// table or collection in the cluster is incompatible with the backup.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	bar := newBar(r.Bar, 0)
 	c := &copier{
@@ -96,7 +107,7 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	if err != nil {
 		return err
 	}
-	defer file.conn.Close() //nolint:errcheck // it is only read
+	defer file.conn.Close() //nolint:errcheck // the file is opened read-only
 	names, err := r.selectNames(ctx, from, file)
 	if err != nil {
 		return err
@@ -135,7 +146,8 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	return nil
 }
 
-// selectNames returns the selected names by their kind. Those of state are its patterns.
+// selectNames returns the names of the collections and tables that r.Only selects, keyed by kind. For the
+// kind "state", it returns the patterns themselves instead of individual keys.
 func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sqliteFile) (map[string][]string, error) {
 	all := map[string][]string{"doc": slices.Sorted(maps.Keys(from.Documents))}
 	for _, v := range from.Vectors {
@@ -174,7 +186,8 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 	return selected, nil
 }
 
-// planTables prepares the copy of tables and views: it compares them, and reports the changes of schema.
+// planTables prepares to copy the named tables and views. It reports the schema changes to r.Change, and
+// compares the rows with the cluster.
 func (r *Restore) planTables(ctx context.Context, c *copier, file *sqliteFile, names []string) (*merge, error) {
 	objects, err := selectObjects(ctx, file, names)
 	if err == nil && r.As != "" {
@@ -215,7 +228,7 @@ func (r *Restore) planItems(
 		}
 	}
 	for _, name := range names["state"] {
-		p, _ := ParsePattern(name) // it was one
+		p, _ := ParsePattern(name) // cannot fail: name comes from Pattern.String
 		set, err := keySet(ctx, c, from, p)
 		if err != nil {
 			return nil, err
@@ -225,10 +238,12 @@ func (r *Restore) planItems(
 	return sets, nil
 }
 
-// adviseAs ends a message about a part that cannot simply be copied into its original.
-const adviseAs = "restore --as copies it under another name"
+// renameHint is appended to errors about a table or collection that cannot be restored under its original
+// name.
+const renameHint = "restore --as copies it under another name"
 
-// conflict returns an error about what the cluster has.
+// conflict returns a client.ErrAlreadyExists error, which reports that an object in the cluster is
+// incompatible with the object being copied.
 func conflict(format string, args ...any) error {
 	return &client.Error{Code: client.ErrAlreadyExists, Message: fmt.Sprintf(format, args...), Operation: -1}
 }

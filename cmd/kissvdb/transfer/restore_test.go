@@ -17,8 +17,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// withBackup takes a backup of c, and calls test with a function that restores parts of it into c.
-// That returns the counts of each part with a ! for each differing row, then the report and any error.
+// withBackup takes a backup of c, and calls test with a function that restores parts of the backup into c.
+// The restore function returns a summary as text: the row counts of each part, with a "!" for each
+// differing row, followed by the report and any error.
 func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r Restore, only string) string)) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "backup"))
@@ -118,7 +119,9 @@ func TestRestoreRows(t *testing.T) {
 			`["ana:a,last:z,leo:l,new:e" "new,leo,last" 1]`)
 
 		ctx, cancel := context.WithCancel(t.Context())
-		interrupt := func() { // after the first batch, not while the rows are compared
+		// interrupt cancels the restore only once the first batch has been written, not during the
+		// comparison that precedes it.
+		interrupt := func() {
 			if selectText(t, c, "SELECT 1 FROM many LIMIT 1") == "[1]" {
 				cancel()
 			}
@@ -140,7 +143,7 @@ func TestRestoreRows(t *testing.T) {
 
 func TestRestoreItems(t *testing.T) {
 	t.Parallel()
-	c, ctx := start(t), t.Context() // without SQL
+	c, ctx := start(t), t.Context() // a cluster with SQL disabled
 	later := time.Now().Add(time.Hour).UnixMilli()
 	for into, lines := range map[string]string{
 		"state":    `{"key":"job:1","value":null} {"key":"job:2","value":2,"expires_at_ms":LATER} {"key":"job","value":3}`,
@@ -194,7 +197,8 @@ func TestRestoreItems(t *testing.T) {
 		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0! vector/none 0+0 vector/v 2+0! state/job:* 2+0!")
 		expectText(t, state(), want)
 
-		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil { // it comes after a batch of others
+		// Delete a document that sorts after a full batch of other documents.
+		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil {
 			t.Fatal(err)
 		}
 		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", batchRows+9))

@@ -24,11 +24,12 @@ type items = iter.Seq2[offline.Item, error]
 type itemSet struct {
 	rowSet
 	backup items
-	live   items // those of the cluster; nil = it lacks the collection
+	live   items // the cluster's items, or nil if the collection does not exist there
 	rowOf  func(offline.Item) row
 }
 
-// newItemSet returns a set, given the names of the members for the JSON and the expiry of its rows.
+// newItemSet returns an itemSet for the items in backup. Each item becomes a row, with its JSON value in
+// the member named jsonMember and its expiration time in the member named expiry.
 func newItemSet(name string, m model, size int, backup items, jsonMember, expiry string) *itemSet {
 	set := &itemSet{rowSet: rowSet{name: name, model: m, size: size}, backup: backup}
 	set.rowOf = func(item offline.Item) row {
@@ -51,7 +52,8 @@ func newItemSet(name string, m model, size int, backup items, jsonMember, expiry
 	return set
 }
 
-// matches compares the items of the backup with those of the cluster, except for their expiry.
+// matches yields each item of the backup, together with how it compares with the cluster's item of the same
+// id. Expiration times are not compared.
 func (s *itemSet) matches(yield func(matchedRow, error) bool) {
 	next, stop := iter.Pull2(func(yield func(offline.Item, error) bool) {
 		if s.live != nil {
@@ -106,7 +108,8 @@ func countKeys(from *offline.Data, p Pattern) (n int, err error) {
 	return n, nil
 }
 
-// listKeys is Client.List with pages of about batchBytes.
+// listKeys lists the cluster's keys with the given prefix, like Client.List, but sizes its pages to hold
+// about batchBytes at most.
 func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 	return func(yield func(offline.Item, error) bool) {
 		query := url.Values{"prefix": {prefix}}
@@ -133,7 +136,8 @@ func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 	}
 }
 
-// documentSet returns the documents of a collection, for the collection named target.
+// documentSet returns the documents of the backup's collection name, to be restored into the cluster's
+// collection target.
 func documentSet(ctx context.Context, c *copier, from *offline.Data, name, target string) *itemSet {
 	prefix, targetPrefix := documentPrefix+name+":", documentPrefix+target+":"
 	backup := trimIDs(from.Items(prefix), prefix)
@@ -142,7 +146,8 @@ func documentSet(ctx context.Context, c *copier, from *offline.Data, name, targe
 	return set
 }
 
-// trimIDs removes a prefix that all ids have, and the item whose id is that prefix.
+// trimIDs strips prefix from the id of every item, and drops an item whose id becomes empty. All ids must
+// begin with prefix.
 func trimIDs(all items, prefix string) items {
 	return func(yield func(offline.Item, error) bool) {
 		for item, err := range all {
@@ -156,7 +161,8 @@ func trimIDs(all items, prefix string) items {
 	}
 }
 
-// vectorSet returns the vectors of a collection, for the collection named target.
+// vectorSet returns the vectors of the backup's collection v, to be restored into the cluster's collection
+// target.
 func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.VectorCount,
 	target string,
 ) (*itemSet, error) {
@@ -169,7 +175,7 @@ func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.Vec
 		return nil, err
 	case has.Dim != v.Dim:
 		return nil, conflict("%s has %d dimensions in the cluster, but %d in the backup: %s",
-			set.name, has.Dim, v.Dim, adviseAs)
+			set.name, has.Dim, v.Dim, renameHint)
 	case string(has.Metric) != v.Metric:
 		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; that of the backup is %s\n",
 			set.name, has.Metric, v.Metric)

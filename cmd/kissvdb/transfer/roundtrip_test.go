@@ -46,7 +46,7 @@ func randomColumn(r *rand.Rand) (values []string) {
 	return values
 }
 
-// randomObjects returns objects by id, each with some of the names.
+// randomObjects returns random JSON objects, keyed by id, whose field names are drawn from names.
 func randomObjects(r *rand.Rand, names []string) map[string][]member {
 	columns := map[string][]string{}
 	for range r.IntN(5) {
@@ -128,7 +128,7 @@ func TestTablesRoundTrip(t *testing.T) {
 	}
 }
 
-// copyThrough exports a part of the store, and imports the file into another.
+// copyThrough copies data from one cluster to another by exporting it to a file and importing that file.
 func copyThrough(t *testing.T, from *client.Client, what string, to *client.Client, into string, format format) (file string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "a."+string(format))
@@ -203,8 +203,8 @@ func TestModelsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestTextInNumericColumns: a text that only an import into such a column would take for a number
-// stays text.
+// TestTextInNumericColumns checks that text in a numeric SQL column survives export and import, even if the
+// column's type would make the import parse it as a number.
 func TestTextInNumericColumns(t *testing.T) {
 	t.Parallel()
 	from, to := startSQL(t), startSQL(t)
@@ -217,8 +217,8 @@ func TestTextInNumericColumns(t *testing.T) {
 	}
 }
 
-// TestSQLRoundTrip does the same for tables with every kind of declaration. The rows are
-// imported into an identical table and into a new one.
+// TestSQLRoundTrip exports random SQL tables with every kind of column declaration, imports the rows into
+// both an identical table and a new table, and compares the results.
 func TestSQLRoundTrip(t *testing.T) {
 	t.Parallel()
 	from, to, r := startSQL(t), startSQL(t), newRand()

@@ -12,20 +12,27 @@ import (
 
 // A row is one record of a file or of the store: a JSON object.
 type row struct {
-	line    int    // where it starts in the file; 0 = it is from a backup
-	id      string // of an imported row; "" = none
+	// line is the line on which the row starts in the file, or 0 if the row comes from a backup.
+	line int
+	// id is the id under which the row is imported, or empty if it has none.
+	id      string
 	members []member
-	wrapped []member       // the members before Extended JSON was converted; nil = it was not
-	columns []string       // of the table that the row comes from; nil = not from a table
-	vector  []float32      // kept in binary form, outside members
-	stmt    *dumpStatement // instead of members: a statement of a dump
-	err     error          // why this row is rejected; later rows are not affected
+	// wrapped holds the original members if MongoDB's Extended JSON was converted, and is otherwise nil.
+	wrapped []member
+	// columns lists the column names of the CSV file that the row comes from. It is nil for other formats.
+	columns []string
+	// vector is the row's vector if it is already decoded. It is then not among the members.
+	vector []float32
+	// stmt is set instead of members if the row is an SQL statement.
+	stmt *dumpStatement
+	// err is the reason why this row is rejected. It does not affect later rows.
+	err error
 }
 
 // A member is a name and value of a JSON object.
 type member struct {
 	name   string
-	quoted jsontext.Value // the name as it is written
+	quoted jsontext.Value // the name as a JSON string, with its original escapes
 	value  jsontext.Value
 }
 
@@ -34,7 +41,7 @@ func newMember(name string, value jsontext.Value) member { return member{name, q
 // A rowReader yields rows. At the end, next returns io.EOF.
 type rowReader interface{ next() (row, error) }
 
-// rowFunc is a rowReader.
+// rowFunc adapts a function to the rowReader interface.
 type rowFunc func() (row, error)
 
 func (f rowFunc) next() (row, error) { return f() }
@@ -69,7 +76,8 @@ func (r *row) take(names ...string) jsontext.Value {
 	return value
 }
 
-// takePath is take for a name, or else for a path such as a.b. An object that it leaves empty is removed.
+// takePath is like take, but if no member is named path, it treats path as a dotted path into nested
+// objects. A nested object that becomes empty is removed too.
 func (r *row) takePath(path string) jsontext.Value {
 	name, rest, nested := strings.Cut(path, ".")
 	i := r.find(name)
@@ -77,7 +85,8 @@ func (r *row) takePath(path string) jsontext.Value {
 		return r.take(path)
 	}
 	var inner row
-	inner.members, _ = parseObject(r.members[i].value) // anything else has no members
+	// If the value is not an object, members stays empty and nothing is found.
+	inner.members, _ = parseObject(r.members[i].value)
 	value := inner.takePath(rest)
 	switch {
 	case value == nil:
@@ -90,7 +99,7 @@ func (r *row) takePath(path string) jsontext.Value {
 	return value
 }
 
-// at returns what takePath would, and leaves the row as it is.
+// at returns the value at path, like takePath, but does not remove it from the row.
 func (r *row) at(path string) jsontext.Value { return (&row{members: r.members}).takePath(path) }
 
 // find returns the index of the first of the named members that exists, or -1.
@@ -138,7 +147,7 @@ func quote(text string) jsontext.Value {
 
 // unquote returns the text of a JSON string.
 func unquote(value jsontext.Value) string {
-	text, _ := jsontext.AppendUnquote(nil, value) // as above
+	text, _ := jsontext.AppendUnquote(nil, value) // invalid UTF-8 is replaced, and a non-string yields ""
 	return string(text)
 }
 

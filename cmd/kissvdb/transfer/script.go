@@ -14,13 +14,15 @@ import (
 
 var (
 	vacuum = regexp.MustCompile(`(?i)^VACUUM(\s+main)?$`)
-	// Commands of the sqlite3 shell that only affect what it prints.
+	// displayCommand matches the commands of the sqlite3 shell that do not change the database and can be
+	// ignored.
 	displayCommand = regexp.MustCompile(`^\.(bail|changes|databases|echo|eqp|explain|headers?|indexes|mode|` +
 		`nullvalue|print|schema|separator|show|stats|tables|timeout|timer|width)\b`)
 	exitCommand = regexp.MustCompile(`^\.(exit|quit)\b`)
 )
 
-// verbOf returns the verb of a statement. An invalid one is a write, which SQLite will refuse.
+// verbOf returns the kind of the statement sql. An invalid statement is treated as a write, so that it
+// reaches SQLite and is refused there.
 func verbOf(sql string) syntax.Verb {
 	c, err := syntax.Classify(sql)
 	if err != nil {
@@ -38,9 +40,9 @@ func hasNoEffect(sql string) bool {
 	return vacuum.MatchString(sql)
 }
 
-// framesDump reports whether a statement is one of those that enclose a dump. The import uses its own
-// transactions.
-func framesDump(sql string) bool {
+// isDumpWrapper reports whether sql is one of the statements that wrap a dump: BEGIN, COMMIT or PRAGMA
+// foreign_keys. The import skips them because it manages its own transactions.
+func isDumpWrapper(sql string) bool {
 	switch verbOf(sql) {
 	case syntax.VerbBegin, syntax.VerbCommit, syntax.VerbForeignKeys, syntax.VerbSetForeignKeys:
 		return true
@@ -112,8 +114,8 @@ func (s *scriptReader) split() error {
 	}
 }
 
-// readLine returns the line that follows part. A display command of the sqlite3 shell
-// becomes an empty line.
+// readLine returns the next line of the script. part is the text read so far, which determines whether the
+// line can be a command of the sqlite3 shell. Display commands such as .mode become empty lines.
 func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 	line, err := readLine(s.text)
 	switch {
@@ -137,12 +139,13 @@ func betweenStatements(part []byte) bool {
 	return syntax.Complete(string(part)) && !syntax.Complete(string(part)+"x")
 }
 
-// writesOnly filters a script down to the statements that a multi-part import sends.
+// writesOnly is a rowReader that skips a script's BEGIN, COMMIT and PRAGMA foreign_keys, and statements
+// that change no data. It is used for scripts that are imported in several transactions.
 type writesOnly struct{ script rowReader }
 
 func (e writesOnly) next() (row, error) {
 	r, err := e.script.next()
-	for err == nil && (framesDump(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
+	for err == nil && (isDumpWrapper(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
 		r, err = e.script.next()
 	}
 	if err == nil && !utf8.ValidString(r.stmt.sql) {

@@ -22,12 +22,12 @@ import (
 
 // A source is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
 type source struct {
-	file     *os.File // possibly a temporary copy
+	file     *os.File // the input file, or a temporary copy of its contents
 	size     int64
-	origin   fs.FileInfo // of the named file; nil for a stream
+	origin   fs.FileInfo // describes the original file; nil for standard input or a pipe
 	unpacked bool
 	closers  []func() error    // run in reverse order by close
-	charset  encoding.Encoding // nil = UTF-8
+	charset  encoding.Encoding // the text encoding, or nil for UTF-8
 	read     int64             // bytes consumed by the latest reader
 }
 
@@ -74,7 +74,8 @@ func (s *source) open(path string, stdin io.Reader) error {
 
 func (s *source) close() {
 	for _, closer := range slices.Backward(s.closers) {
-		_ = closer() // it was only read
+		// Errors are ignored because the files were only read or are temporary.
+		_ = closer()
 	}
 }
 
@@ -104,7 +105,7 @@ func (s *source) text() *bufio.Reader {
 	}
 	text := bufio.NewReaderSize(r, headBytes)
 	if start, err := text.Peek(len(byteOrderMark)); err == nil && string(start) == byteOrderMark {
-		_, _ = text.Discard(len(byteOrderMark)) // it is in the buffer
+		_, _ = text.Discard(len(byteOrderMark)) // cannot fail, because Peek has buffered these bytes
 	}
 	head, _ := text.Peek(headBytes)
 	first, _, _ := bytes.Cut(head, []byte("\n"))
@@ -173,7 +174,8 @@ func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 // wideEncoding detects UTF-16 and UTF-32 from a byte order mark or a leading ASCII
 // character. It returns nil for other text.
 func wideEncoding(start []byte) encoding.Encoding {
-	is := func(pattern ...int) bool { // a byte, or -1 = any but zero
+	// is reports whether start begins with the bytes in pattern, where -1 matches any nonzero byte.
+	is := func(pattern ...int) bool {
 		for i, want := range pattern {
 			if i >= len(start) || want >= 0 && int(start[i]) != want || want < 0 && start[i] == 0 {
 				return false
@@ -236,9 +238,9 @@ func lastStart(text []byte) int {
 	return len(text)
 }
 
-// looksWindows1252 reports whether text, which is not UTF-8, is plausible as
-// Windows-1252. In other encodings, most non-ASCII letters are adjacent, or symbols
-// appear inside words. Text with many valid UTF-8 sequences is damaged UTF-8.
+// looksWindows1252 reports whether text, which is not valid UTF-8, is plausible as Windows-1252. Text in
+// other encodings, when decoded as Windows-1252, tends to have runs of non-ASCII letters or symbols inside
+// words. Text with many valid UTF-8 sequences is assumed to be damaged UTF-8.
 func looksWindows1252(text []byte) bool {
 	high, runs, signs, valid := 0, 0, 0, 0
 	letter := func(i int) bool {

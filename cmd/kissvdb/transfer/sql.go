@@ -19,20 +19,20 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// SQL values are held as JSON, as in the API: a real has a fraction or an exponent, and a
-// blob is an object. Two extensions cover what the API cannot represent. Infinity is
-// written as infinite, and text that is not UTF-8 as a blob wrapped in rawTextStart.
+// SQL values are held as JSON, as in the API: a REAL has a fraction or an exponent, and a BLOB is an
+// object. Two extensions cover what the API cannot represent. Infinity is written as 9e999, and text that
+// is not valid UTF-8 is written as {"text":{"blob":"..."}}.
 const (
 	infinite     = "9e999"
 	rawTextStart = `{"text":`
 )
 
-// A database is a readable SQLite database: a cluster's, or a file.
+// A database is a SQLite database that can be queried: either a cluster's database or a local file.
 type database interface {
 	query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
 }
 
-// queryTexts returns the first column of a query, which is text.
+// queryTexts runs a query and returns the first column of each row, which must be text.
 func queryTexts(ctx context.Context, db database, sql string) (values []string, err error) {
 	for r, err := range db.query(ctx, sql) {
 		if err != nil {
@@ -43,23 +43,25 @@ func queryTexts(ctx context.Context, db database, sql string) (values []string, 
 	return values, nil
 }
 
-// patient returns a client whose statements may take as long as their tables require.
-func patient(c *client.Client) *client.Client {
+// withMaxTimeout returns a client with the longest possible statement timeout, so that statements on large
+// tables can finish.
+func withMaxTimeout(c *client.Client) *client.Client {
 	return c.WithStatementTimeout(client.MaxStatementTimeout)
 }
 
-// wasAborted reports whether an operator has ended a statement, which must then not be tried in another way. Only
-// the message distinguishes that from a limit that smaller requests would keep.
+// wasAborted reports whether err means that an operator aborted the statement, in which case the import
+// must not retry it. It checks the message because the error code is the same as for an exceeded limit,
+// after which the import retries with smaller requests.
 func wasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }
 
-// cluster is the database of a cluster.
+// cluster implements the database interface by querying a running cluster.
 type cluster struct{ client *client.Client }
 
 func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
-		for r, err := range patient(c.client).QueryRows(ctx, sql) {
+		for r, err := range withMaxTimeout(c.client).QueryRows(ctx, sql) {
 			values := make([]jsontext.Value, len(r.Values))
 			for i, value := range r.Values {
 				values[i] = jsontext.Value(value)
@@ -73,10 +75,11 @@ func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Val
 
 // A dumpStatement is one statement of a dump.
 type dumpStatement struct {
-	sql    string // with values: the INSERT without its VALUES clause
+	// sql is the whole statement or, if values is set, the part of an INSERT before its VALUES clause.
+	sql    string
 	values []jsontext.Value
-	suffix string   // follows the VALUES clause
-	then   []string // further statements of the same transaction
+	suffix string   // the text after the VALUES clause
+	then   []string // further statements that must run in the same transaction
 }
 
 // text returns the statement with its values as literals.
@@ -95,8 +98,8 @@ func literals(values []jsontext.Value) []string {
 	return texts
 }
 
-// statement returns the statement with its values as parameters, which are not subject to
-// maxStatement.
+// statement returns the statement with its values bound as parameters, so that they do not count toward the
+// length limit maxStatement.
 func (c *dumpStatement) statement() client.Statement {
 	if c.values == nil {
 		return client.Statement{SQL: c.sql}
@@ -105,8 +108,8 @@ func (c *dumpStatement) statement() client.Statement {
 	return client.Statement{SQL: c.sql + " VALUES(" + strings.Join(marks, ",") + ")" + c.suffix, Params: params}
 }
 
-// parameters returns an expression for each value, and their parameters. Infinity cannot be a
-// parameter and stays a literal.
+// parameters returns an SQL placeholder expression for each value, and the parameters to bind. Infinity
+// cannot be sent as a parameter, so it is written as a literal.
 func parameters(values []jsontext.Value) (marks []string, params []any) {
 	marks = make([]string, len(values))
 	for i, value := range values {
@@ -124,7 +127,7 @@ func parameters(values []jsontext.Value) (marks []string, params []any) {
 }
 
 func isInfinite(number jsontext.Value) bool {
-	x, _ := strconv.ParseFloat(string(number), 64) // it is a number, perhaps too large
+	x, _ := strconv.ParseFloat(string(number), 64) // returns infinity if the number is out of range
 	return math.IsInf(x, 0)
 }
 
@@ -133,7 +136,8 @@ func literal(value jsontext.Value) string {
 	switch value.Kind() {
 	case '"':
 		text := unquote(value)
-		// The parser ends at NUL, and the shell drops CR.
+		// Use hex for text that a quoted literal would corrupt: SQLite's parser stops at a NUL byte, and
+		// the sqlite3 shell drops the CR of CRLF.
 		if strings.Contains(text, "\x00") || strings.Contains(text, "\r\n") {
 			return textInHex([]byte(text))
 		}
@@ -153,7 +157,7 @@ func literal(value jsontext.Value) string {
 
 func textInHex(text []byte) string { return "CAST(X'" + hex.EncodeToString(text) + "' AS TEXT)" }
 
-// quoteText returns the value for SQL text, which need not be UTF-8.
+// quoteText returns the JSON representation of an SQL TEXT value, which need not be valid UTF-8.
 func quoteText(text []byte) jsontext.Value {
 	if utf8.Valid(text) {
 		return quote(string(text))
@@ -161,7 +165,8 @@ func quoteText(text []byte) jsontext.Value {
 	return fmt.Appendf(nil, "%s%s}", rawTextStart, []byte(quoteBlob(text)))
 }
 
-// rawText returns the bytes of value if it is text that is not UTF-8.
+// rawText decodes a value that quoteText produced for text that is not valid UTF-8. It returns false for
+// any other value.
 func rawText(value jsontext.Value) ([]byte, bool) {
 	blob, ok := bytes.CutPrefix(value, []byte(rawTextStart))
 	if !ok {
@@ -172,7 +177,7 @@ func rawText(value jsontext.Value) ([]byte, bool) {
 
 func unquoteBlob(value jsontext.Value) []byte {
 	var blob client.Blob
-	_ = blob.UnmarshalJSON(value) // it comes from a database
+	_ = blob.UnmarshalJSON(value) // a blob that was read from a database is always well-formed
 	return blob
 }
 

@@ -186,7 +186,7 @@ func TestNewTable(t *testing.T) {
 
 // lostResponse is a transport that drops the response to one request.
 type lostResponse struct {
-	requests int // until the one whose response is lost
+	requests int // counts down to the request whose response is dropped
 	cancel   context.CancelFunc
 }
 
@@ -216,7 +216,8 @@ func TestResumeInserts(t *testing.T) {
 	for i := range rows {
 		text = fmt.Appendln(text, i)
 	}
-	for lost := 1; lost <= 4; lost++ { // the third response is an error
+	// Drop each of the four responses in turn. The third response is an error.
+	for lost := 1; lost <= 4; lost++ {
 		if _, err := c.Exec(t.Context(), "DELETE FROM t"); err != nil {
 			t.Fatal(err)
 		}

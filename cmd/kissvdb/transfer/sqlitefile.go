@@ -24,8 +24,8 @@ const sqliteMagic = "SQLite format 3\x00"
 // A sqliteFile is an open SQLite database file.
 type sqliteFile struct{ conn *sqlite3.Conn }
 
-// openSQLite opens a file. mode is that of SQLite's URIs: ro, rw, rwc or memory. As in
-// the sqlite3 shell, string literals may be double-quoted. ATTACH is disabled.
+// openSQLite opens the database file at path. mode is the mode parameter of a SQLite URI: ro, rw, rwc or
+// memory. As in the sqlite3 shell, string literals may be double-quoted. ATTACH is disabled.
 func openSQLite(path, mode string) (*sqliteFile, error) {
 	name := (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: "mode=" + mode}).String()
 	conn, err := sqlite3.Open(name)
@@ -70,7 +70,8 @@ func (f *sqliteFile) exists(ctx context.Context, sql string) bool {
 	return false
 }
 
-// exec runs untrusted statements. The engine panics if one exhausts its memory.
+// exec runs untrusted statements. The SQLite engine panics if a statement exhausts its memory, so exec
+// converts panics to errors.
 func (f *sqliteFile) exec(sql string) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -127,7 +128,8 @@ func quoteReal(x float64) jsontext.Value {
 // encodeSQL writes a dump as text.
 func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
 	out := bufio.NewWriterSize(to, headBytes)
-	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n") // bufio.Writer errors are sticky
+	// A write error is reported by a later write or by Flush.
+	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
 	for c, err := range stmts {
 		if err != nil {
 			return err
@@ -136,7 +138,7 @@ func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
 			return err
 		}
 	}
-	_, _ = out.WriteString("COMMIT;\n") // as above
+	_, _ = out.WriteString("COMMIT;\n") // a write error is reported by Flush
 	return out.Flush()
 }
 

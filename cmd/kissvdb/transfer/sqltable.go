@@ -15,22 +15,27 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// sqlTable is the model of an SQL table. A row is inserted. A table that does not exist
-// is created.
+// sqlTable is the model for a single SQL table. Importing inserts each row, and creates the table if it
+// does not exist.
 type sqlTable struct {
-	name     string
-	notes    io.Writer
-	columns  map[string]sqlColumn // by foldName
-	newTypes map[string]string    // the declared types for the columns of a new table, as far as they are known
+	name  string
+	notes io.Writer
+	// columns holds the table's column declarations, keyed by foldName of the column name.
+	columns map[string]sqlColumn
+	// newTypes holds the inferred SQL type of each column, if known, for use when the table has to be
+	// created.
+	newTypes map[string]string
 	created  bool
-	warned   bool // about a value that cannot be preserved
+	// warned is true once the user has been warned about a value that cannot be preserved exactly.
+	warned bool
 }
 
-// sqlColumn is the declaration of a column. The zero value accepts everything.
+// sqlColumn describes how a column of an SQL table is declared. The zero value is an untyped column, which
+// accepts any value.
 type sqlColumn struct {
 	columnType
-	real       bool // declared as floating point
-	converts   bool // its affinity converts text to numbers
+	real       bool // whether the column is declared as floating point
+	converts   bool // whether the column's affinity converts text to numbers
 	hasDefault bool
 }
 
@@ -39,8 +44,10 @@ var (
 	integerType = regexp.MustCompile(`(?i)int`)
 	textType    = regexp.MustCompile(`(?i)char|clob|text`)
 	anyType     = regexp.MustCompile(`(?i)blob|^$|^any$`)
-	realType    = regexp.MustCompile(`(?i)real|floa|doub`) //nolint:misspell // as SQLite matches it
-	decimalType = regexp.MustCompile(`(?i)^(num|dec)`)     // unlike DATE or UUID, which have the same affinity
+	realType    = regexp.MustCompile(`(?i)real|floa|doub`) //nolint:misspell // SQLite matches these substrings
+	// decimalType matches NUMERIC and DECIMAL. It excludes types such as DATE or UUID, which have numeric
+	// affinity too but often hold text.
+	decimalType = regexp.MustCompile(`(?i)^(num|dec)`)
 )
 
 func declareColumn(declared string) sqlColumn {
@@ -57,8 +64,9 @@ func declareColumn(declared string) sqlColumn {
 	return sqlColumn{converts: true}
 }
 
-// encodes reports whether the cells are JSON as export writes it for such a column. A
-// text column may also hold blobs, and NULL where an empty cell would mean its default.
+// encodes reports whether the cells summarized by j are JSON-encoded, as Export would write them for a
+// column declared like c. Export also uses JSON for a TEXT column that holds blobs, or that holds NULL
+// although it has a default value.
 func (c sqlColumn) encodes(j *jsonSummary) bool {
 	if c.columnType != typeText {
 		return j.encoded() || j.strings == j.cells && j.strings > 0 && c.takesAsNumbers(j.decoded)
@@ -66,8 +74,8 @@ func (c sqlColumn) encodes(j *jsonSummary) bool {
 	return j.strings+j.nulls+j.blobs == j.cells && (j.encoded() || j.blobs > 0 || c.hasDefault && j.nulls > 0)
 }
 
-// takesAsNumbers reports whether the declared type makes numbers of some cells, even if they look
-// like codes or addresses.
+// takesAsNumbers reports whether the cells are read as numbers because the column is declared as numeric
+// and most of them parse as numbers. This applies even to cells that look like codes (007) or IP addresses.
 func (c sqlColumn) takesAsNumbers(cells *column) bool {
 	return c.columnType == typeNumber && (cells.mostlyNumbers(decimalPoint) || cells.mostlyNumbers(decimalComma))
 }
@@ -82,7 +90,7 @@ func foldName(name string) string {
 	}, name)
 }
 
-// hasName reports whether names has an SQL name.
+// hasName reports whether names contains name, ignoring ASCII case as SQLite does.
 func hasName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return foldName(other) == foldName(name) })
 }
@@ -129,7 +137,8 @@ func checkColumnNames(names []string) error {
 	return nil
 }
 
-// prepare ensures that the table has the columns of the rows.
+// prepare ensures that the table has every column that the rows in batch use. It adds columns only to a
+// table that this import creates.
 func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) error {
 	var last []string
 	for i := range batch {
@@ -162,7 +171,7 @@ func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) e
 	return nil
 }
 
-// addColumn adds a column, and creates the table with the first one.
+// addColumn adds the named column to the table. The first call creates the table.
 func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string) error {
 	table := sqlite3.QuoteIdentifier(t.name)
 	column := strings.TrimSpace(sqlite3.QuoteIdentifier(name) + " " + t.newTypes[name])
@@ -171,7 +180,7 @@ func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string)
 		sql = "CREATE TABLE " + table + " (" + column + ")"
 		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
 	}
-	_, err := patient(c).Exec(ctx, sql)
+	_, err := withMaxTimeout(c).Exec(ctx, sql)
 	t.created = t.created || err == nil
 	t.columns[foldName(name)] = sqlColumn{}
 	return err
@@ -195,7 +204,8 @@ func (t *sqlTable) write(b *batch, r row) error {
 	return nil
 }
 
-// parameter returns the value to bind: text, if no SQL type would preserve the value.
+// parameter returns the value to bind for the member m. A value that no other SQL type would preserve, such
+// as an array or a very long number, is bound as text.
 func (t *sqlTable) parameter(line int, m member) jsontext.Value {
 	column, text := t.column(m.name), string(m.value)
 	switch kind := m.value.Kind(); {

@@ -20,17 +20,18 @@ const (
 	quotesNone = "none"
 )
 
-// tableOptions holds what is known about a table besides its file; empty = detect.
+// tableOptions holds the options for reading a CSV or TSV file. Syntax options that are empty are detected
+// from the file.
 type tableOptions struct {
 	delimiter   string
 	decimal     string
 	quotes      string
 	types       columnTypes
-	columnNames []string  // if the file has no header
-	null        string    // the cell that stands for null
-	plain       bool      // the file has no formula marks
+	columnNames []string  // the column names for a file without a header
+	null        string    // the text of cells that stand for null
+	plain       bool      // whether to keep apostrophes that precede formulas
 	ids         []string  // columns that may hold the id, in order of preference
-	sql         *sqlTable // the destination; nil = not SQL
+	sql         *sqlTable // the destination table, or nil if the destination is not SQL
 	notes       io.Writer
 	progress    func() // called periodically while the file is scanned
 }
@@ -43,24 +44,25 @@ type table struct {
 	in      *recordReader
 
 	header      record
-	preamble    bool // a preamble above the header is skipped
-	otherHeader int  // a later line that may be the real header; 0 = none
-	padded      bool // space around the cells is only alignment
-	marked      bool // formulas are marked as text
+	preamble    bool // whether introductory lines above the header are skipped
+	otherHeader int  // the number of a later line that may be the real header, or 0
+	padded      bool // whether spaces around cells only serve to align the columns
+	marked      bool // whether the file escapes formulas with a leading apostrophe
 	names       []string
-	used        []string // the names that are not empty
-	id          int      // index of the id column; -1 = none
-	anonymousID bool     // that column has no name in the file
+	used        []string // the non-empty column names
+	id          int      // the index of the id column, or -1 if there is none
+	anonymousID bool     // whether the id column has no name in the header
 	conversions []conversion
-	template    []member // a member for each column
-	trimmed     bool     // the note about trimmed space was printed
+	template    []member // a JSON member with the name of each column and no value
+	trimmed     bool     // whether the note about trimmed whitespace has been printed
 }
 
 // openTable scans a whole table to infer its dialect and types, and rewinds to its first
 // row.
 func openTable(src *source, o *tableOptions) (*table, error) {
 	head, err := src.text().Peek(headBytes)
-	if err == nil { // the file continues, so the last line may be incomplete
+	// The file is longer than head, so drop the last line, which may be incomplete.
+	if err == nil {
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
 	} else if !errors.Is(err, io.EOF) {
 		return nil, err
@@ -90,7 +92,8 @@ func openTable(src *source, o *tableOptions) (*table, error) {
 	return t, t.rewind()
 }
 
-// infer returns the conversions of the columns under some options, and the columns that are ambiguous.
+// infer chooses a conversion for each column under the options o. It also returns the ambiguities that
+// remain unresolved.
 func (t *table) infer(o *tableOptions, columns []column) (conversions []conversion, open []*ambiguity) {
 	f := &inference{tableOptions: o, semicolons: t.dialect.delimiter == ";"}
 	for i, name := range t.names {
@@ -126,16 +129,17 @@ func (t *table) inferTypes(columns []column) error {
 	return nil
 }
 
-// records returns a reader of all records.
+// records returns a reader that parses the file from its beginning with dialect d.
 func (t *table) records(d dialect) *recordReader {
 	in := &recordReader{dialect: d, text: t.src.text()}
-	if head, _ := in.text.Peek(headBytes); delimiterLine.Match(head) { // the next read repeats an error
-		_, _ = in.nextLine() // it is in the buffer
+	// Skip Excel's "sep=" line. An error from Peek can be ignored, because the next read returns it again.
+	if head, _ := in.text.Peek(headBytes); delimiterLine.Match(head) {
+		_, _ = in.nextLine() // cannot fail, because Peek has buffered the line
 	}
 	return in
 }
 
-// rewind starts again after the header.
+// rewind positions t.in at the first record after the header.
 func (t *table) rewind() error {
 	t.in = t.records(t.dialect)
 	for t.in.line < t.header.line {
@@ -169,7 +173,9 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 			t.progress()
 		}
 		r, err := t.in.read()
-		if errors.Is(err, io.EOF) || errors.As(err, new(unclosedQuote)) { // next reports it at its line
+		// An unclosed quote only ends the scan. The next method reports it when the import reaches that
+		// line.
+		if errors.Is(err, io.EOF) || errors.As(err, new(unclosedQuote)) {
 			t.marked = !t.plain && formulas.marked && !formulas.unmarked
 			return columns, nil
 		} else if err != nil {
@@ -267,7 +273,8 @@ func (t *table) next() (row, error) {
 	return r, nil
 }
 
-// content returns the text of a cell. It prints a note for the first text that it trims.
+// content returns the text to import for cell c. The first time that it trims whitespace from a text cell,
+// it prints a note.
 func (t *table) content(line, column int, c cell) string {
 	text := c.text()
 	switch how := t.conversions[column]; {
@@ -282,7 +289,7 @@ func (t *table) content(line, column int, c cell) string {
 	return t.unmark(text)
 }
 
-// splitNames returns the names in the value of --columns; nil if it is empty.
+// splitNames splits the comma-separated value of --columns. It returns nil if list is empty.
 func splitNames(list string) (names []string) {
 	if list == "" {
 		return nil

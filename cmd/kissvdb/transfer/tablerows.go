@@ -15,11 +15,12 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// maxTerms is the size of the groups that keep a query within SQLite's limits on the terms of a compound
-// SELECT and on the arguments of a function.
+// maxTerms is the maximum number of terms in a generated compound SELECT, and of arguments in a generated
+// function call. Longer lists are split into groups to stay within SQLite's limits.
 const maxTerms = 100
 
-// maxWidth is how many values fit into a row of selectAll. SQLite allows 2,000 columns, of which that query needs two.
+// maxWidth is the maximum number of table columns in one result row of selectAll. SQLite allows 2,000
+// result columns, and selectAll uses two for the table index and the type tags.
 const maxWidth = 1998
 
 // A tableRow is a row and its table.
@@ -35,7 +36,9 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 		if len(tables) == 0 {
 			return
 		}
-		var firstHalf []jsontext.Value // See selectTable.
+		// A row of a very wide table arrives as two result rows (see selectTable). firstHalf holds the
+		// first until the second arrives.
+		var firstHalf []jsontext.Value
 		for r, err := range c.query(ctx, selectAll(tables)) {
 			number := 0
 			if err == nil {
@@ -69,7 +72,8 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 	}
 }
 
-// rowsInParts is like rows, but calls split and uses several queries if one is too large for the node.
+// rowsInParts is like rows, but falls back to several smaller queries if the node refuses a query as too
+// large. It calls split each time that happens.
 func (c cluster) rowsInParts(ctx context.Context, tables []*schemaTable, split func()) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 	parts:
@@ -108,7 +112,7 @@ func selectAll(tables []*schemaTable) string {
 	for i, t := range tables {
 		all[i] = selectTable(i, t)
 	}
-	united := unite(all)
+	united := unionAll(all)
 	var tags, tagGroups, values []string
 	for i := range united.width {
 		tags = append(tags, fmt.Sprintf("CASE typeof(c%d) WHEN 'text' THEN 't'"+
@@ -121,13 +125,14 @@ func selectAll(tables []*schemaTable) string {
 	return "SELECT n," + strings.Join(tagGroups, "||") + "," + strings.Join(values, ",") + " FROM " + united.from
 }
 
-// A selection is a SELECT whose rows have the index of a table and width values.
+// A selection is a SELECT statement under construction. Each of its rows consists of a table index followed
+// by width column values.
 type selection struct {
 	columns, from string
 	width         int
 }
 
-// selectedWidth returns the width of the selection of a table.
+// selectedWidth returns the number of column values in each row that selectTable produces for t.
 func selectedWidth(t *schemaTable) int {
 	if len(t.columns) > maxWidth {
 		return (len(t.columns) + 1) / 2
@@ -135,8 +140,8 @@ func selectedWidth(t *schemaTable) int {
 	return len(t.columns)
 }
 
-// selectTable returns the selection of the table with an index. If the table is wider than maxWidth, each of its rows
-// becomes two consecutive rows with half of the values.
+// selectTable returns a selection of all rows of t, each labeled with index. If t has more than maxWidth
+// columns, each row is split into two consecutive rows with half of the values each.
 func selectTable(index int, t *schemaTable) selection {
 	columns, from, width := quoteNames(t.columns), sqlite3.QuoteIdentifier(t.name), selectedWidth(t)
 	if width < len(columns) {
@@ -147,21 +152,23 @@ func selectTable(index int, t *schemaTable) selection {
 			}
 			columns[i] = fmt.Sprintf("iif(half.column1,%s,t.%s)", second, columns[i])
 		}
-		from += " t CROSS JOIN (VALUES(0),(1)) half" // SQLite never reorders a CROSS JOIN.
+		// SQLite never reorders a CROSS JOIN, so the two halves of a row stay adjacent.
+		from += " t CROSS JOIN (VALUES(0),(1)) half"
 	}
-	// The plus sign removes the affinity of a column, which could convert the values of other tables.
+	// The unary plus removes a column's affinity, which could otherwise convert the values of other tables
+	// in the UNION ALL.
 	return selection{strconv.Itoa(index) + ",+" + strings.Join(columns[:width], ",+"), from, width}
 }
 
-// unite returns a selection with the rows of all parts in order, padded with NULL. Its columns are named n, c0,
-// c1 and so on.
-func unite(parts []selection) selection {
+// unionAll returns a selection with the rows of all parts in order, padded with NULL to the same width. Its
+// columns are named n, c0, c1 and so on.
+func unionAll(parts []selection) selection {
 	if len(parts) > maxTerms {
 		var groups []selection
 		for group := range slices.Chunk(parts, maxTerms) {
-			groups = append(groups, unite(group))
+			groups = append(groups, unionAll(group))
 		}
-		return unite(groups)
+		return unionAll(groups)
 	}
 	width := 0
 	for _, part := range parts {

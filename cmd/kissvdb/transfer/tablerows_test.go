@@ -54,7 +54,8 @@ func TestExportLargeSchema(t *testing.T) {
 	}
 }
 
-// TestExportJoinsHalves checks that the rows of a table with SQLite's maximum of columns keep their own values.
+// TestExportJoinsHalves exports a table with SQLite's maximum number of columns, whose rows are read in two
+// halves, and checks that the halves are joined correctly.
 func TestExportJoinsHalves(t *testing.T) {
 	t.Parallel()
 	db := startSQL(t)

@@ -9,24 +9,26 @@ import (
 	"strings"
 )
 
-// A tableWriter writes a table that imports as the same values. Text is written plainly,
-// unless it would be read as another type; then its whole column is written as JSON.
+// A tableWriter writes CSV or TSV that yields the same values when it is imported again. Text is written as
+// is, unless it would be read back as another type; in that case its whole column is written as JSON.
 type tableWriter struct {
 	delimiter string
-	plain     bool      // formulas are not marked
-	hasID     bool      // the first column holds ids, for which 7 and "7" are the same
-	sql       *sqlTable // the source; nil = not SQL
-	marked    int       // number of cells marked
+	plain     bool      // whether to leave formula-like cells unescaped
+	hasID     bool      // whether the first column holds ids, where 7 and "7" are equivalent
+	sql       *sqlTable // the source table, or nil if the source is not SQL
+	marked    int       // the number of formula-like cells escaped with an apostrophe
 
 	out     *bufio.Writer
 	names   []string
-	indexes map[string]int // index of each name
+	indexes map[string]int // maps each column name to its index
 	columns []tableColumn
-	merging bool // some cell has a line break and a tab, and could be mistaken for rows
+	// merging is true if some cell contains both a line break and a tab, so that it could be mistaken for
+	// several TSV rows.
+	merging bool
 }
 
 type tableColumn struct {
-	column // summary of the strings
+	column // a summary of the column's string values
 	asJSON bool
 }
 
@@ -69,8 +71,8 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 	}
 }
 
-// omits reports whether a value is written as an empty cell: NULL is, unless an empty
-// cell would be imported as the column's default.
+// omits reports whether m is written as an empty cell. That is the case for an SQL NULL, unless the column
+// has a default value, which an empty cell would get on import.
 func (t *tableWriter) omits(m member) bool {
 	return t.sql != nil && m.value.Kind() == 'n' && !t.sql.column(m.name).hasDefault
 }
@@ -105,7 +107,8 @@ func (t *tableWriter) writeHeader() {
 			t.sql.column(name).takesAsNumbers(&c.column)
 		cells[i] = t.mark(name)
 	}
-	t.write(cells, t.merging && t.delimiter == "\t") // a quoted name shows that quotes are syntax
+	// Quoting the first column name tells a later import that this TSV file uses CSV quoting.
+	t.write(cells, t.merging && t.delimiter == "\t")
 }
 
 func (t *tableWriter) cells(r *row) []string {
@@ -130,18 +133,18 @@ func (t *tableWriter) mark(text string) string {
 	return formulaMark + text
 }
 
-// write writes a record. It quotes cells that contain any possible delimiter, so that
-// delimiter detection finds only the real one.
+// write writes one record. It quotes cells that contain any possible delimiter, so that a later import
+// detects the right delimiter. Write errors are reported when t.out is flushed.
 func (t *tableWriter) write(cells []string, quoteFirst bool) {
 	for i, cell := range cells {
 		if i > 0 {
-			_, _ = t.out.WriteString(t.delimiter) // bufio.Writer errors are sticky
+			_, _ = t.out.WriteString(t.delimiter)
 		}
 		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) ||
 			strings.TrimSpace(cell) != cell {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 		}
-		_, _ = t.out.WriteString(cell) // as above
+		_, _ = t.out.WriteString(cell)
 	}
-	_ = t.out.WriteByte('\n') // as above
+	_ = t.out.WriteByte('\n')
 }

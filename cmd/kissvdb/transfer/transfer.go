@@ -1,19 +1,19 @@
-// Package transfer exports the data of a cluster to files, and imports files as other
-// programs write them, or parts of a backup. It reaches the cluster only by the public API.
+// Package transfer exports the data of a cluster to files, imports files written by other programs, and
+// restores parts of a backup into a running cluster. It uses only the cluster's public API.
 //
-//	import.go, export.go               the two directions
+//	import.go, export.go               the entry points for importing and exporting
 //	restore.go, copier.go              copying parts of a backup into a cluster
-//	restoreitems.go                    its keys, documents and vectors
-//	merge.go, mergetable.go            copying tables into a database that may have them
-//	mergeschema.go, rename.go          the changes of schema; a table under another name
-//	comparetable.go                    the rows that the database has, and their parents
+//	restoreitems.go                    restoring keys, documents and vectors
+//	merge.go, mergetable.go            copying tables into a database where they may already exist
+//	mergeschema.go, rename.go          schema changes; restoring a table under another name
+//	comparetable.go                    comparing rows and their parent rows with the cluster
 //	source.go, unpack.go               input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
-//	csv.go, header.go, table.go        reading tables: records, column names, rows
-//	preamble.go                        the lines above a table
+//	csv.go, header.go, table.go        reading CSV and TSV: records, column names, rows
+//	preamble.go                        skipping introductory lines above a CSV header
 //	column.go, infer.go, number.go     inferring column types
-//	ambiguity.go                       the options that ambiguous columns need
-//	tablewriter.go, formula.go         writing tables
+//	ambiguity.go                       suggesting flags for ambiguous columns
+//	tablewriter.go, formula.go         writing CSV and TSV
 //	json.go, dataframe.go              JSON, and pandas DataFrames in JSON
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
@@ -65,8 +65,8 @@ var extensions = map[string]format{
 	".sql": formatSQL, ".sqlite": formatSQLite, ".sqlite3": formatSQLite, ".db": formatSQLite,
 }
 
-// findFormat returns the named format, or else that of the path's extension. Standard
-// input and output default to JSON Lines, or to a dump for the whole SQL database.
+// findFormat returns the format called named or, if named is empty, the format that the extension of path
+// implies. Standard input and output default to JSON Lines, or to an SQL dump for the whole SQL database.
 func findFormat(named, path string, m model) (format, error) {
 	if named != "" {
 		for _, f := range extensions {

@@ -25,7 +25,7 @@ func start(t *testing.T) *client.Client {
 // textFormats are the formats that every model supports.
 var textFormats = []format{formatJSONLines, formatJSON, formatCSV, formatTSV}
 
-// texts are values that formats are likely to change.
+// texts are strings that export and import are likely to corrupt.
 var texts = []string{
 	"", " ", "a", "ñandú", "中文 🙂", " padded ", "tab\tand;semicolon,comma|bar", "line\nend", "windows\r\nend", "\r", `"`, `""`, `"quoted"`, `12" pipe`,
 	"7", "007", "-0", "1e5", "1.5", "1,5", "1.234", "1,234", "1.234,5", "12 345", "+34 600 123 456", "true", "TRUE", "null", "NULL", "N/A", "-", "{}", "[1]", `{"a":1}`,
@@ -50,7 +50,7 @@ func TestResume(t *testing.T) {
 	c := start(t)
 	const rows = 3000
 	file := filepath.Join(t.TempDir(), "many.jsonl")
-	text := []byte("{}\n") // is rejected
+	text := []byte("{}\n") // this row has no id, so it is rejected
 	for i := range rows {
 		text = fmt.Appendf(text, `{"_id":%d,"n":%d}`+"\n", i, i)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// listChanges makes a restore append its changes of schema to text.
+// listChanges returns a copy of r that records its schema changes in text.
 func listChanges(r Restore, text *string) Restore {
 	*text = ""
 	r.Change = func(c SchemaChange) { *text += fmt.Sprintf("%s %s %s;", c.Action, c.Type, c.Name) }

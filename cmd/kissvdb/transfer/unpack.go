@@ -25,7 +25,7 @@ func (s *source) hasMagic(offset int64, signature string) bool {
 		offset += s.size
 	}
 	found := make([]byte, len(signature))
-	n, _ := s.file.ReadAt(found, offset) // reading the file repeats an error
+	n, _ := s.file.ReadAt(found, offset) // a read error recurs later, when the file is parsed
 	return string(found[:n]) == signature
 }
 
@@ -35,7 +35,8 @@ func (s *source) unpack() (err error) {
 	switch {
 	case s.hasMagic(0, "\x1f\x8b"):
 		content, err = gzip.NewReader(s.bytes())
-	case s.hasMagic(0, "\x28\xb5\x2f\xfd"), s.hasMagic(0, "\x50\x2a\x4d\x18"): // a frame, or a skippable one
+	// A zstd file begins with either a data frame or a skippable frame.
+	case s.hasMagic(0, "\x28\xb5\x2f\xfd"), s.hasMagic(0, "\x50\x2a\x4d\x18"):
 		var d *zstd.Decoder
 		if d, err = zstd.NewReader(s.bytes(), zstd.WithDecoderConcurrency(1)); err == nil {
 			defer d.Close()
@@ -106,12 +107,13 @@ func (s *source) isWorkbook() bool {
 
 func (s *source) head() []byte {
 	head := make([]byte, headBytes)
-	n, _ := s.file.ReadAt(head, 0) // reading the file repeats an error
+	n, _ := s.file.ReadAt(head, 0) // a read error recurs later, when the file is parsed
 	return head[:n]
 }
 
-// format determines the file's format from its signature, else from named, else from its
-// extension. For a compressed file without one, it guesses from the content.
+// format determines the file's format from its signature, from named (the --format flag), or from the
+// extension of path, in that order. For a compressed file without a known extension, it guesses from the
+// content.
 func (s *source) format(named, path string, m model) (format, error) {
 	if s.hasMagic(0, sqliteMagic) {
 		return formatSQLite, checkFormat(formatSQLite, m)
@@ -124,7 +126,8 @@ func (s *source) format(named, path string, m model) (format, error) {
 			path = path[:len(path)-len(extension)]
 		}
 	}
-	if strings.EqualFold(filepath.Ext(path), ".geojson") { // not in extensions: an export does not write it
+	// ".geojson" is not in the extensions map because Export cannot write GeoJSON.
+	if strings.EqualFold(filepath.Ext(path), ".geojson") {
 		named = cmp.Or(named, string(formatJSON))
 	}
 	f, err := findFormat(named, path, m)

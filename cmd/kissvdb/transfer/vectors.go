@@ -20,16 +20,21 @@ import (
 // vectors is the model of a vector collection. A row has an id, a vector and metadata.
 // Any other members are metadata too.
 type vectors struct {
-	name     string
-	metric   client.Metric // for a new collection; "" = cosine
-	dim      int           // likewise; 0 = that of the first vector
-	column   string        // the path of the vector; "" = one of vectorNames
-	notes    io.Writer
-	examined bool // chooseColumn has seen a row with a vector
+	name string
+	// metric is used if the collection has to be created. If it is empty, the metric recorded in the file
+	// is used, or else cosine.
+	metric client.Metric
+	// dim is used if the collection has to be created. Zero means the dimension of the first valid vector.
+	dim int
+	// column is the dotted path of the field that holds the vector. If it is empty, vectorNames are tried.
+	column string
+	notes  io.Writer
+	// examined is true once chooseColumn has found that the file keeps its vectors in a standard place.
+	examined bool
 	exists   bool
 }
 
-// Member names that other programs use.
+// These are the field names that exports of vector databases commonly use for the vector and its metadata.
 var (
 	vectorNames = []string{"vector", "embedding", "values"}
 	metaNames   = []string{"meta", "metadata", "payload"}
@@ -56,7 +61,7 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 	}
 	for _, r := range batch {
 		if exported := r.take(metricMember); v.metric == "" && exported.Kind() == '"' {
-			v.metric = client.Metric(unquote(exported)) // the node refuses one that it does not know
+			v.metric = client.Metric(unquote(exported)) // the node validates the metric
 		}
 	}
 	if v.metric == "" {
@@ -70,14 +75,16 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 		}
 	}
 	if v.dim == 0 {
-		return nil // every row will be rejected
+		// No row has a valid vector, so all rows will be rejected and no collection is needed yet.
+		return nil
 	}
 	err = c.Vectors(v.name).Create(ctx, v.dim, v.metric)
 	v.exists = err == nil
 	return err
 }
 
-// chooseColumn finds the vectors in a file that has none of vectorNames, if only one member has any.
+// chooseColumn detects which field holds the vectors in a file that uses none of vectorNames. It fails if
+// several fields look like vectors.
 func (v *vectors) chooseColumn(batch []row) error {
 	for i := 0; i < len(batch) && v.column == "" && !v.examined; i++ {
 		r := &batch[i]
@@ -113,7 +120,9 @@ func (v *vectors) write(b *batch, r row) error {
 	point, err := v.point(r)
 	switch {
 	case err != nil:
-	case b.keep: // transactions can only upsert
+	// A transaction can only upsert vectors, so adding a vector without overwriting needs a separate
+	// request.
+	case b.keep:
 		b.alone = func(ctx context.Context, c *client.Client) error { return c.Vectors(v.name).Add(ctx, point) }
 	default:
 		b.UpsertVector(v.name, point)
@@ -162,8 +171,8 @@ func (v *vectors) takeVector(r *row) ([]float32, error) {
 	return parseVector(value)
 }
 
-// joinMeta merges a row's other members into its metadata. It returns nil if there are
-// neither.
+// joinMeta merges others, the remaining fields of a row, into the metadata object meta. It returns nil if
+// both are empty.
 func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	if len(others) == 0 {
 		return meta, nil
@@ -234,7 +243,7 @@ func (v *vectors) read(ctx context.Context, c *client.Client) iter.Seq2[row, err
 	}
 }
 
-// vectorMember returns a vector as a member.
+// vectorMember encodes vector as the JSON member "vector".
 func vectorMember(vector []float32) member {
 	text := []byte{'['}
 	for i, x := range vector {

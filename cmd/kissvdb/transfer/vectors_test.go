@@ -32,7 +32,8 @@ func TestVectors(t *testing.T) {
 		for j := range p.Vector {
 			p.Vector[j] = special[r.IntN(len(special))]
 			if j == 0 {
-				p.Vector[j] = math.Float32frombits(r.Uint32() &^ (1 << 30)) // is finite
+				// Clearing an exponent bit rules out NaN and infinity.
+				p.Vector[j] = math.Float32frombits(r.Uint32() &^ (1 << 30))
 			}
 		}
 		if i%3 > 0 {

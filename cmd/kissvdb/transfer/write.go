@@ -15,32 +15,34 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// Limits of a batch. batchRows is the nodes' maximum. batchBytes is far below their
-// limit, and is exceeded only by a single large row.
+// These constants limit the size of a batch. batchRows is the most that a node accepts. batchBytes is far
+// below a node's request limit, and a batch exceeds it only if it consists of a single large row.
 const (
 	batchRows  = 256
 	batchBytes = 1 << 20
 )
 
-// Concurrency is how many requests are sent at once where each row needs its own.
+// Concurrency is the number of concurrent requests when each row has to be written in a separate request.
 const Concurrency = 32
 
-// A batch is the writes of several rows, applied atomically: either transaction
+// A batch collects the writes for several rows, which are applied atomically. It holds either transaction
 // operations or SQL statements.
 type batch struct {
 	client.Tx
 	statements []client.Statement
 
-	keep bool // existing data must not be replaced
-	// alone is set instead of an operation if each row needs a request of its own.
+	keep bool // whether existing items are kept rather than overwritten
+	// alone, if not nil, writes a row in a separate request. A model sets it for a write that a transaction
+	// cannot express.
 	alone func(context.Context, *client.Client) error
-	// frame returns the statements that enclose those of the rows; nil = none.
+	// frame, if not nil, returns SQL statements to run before and after the rows' statements, in the same
+	// transaction.
 	frame func(context.Context) (before, after []client.Statement, err error)
 
-	results []client.Result // of statements, after the commit
+	results []client.Result // the result of each statement, set by commit
 }
 
-// options adds the batch's condition to the options of a put.
+// options appends IfAbsent to the options of a put if the batch must keep existing items.
 func (b *batch) options(options []client.PutOption) []client.PutOption {
 	if b.keep {
 		return append(options, client.IfAbsent())
@@ -60,17 +62,19 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 	case b.statements == nil:
 		return c.Commit(ctx, &b.Tx)
 	}
-	// Rows may reference later rows of the batch.
+	// Defer foreign key checks, because a row may reference a later row in the same batch.
 	before = slices.Insert(before, 0, client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"})
 	all := slices.Concat(before, b.statements, after)
-	done, err := patient(c).ExecAll(ctx, all...)
+	done, err := withMaxTimeout(c).ExecAll(ctx, all...)
 	var refused *client.Error
 	switch {
 	case err == nil:
 		b.results = done[len(before):][:len(b.statements)]
 	case !errors.As(err, &refused) || refused.Operation < 0:
 	case refused.Operation < len(before) || refused.Operation >= len(all)-len(after):
-		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message) // no row is at fault
+		// One of the surrounding statements failed. The error is not wrapped, so that the caller does not
+		// blame a row for it.
+		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message)
 	default:
 		refused.Operation -= len(before)
 	}
@@ -81,15 +85,16 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 type writer struct {
 	*importer
 	ids      idLines
-	existing idSet // see dropExisting; nil = not read
+	existing idSet // the ids in the cluster, or nil until dropExisting has fetched them
 	repeats  repeats
 
-	rows     []row // not yet written
+	rows     []row // the buffered rows that have not been written yet
 	bytes    int
-	attempts int // transactions since the last checkpoint
+	attempts int // the number of transactions attempted since the last checkpoint
 }
 
-// copy writes the rows that follow the checkpoint.
+// copy writes all rows from the reader to the cluster in batches, skipping the rows that the checkpoint
+// records as done.
 func (im *importer) copy(ctx context.Context, in rowReader) error {
 	w := &writer{importer: im, ids: newIDLines(), repeats: repeats{}}
 	defer w.repeats.report(im.notes, im.unit)
@@ -117,7 +122,7 @@ func (im *importer) copy(ctx context.Context, in rowReader) error {
 	}
 }
 
-// copyAll is copy for a sequence.
+// copyAll is like copy, but takes the rows from an iterator.
 func (im *importer) copyAll(ctx context.Context, rows iter.Seq2[row, error]) error {
 	next, stop := iter.Pull2(rows)
 	defer stop()
@@ -156,8 +161,9 @@ func (w *writer) flush(ctx context.Context) error {
 	return w.checkpoint.save()
 }
 
-// dropExisting removes the pending rows that are known to exist. An existing row costs a request
-// of its own, so once there were many, it lists what the cluster has.
+// dropExisting removes the buffered rows that are known to exist in the cluster. Discovering an existing
+// row by trying to write it costs one request, so after batchRows rows have been skipped, dropExisting
+// fetches all existing ids once.
 func (w *writer) dropExisting(ctx context.Context) (err error) {
 	if w.existing == nil && w.checkpoint.Skipped >= batchRows && w.model.ids() != nil && len(w.rows) > 0 {
 		w.existing, err = readIDs(ctx, w.Client, w.model)
@@ -168,8 +174,8 @@ func (w *writer) dropExisting(ctx context.Context) (err error) {
 	return err
 }
 
-// write writes rows in a transaction. If one is refused, the whole transaction is, so the
-// others are sent again without it.
+// write writes rows in one transaction. A refused row fails the whole transaction, so write rejects that
+// row and retries with the remaining rows.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	for {
 		b := &batch{keep: w.SkipExisting}
@@ -188,8 +194,8 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		if b.alone != nil {
 			return w.writeEach(ctx, rows)
 		}
-		// A resumed import repeats the interrupted transaction. The same idempotency key, or
-		// the same generated ids, make it take effect once.
+		// A resumed import sends the interrupted transaction again. Reusing the same idempotency key, or
+		// the same generated ids, ensures that it takes effect only once.
 		c, key := w.Client, w.nextKey()
 		if b.statements != nil {
 			c = c.WithKey(key)
@@ -222,7 +228,9 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 			rows[refused.Operation].err = errors.New(refused.Message)
 		case len(rows) == 1:
 			rows[0].err = errors.New(refused.Message)
-		default: // the request is too large, or violates a deferred foreign key
+		// No single row is to blame: the request is too large, or violates a deferred foreign key. Retry
+		// each half separately.
+		default:
 			half := len(rows) / 2
 			if err := w.write(ctx, rows[:half:half]); err != nil {
 				return err
@@ -243,7 +251,7 @@ func (w *writer) nextKey() string {
 	}
 }
 
-// writeEach writes the rows that do not exist, each in a request of its own.
+// writeEach writes each row in a separate request, concurrently. Rows that already exist count as skipped.
 func (w *writer) writeEach(ctx context.Context, rows []row) error {
 	outcomes, seen := make([]error, len(rows)), map[string]bool{}
 	requests, ctx := errgroup.WithContext(ctx)
@@ -290,7 +298,7 @@ func exists(err error) bool {
 	return errors.Is(err, client.ErrRevisionMismatch) || errors.Is(err, client.ErrAlreadyExists)
 }
 
-// where names a row in a message.
+// where describes the position of r for a message, such as "line 12".
 func (im *importer) where(r *row) string {
 	if r.line == 0 {
 		return im.unit + " " + strconv.Quote(r.id)
