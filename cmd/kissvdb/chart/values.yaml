@@ -2,29 +2,29 @@
 
 image:
   repository: kissvdb
-  tag: "" # by default the version of the chart
+  tag: "" # defaults to the version of the chart
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
-# Voters, from `founders` to 9. With 0, the cluster is stopped.
+# The number of voting nodes, from `founders` to 9. Set it to 0 to stop the cluster.
 replicaCount: 3
-# The first pods, which form the cluster and remain members while they are down: 3, 5, or 1 for a
-# single node. It may be raised later, but never lowered.
+# The number of pods that bootstrap the cluster and remain members even while they are down: 3, 5,
+# or 1 for a single node. It may be raised later, but never lowered.
 founders: 3
-# Nodes without a vote, up to 32.
+# The number of non-voting nodes, up to 32.
 readReplicas: 0
 
 # The volume of each pod. Kubernetes does not allow changing these values later.
 storage:
   size: 10Gi
-  className: "" # by default that of the Kubernetes cluster
+  className: "" # empty selects the default StorageClass
 
 # A node refuses writes before it reaches its memory limit.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Variables of the nodes (docs/SETTINGS.md). They override those of the chart.
+# Environment variables for the nodes (see docs/SETTINGS.md). They override the chart's own variables.
 env:
   SQLITE_ENABLED: "1"
 # Names of Secrets with further variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
@@ -32,38 +32,38 @@ envSecrets: []
 
 # Names of existing Secrets.
 secrets:
-  apiKey: ""       # with api-key; by default generated
-  peerTLS: ""      # with tls.crt, tls.key and ca.crt; by default generated
-  apiTLS: ""       # with tls.crt, tls.key and ca.crt; enables HTTPS
-  backupKey: ""    # with backup-key; encrypts the backups
-  metricsToken: "" # with token, for Prometheus; by default it gets the API key
+  apiKey: ""       # must contain api-key; generated if empty
+  peerTLS: ""      # must contain tls.crt, tls.key and ca.crt; generated if empty
+  apiTLS: ""       # must contain tls.crt, tls.key and ca.crt; enables HTTPS
+  backupKey: ""    # must contain backup-key; encrypts the backups
+  metricsToken: "" # must contain token; if empty, Prometheus uses the API key
 
 backup:
-  to: ""    # of the continuous backup: s3://BUCKET/PREFIX, or /backup
+  to: ""    # the target of the continuous backup: s3://BUCKET/PREFIX, or /backup
   claim: "" # a ReadWriteMany PersistentVolumeClaim, which is mounted at /backup
 
 # A backup from which the cluster starts if the volume of its first pod is empty.
 restore:
   from: ""    # s3://BUCKET/PREFIX, or a path below /backup
   to: ""      # an offset or a time; by default the newest state
-  cluster: "" # whose backup to take, if there are several
+  cluster: "" # the id of the cluster to restore, if the source has backups of several
 
-# A command to run once beside the cluster, such as an undo. Only for helm template.
+# A kissvdb command to run once as a Job, such as a partial restore. Use it only with `helm template`.
 job:
-  args: [] # those of kissvdb
+  args: [] # the arguments of kissvdb
 
 service:
   type: ClusterIP
   annotations: {}
 
-# Both need the Prometheus Operator.
+# The ServiceMonitor and the alerts need the Prometheus Operator.
 monitoring:
   serviceMonitor: false
-  alerts: false # they cover all clusters of a Prometheus: enable them in one release
-  labels: {}    # by which Prometheus selects both
+  alerts: false # the rules cover every cluster that Prometheus scrapes, so enable them in one release only
+  labels: {}    # the labels by which Prometheus selects the ServiceMonitor and the rules
 
-# Topology keys over which the pods are spread. ScheduleAnyway prefers that on the machines that have
-# the key. DoNotSchedule requires it, and excludes the other machines.
+# Topology keys over which the pods are spread. ScheduleAnyway prefers to spread the pods over the
+# machines that have the key. DoNotSchedule requires spreading, and excludes machines without the key.
 spread:
   kubernetes.io/hostname: ScheduleAnyway
   topology.kubernetes.io/zone: ScheduleAnyway
@@ -71,11 +71,11 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
-serviceAccountName: "" # an existing one
+serviceAccountName: "" # the name of an existing ServiceAccount
 
 # How long a pod continues to serve after it was told to stop.
 drainSeconds: 5
 # How long a voter must have run before it is ready. DNS caches forget its old address meanwhile, so
-# the others can reach it when an update or an eviction stops the next one.
+# the other nodes can reach it when an update or an eviction stops the next pod.
 minReadySeconds: 30
 clusterDomain: cluster.local

@@ -1,10 +1,10 @@
 {{/*
-What all containers share. The context has the additional key component: voter, read-replica or job.
-Nothing here depends on the number of pods, so that scaling restarts none.
+The fields common to all containers. The context has an extra key, "component": voter, read-replica or job.
+Nothing here depends on the number of pods, so that scaling restarts no pod.
 */}}
 {{- define "kissvdb.container" -}}
 {{- $node := ne .component "job" -}}
-{{- $env := dict "DATA_DIR" "" -}}{{- /* a Job has none, although the image names one */ -}}
+{{- $env := dict "DATA_DIR" "" -}}{{- /* A Job has no data directory, so override the image's default. */ -}}
 {{- if $node }}{{ $env = include "kissvdb.nodeSettings" . | fromYaml }}{{ end -}}
 {{- with .Values.backup.to }}{{ $_ := set $env "BACKUP_TO" . }}{{ end -}}
 {{- if .Values.secrets.backupKey }}{{ $_ := set $env "BACKUP_KEY_FILE" "/secrets/backup-key/backup-key" }}{{ end -}}

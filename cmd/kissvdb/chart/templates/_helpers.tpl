@@ -1,4 +1,4 @@
-{{/* The name of the release's objects. That of a StatefulSet, with -read, may have 52 characters. */}}
+{{/* The name of the release's objects. A StatefulSet's name, including "-read", is limited to 52 characters. */}}
 {{- define "kissvdb.name" -}}
 {{- $name := ternary .Release.Name (print .Release.Name "-kissvdb") (contains "kissvdb" .Release.Name) -}}
 {{- if gt (len $name) 47 }}{{ fail (printf "the name %s has more than 47 characters: shorten that of the release" $name) }}{{ end -}}

@@ -1,7 +1,7 @@
-{{/* What the specs of all pods share. The context is that of kissvdb.container. */}}
+{{/* The fields common to all pod specs. It takes the same context as kissvdb.container. */}}
 {{- define "kissvdb.pod" -}}
 automountServiceAccountToken: false
-enableServiceLinks: false # their variables could be taken for settings
+enableServiceLinks: false # the injected variables could be mistaken for settings
 securityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -49,10 +49,10 @@ backup-key: {{ quote . }}
 {{- end }}
 
 {{/*
-Spreads the pods that match the labels in the key selector over the topology keys in the key spread.
+Spreads the pods that match the labels in .selector over the topology keys in .spread.
 
-A preference is an anti-affinity, whose terms count independently. As a spread constraint, it would
-be void on every machine that lacks any one of the preferred keys, such as the zone.
+ScheduleAnyway is rendered as anti-affinity, whose terms count independently. A spread constraint would
+have no effect on every machine that lacks any one of the preferred keys, such as the zone.
 */}}
 {{- define "kissvdb.spread" -}}
 {{- $selector := dict "matchLabels" .selector -}}

@@ -1,4 +1,4 @@
-{{- /* Refuses combinations of values that would cost the majority or data. It renders nothing. */ -}}
+{{- /* Refuses combinations of values that would lose the quorum or data. It renders nothing. */ -}}
 {{- $replicas := int .Values.replicaCount -}}
 {{- $founders := int .Values.founders -}}
 {{- if and $replicas (lt $replicas $founders) -}}

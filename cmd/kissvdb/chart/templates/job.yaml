@@ -1,10 +1,10 @@
 {{- /*
-Runs one command beside the cluster, with memory of its own. It is rendered with helm template and is
-no part of the release, which would run it again at a later upgrade.
+Runs one command in a separate pod with its own memory. It is rendered with helm template and is
+not part of the release, because a later upgrade would run it again.
 */ -}}
 {{- with (.Values.job).args }}
 {{- $context := dict "Values" $.Values "Release" $.Release "Chart" $.Chart "component" "job" }}
-{{- /* Under another name, so that no Service selects the pod. */}}
+{{- /* The pod gets a different name label, so that no Service selects it. */}}
 {{- $labels := merge (dict "app.kubernetes.io/name" "kissvdb-job") (include "kissvdb.labels" $ | fromYaml) }}
 apiVersion: batch/v1
 kind: Job

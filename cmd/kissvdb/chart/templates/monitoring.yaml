@@ -28,7 +28,7 @@ spec:
         ca:
           secret: {name: {{ quote . }}, key: ca.crt}
       {{- end }}
-      relabelings: # the alerts take a job for a cluster, and an instance for a node
+      relabelings: # the alerts expect the job label to name a cluster, and the instance label a node
         - {action: replace, targetLabel: job, replacement: {{ .Release.Namespace }}/{{ $name }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- /* The Secrets that the values do not name. They are generated once, and read back by upgrades. */ -}}
+{{- /* Generates the Secrets that the user has not supplied. Upgrades reuse the existing contents. */ -}}
 {{- if not .Values.secrets.apiKey }}
 {{- $secret := include "kissvdb.apiKeySecret" . }}
 ---

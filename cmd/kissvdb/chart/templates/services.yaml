@@ -1,4 +1,4 @@
-# Gives each pod its name. The nodes must find each other in order to become ready.
+# Gives each pod a DNS name even before it is ready, because the nodes must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -32,7 +32,7 @@ spec:
             - restore
             - {{ quote $.Values.restore.from }}
             - --if-empty
-            - --if-node={{ $name }}-0 # the others copy its data
+            - --if-node={{ $name }}-0 # only the first pod restores, and the other pods copy its data
             {{- range $flag, $value := pick $.Values.restore "to" "cluster" }}
             {{- if $value }}
             - --{{ $flag }}
@@ -48,7 +48,7 @@ spec:
           ports:
             - {name: api, containerPort: 9917}
             - {name: peers, containerPort: 9918}
-          startupProbe: # an hour for loading the data
+          startupProbe: # allows an hour for loading the data
             httpGet: {path: /livez, port: api, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
@@ -63,15 +63,15 @@ spec:
             {{- if and $voter (gt (int $.Values.founders) 1) }}
             {{- /*
             The StatefulSet's own minReadySeconds cannot pace parallel pods. Before Kubernetes 1.34, updates
-            ignore it. From 1.37, they delete at once all pods that have been ready for less. Evictions
-            always ignore it.
+            ignore it. From 1.37, updates delete at once all pods that have been ready for less than
+            that time. Evictions always ignore it.
             */}}
             initialDelaySeconds: {{ int $.Values.minReadySeconds }}
             {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
-      terminationGracePeriodSeconds: {{ add 30 $.Values.drainSeconds }} # 20 to give up the vote, 5 to stop
+      terminationGracePeriodSeconds: {{ add 30 $.Values.drainSeconds }} # 20 s to give up the vote, 5 s to stop
       {{- include "kissvdb.pod" $context | nindent 6 }}
       {{- include "kissvdb.spread" (dict "spread" $.Values.spread "selector" (fromYaml $selector)) | trim | nindent 6 }}
   volumeClaimTemplates:
