@@ -100,7 +100,8 @@ func (a *Authority) issue(id string, hosts []string, key *ecdsa.PrivateKey, notA
 }
 
 func template(name string, notAfter time.Time) *x509.Certificate {
-	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
+	// Reading from crypto/rand never fails.
+	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	return &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: name},

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// Provide writes the TLS files of node id to dir: its key, its certificate and the
-// authority's certificate. The node's certificate is also valid for an API served at
-// hosts; if hosts is empty, it keeps its current names. An existing certificate is
-// renewed if renew is set, if less than a third of its lifetime remains, if it lacks a
-// name, or if another authority signed it. status is "new", "kept" or "renewed".
+// Provide writes the TLS files of the node with the given id to dir: its key, its certificate and the CA
+// certificate. The node's certificate is also valid for an API served at hosts; if hosts is empty, an
+// existing certificate keeps its names. An existing certificate is renewed if renew is set, if less than a
+// third of its lifetime remains, if it lacks the id or one of the hosts, or if another authority signed it.
+// status is "new", "kept" or "renewed".
 func (a *Authority) Provide(
 	dir, id string, hosts []string, lifetime time.Duration, renew bool,
 ) (leaf *x509.Certificate, status string, err error) {

@@ -1,5 +1,5 @@
-// Package bench loads a running cluster over HTTP and measures it. It uses
-// only the public API.
+// Package bench generates HTTP load on a running cluster and measures throughput and latency. It uses only
+// the public API.
 package bench
 
 import (
@@ -12,18 +12,18 @@ import (
 	"time"
 )
 
-// The operations of a Config.
+// These are the values of Config.Op.
 const (
 	OpPut    = "put"
 	OpGet    = "get"
-	OpMixed  = "mixed" // as many gets as puts
+	OpMixed  = "mixed" // sends gets and puts in equal proportion
 	OpStream = "stream"
-	OpIngest = "ingest" // batches of vectors
-	OpSearch = "search" // for the nearest vectors
-	OpTx     = "tx"     // transactions with an operation for every model
+	OpIngest = "ingest" // writes batches of vectors
+	OpSearch = "search" // searches for the nearest vectors
+	OpTx     = "tx"     // writes to every data model in each transaction
 
-	OpSQLInsert = "sql-insert" // one row each
-	OpSQLSelect = "sql-select" // one row each, by primary key
+	OpSQLInsert = "sql-insert" // inserts one row per request
+	OpSQLSelect = "sql-select" // selects one row per request by primary key
 )
 
 // The values of Config.To.
@@ -35,78 +35,96 @@ const (
 // requestTimeout is how long one request may take before it is an error.
 const requestTimeout = 15 * time.Second
 
-// Config describes a load and its cluster.
+// Config describes the load to generate and the cluster to send it to.
 type Config struct {
-	Endpoints   []string // URLs of nodes; Run finds the leader through them
-	Key         string   // API key, empty for an open cluster
-	Op          string
-	To          string // which of the nodes take the requests, or hold the streams
-	Consistency string // of the gets: local or linearizable
-	Clients     int    // concurrent connections, one request in flight each
-	WarmUp      time.Duration
-	Duration    time.Duration // measured, after the warm-up
-	ValueBytes  int
-	Keys        int
-	Rate        int // stream: writes per second; 0 leaves the streams idle
-	Vectors     Vectors
-	Idempotent  bool  // gives each put an Idempotency-Key
-	PIDs        []int // server processes on this machine whose processor time is measured
+	Endpoints []string // URLs of nodes; Run finds the leader through them
+	Key       string   // the API key, or empty if the cluster requires none
+	Op        string
+	// To selects the nodes that receive the requests or serve the streams: ToLeader or ToAll.
+	To string
+	// Consistency is the consistency level of reads: "local" or "linearizable".
+	Consistency string
+	// Clients is the number of concurrent connections. Each has one request in flight.
+	Clients int
+	WarmUp  time.Duration
+	// Duration is how long to measure after the warm-up.
+	Duration   time.Duration
+	ValueBytes int
+	Keys       int
+	// Rate is the number of writes per second for OpStream. Zero leaves the streams idle.
+	Rate       int
+	Vectors    Vectors
+	Idempotent bool  // gives each put an Idempotency-Key
+	PIDs       []int // server processes on this machine whose processor time is measured
 }
 
-// Vectors describes the collection and the requests of ingest and search.
+// Vectors configures the vector collection and the requests of OpIngest and OpSearch.
 type Vectors struct {
-	Collection  string
-	Data        string        // common prefix of the files of a data set; empty = Config.Keys random vectors
-	Dim         int           // of random vectors
-	Batch       int           // vectors of a write
-	Base64      bool          // sends vectors as base64 instead of numbers
-	SkipLoad    bool          // search: the vectors are loaded already
-	Settle      time.Duration // search: how long to wait for the index after loading
-	K           int           // hits of a search
-	Ef          int           // 0 = the node's choice
-	Selectivity float64       // fraction of the vectors that the filter of a search matches; 1 = no filter
+	Collection string
+	// Data is the common path prefix of the files of a data set. If it is empty, Config.Keys random vectors
+	// are used.
+	Data   string
+	Dim    int  // the dimension of random vectors
+	Batch  int  // the number of vectors per write request
+	Base64 bool // sends vectors as base64 instead of numbers
+	// SkipLoad makes OpSearch use the vectors that are already in the collection.
+	SkipLoad bool
+	// Settle is how long OpSearch waits for the index to be built after loading.
+	Settle time.Duration
+	// K is the number of hits per search.
+	K int
+	// Ef is the number of candidates per search. Zero lets the node choose.
+	Ef int
+	// Selectivity is the fraction of the vectors that the search filter matches. A value of 1 means no
+	// filter.
+	Selectivity float64
 }
 
-// Report is the result of a run.
+// Report is the result of a benchmark run.
 type Report struct {
 	Op      string
 	Elapsed time.Duration
 	Done    uint64 // requests that succeeded, or events that were delivered
-	Missed  uint64 // gets of a key that does not exist
+	Missed  uint64 // reads of a key or row that does not exist
 	Failed  uint64
-	Failure string // the first of them
+	Failure string // the error message of the first failed request
 
 	P50, P90, P99, Max time.Duration
 
 	got uint64 // items found or written by the requests that succeeded
 
-	// Processor time while measuring, with Config.PIDs only.
-	Server time.Duration // of them together
-	Client time.Duration // of this process
+	// Server and Client are the CPU time used during the measurement. They are set only if Config.PIDs is
+	// not empty.
+	Server time.Duration // the total CPU time of the server processes
+	Client time.Duration // the CPU time of this process
 
-	// Of vectors only.
-	Vectors uint64        // written
-	Search  *SearchReport // nil unless they were searched
+	// The following fields are set only by vector benchmarks.
+	Vectors uint64        // the number of vectors written
+	Search  *SearchReport // nil unless Op is OpSearch
 
-	// Of streams only.
+	// The following fields are set only by OpStream.
 	Streams int
-	Writes  uint64 // acknowledged while measuring
+	Writes  uint64 // writes that were acknowledged during the measurement
 	Missing uint64 // events of acknowledged writes that were not delivered
 	Doubled uint64 // events that were delivered again
 }
 
 // SearchReport describes the loading of the vectors, and the recall of the searches.
 type SearchReport struct {
-	Load      *Report       // of the vectors; nil with SkipLoad
-	Count     uint64        // vectors of the collection
-	Unindexed uint64        // those not indexed when the measurement began
+	Load      *Report       // the report on loading the vectors, or nil with SkipLoad
+	Count     uint64        // the number of vectors in the collection
+	Unindexed uint64        // vectors not yet indexed when the measurement began
 	Settled   time.Duration // how long indexing took after loading
 	K         int
-	Recall    float64 // fraction of the K true neighbours that was found, mean over the queries
-	Queries   int     // of the recall; 0 = unknown, as the set has no ground truth
+	// Recall is the fraction of the K true nearest neighbors that a search found, averaged over the
+	// queries.
+	Recall float64
+	// Queries is the number of queries used to measure Recall. It is zero if the data set has no ground
+	// truth.
+	Queries int
 }
 
-// Run measures until it is done or ctx ends.
+// Run runs the benchmark that cfg describes. It stops early if ctx ends.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if _, err := startUsage(cfg.PIDs); err != nil {
 		return nil, err
@@ -130,7 +148,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return runLoad(ctx, cfg, targets)
 }
 
-// targets are the nodes of a run.
+// targets holds the cluster's leader and the nodes to which the benchmark sends its load.
 type targets struct {
 	leader target
 	used   []target
@@ -156,7 +174,7 @@ func findTargets(cfg Config) (targets, error) {
 	return found, nil
 }
 
-// addressOf accepts http://host:port and host:port.
+// addressOf returns the host:port of an endpoint that is written as http://host:port or host:port.
 func addressOf(endpoint string) (string, error) {
 	if !strings.Contains(endpoint, "://") {
 		endpoint = "http://" + endpoint

@@ -10,17 +10,18 @@ import (
 
 const (
 	metric = "cosine"
-	// maxExactSearch is the number of unindexed vectors that a node compares with each
-	// query. It may never build a graph for so few.
-	maxExactSearch    = 5000
-	maxUnindexedShare = 100 // one in this many vectors may be unindexed
+	// maxExactSearch is the collection size below which a node may search by brute force and never build a
+	// graph index. The benchmark does not wait for such a collection to be indexed.
+	maxExactSearch = 5000
+	// A collection counts as indexed once at most one in maxUnindexedShare vectors is unindexed.
+	maxUnindexedShare = 100
 	pollInterval      = 100 * time.Millisecond
 )
 
 // collectionPath returns the path of a collection's routes.
 func collectionPath(name string) string { return "/v1/vector/" + url.PathEscape(name) }
 
-// collectionInfo is a node's description of its collection.
+// collectionInfo is the API's description of a vector collection.
 type collectionInfo struct {
 	Dim       int
 	Metric    string
@@ -29,7 +30,8 @@ type collectionInfo struct {
 	Scanned   uint64
 }
 
-// createCollection creates the collection of a run if necessary.
+// createCollection creates the named vector collection. If the collection exists, it must have the expected
+// dimension and metric.
 func createCollection(to target, name string, dim int) error {
 	c := newConn(to, requestTimeout)
 	defer c.close()
@@ -64,8 +66,8 @@ func describeCollection(c *conn, name string) (info collectionInfo, err error) {
 	return info, nil
 }
 
-// waitIndexed waits until a node has all loaded vectors, and then up to timeout until
-// nearly all are indexed.
+// waitIndexed waits until the named collection has at least loaded vectors on the given node, and nearly
+// all of them are indexed. After timeout it stops waiting, and fails only if vectors are still missing.
 func waitIndexed(
 	ctx context.Context, to target, name string, loaded uint64, timeout time.Duration,
 ) (info collectionInfo, err error) {

@@ -18,12 +18,12 @@ const (
 	maxResponseBytes = 64 << 20
 )
 
-// errMalformed is a response that a node would not send.
+// errMalformed reports an HTTP response that cannot be parsed.
 var errMalformed = errors.New("malformed answer")
 
-// conn is a persistent HTTP/1.1 connection with one request at a time. It does not use
-// net/http, because the client shares the processors with the servers that it measures.
-// It is used by one goroutine.
+// conn is a persistent HTTP/1.1 connection that sends one request at a time. It avoids net/http to save CPU
+// time, because the benchmark may share the processors with the servers that it measures. It is not safe
+// for concurrent use.
 type conn struct {
 	target  target
 	timeout time.Duration
@@ -38,7 +38,7 @@ func newConn(t target, timeout time.Duration) *conn {
 	return &conn{target: t, timeout: timeout}
 }
 
-// target is a node.
+// target is a node to which requests are sent.
 type target struct {
 	address string
 	head    []byte // header lines of every request
@@ -75,7 +75,7 @@ func (c *conn) do(method, path string, body []byte) (status int, response []byte
 	return c.exchange(c.request)
 }
 
-// exchange sends a request from appendRequest.
+// exchange is like do, but sends a request that appendRequest has already encoded.
 func (c *conn) exchange(request []byte) (status int, response []byte, err error) {
 	status, chunked, length, err := c.send(request)
 	if err == nil {
@@ -179,6 +179,7 @@ func (c *conn) readBody(chunked bool, length int) error {
 		return err
 	}
 	c.body = body
-	_, err = c.in.Discard(len("\r\n")) // after the last chunk
+	// Skip the empty line that follows the last chunk.
+	_, err = c.in.Discard(len("\r\n"))
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// matrix has rows of the same length.
+// matrix is a two-dimensional array, stored in row-major order.
 type matrix[T any] struct {
 	rows, columns int
 	values        []T
@@ -20,10 +20,12 @@ func (m *matrix[T]) row(i int) []T { return m.values[i*m.columns : (i+1)*m.colum
 type dataset struct {
 	base    matrix[float32]
 	queries matrix[float32]
-	truth   matrix[uint32] // nearest rows of each query, best first; empty = unknown
+	// truth lists, for each query, the nearest rows of base, best first. It is empty if there is no ground
+	// truth.
+	truth matrix[uint32]
 }
 
-// Files of vectors are little endian:
+// A data set consists of three files with these little-endian layouts:
 //
 //	NAME.base.vf32, NAME.query.vf32   "VF32", u32 version 1, u32 rows, u32 dimension, rows x dimension f32
 //	NAME.truth.vgt                    "VGT1", u32 version 1, u32 queries, u32 depth, queries x depth u32 rows,
@@ -34,7 +36,8 @@ const (
 	maxFileBytes = 64 << 30
 )
 
-// readDataset reads the three files of a set. The vectors have length 1.
+// readDataset reads the base, query and truth files whose paths begin with name. The vectors are expected
+// to be normalized.
 func readDataset(name string) (*dataset, error) {
 	var d dataset
 	var err error
@@ -58,7 +61,8 @@ func readDataset(name string) (*dataset, error) {
 	return &d, nil
 }
 
-// readMatrix reads the first table of a file.
+// readMatrix reads the matrix that follows the header of a data set file, and ignores anything after it.
+// value converts each 32-bit word to an element.
 func readMatrix[T any](path, magic string, value func(uint32) T) (m matrix[T], err error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -97,12 +101,13 @@ func parseMatrix[T any](content []byte, magic string, value func(uint32) T) (m m
 const (
 	randomQueries = 1000
 	randomTopics  = 256
-	// topicSpread is the distance of vectors from their topic, which has length 1.
+	// topicSpread is the approximate distance of a random vector from its topic, the unit vector at the
+	// center of its cluster.
 	topicSpread = 0.8
 )
 
-// randomDataset returns random vectors around topics, without ground truth. The same arguments
-// return the same vectors.
+// randomDataset returns random vectors that form clusters around randomTopics centers, without ground
+// truth. The same arguments always yield the same vectors.
 func randomDataset(rows, dim int) *dataset {
 	random := rand.New(rand.NewPCG(3, uint64(dim)))
 	topics := matrix[float32]{rows: randomTopics, columns: dim, values: make([]float32, randomTopics*dim)}
@@ -119,15 +124,15 @@ func randomDataset(rows, dim int) *dataset {
 	return &dataset{queries: around(randomQueries), base: around(rows)}
 }
 
-// scatter sets v to a vector of length 1 in the direction of centre plus a random
-// vector of about the length spread.
-func scatter(v, centre []float32, spread float64, random *rand.Rand) {
+// scatter sets v to center plus Gaussian noise whose length is about spread, and normalizes the result. A
+// nil center stands for the origin.
+func scatter(v, center []float32, spread float64, random *rand.Rand) {
 	spread /= math.Sqrt(float64(len(v)))
 	var square float64
 	for i := range v {
 		x := spread * random.NormFloat64()
-		if centre != nil {
-			x += float64(centre[i])
+		if center != nil {
+			x += float64(center[i])
 		}
 		v[i] = float32(x)
 		square += x * x

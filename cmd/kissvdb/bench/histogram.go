@@ -6,12 +6,13 @@ import (
 )
 
 const (
-	subBits = 6 // 64 steps per doubling: an error under 1.6 %
+	// subBits gives each power of two 64 buckets, which keeps the relative error below 1.6 %.
+	subBits = 6
 	buckets = (64 - subBits) << subBits
 )
 
-// histogram counts durations in buckets whose width grows with the duration, so its
-// size does not depend on the run. It is used by one goroutine.
+// histogram counts durations in buckets whose width grows with the duration, so it needs a fixed amount of
+// memory. It is not safe for concurrent use.
 type histogram struct {
 	counts [buckets]uint64
 	total  uint64
@@ -32,7 +33,7 @@ func (h *histogram) merge(other *histogram) {
 	h.max = max(h.max, other.max)
 }
 
-// quantile returns the duration that a fraction q of all does not exceed.
+// quantile returns the q-quantile of the recorded durations, such as the median for q = 0.5.
 func (h *histogram) quantile(q float64) time.Duration {
 	if h.total == 0 {
 		return 0
@@ -47,7 +48,8 @@ func (h *histogram) quantile(q float64) time.Duration {
 	return h.max
 }
 
-// bucketOf returns the bucket of v: its exponent and its highest bits.
+// bucketOf returns the index of the bucket for v, which is formed from v's binary exponent and its most
+// significant bits.
 func bucketOf(v uint64) int {
 	shift := bits.Len64(v) - subBits - 1
 	if shift <= 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestQuantiles compares with the sorted durations themselves.
+// TestQuantiles compares the histogram's quantiles with the exact quantiles of the sorted durations.
 func TestQuantiles(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var h histogram
@@ -35,7 +35,7 @@ func TestHistogramEdges(t *testing.T) {
 	if got := empty.quantile(.5); got != 0 {
 		t.Errorf("empty: got %v", got)
 	}
-	h.add(-time.Second) // the clock was set back
+	h.add(-time.Second) // a negative duration, as if the clock had been set back
 	other.add(1<<63 - 1)
 	h.merge(&other)
 	if got := h.quantile(0); got != 0 {

@@ -18,7 +18,7 @@ const (
 	// maxPrepared is the memory limit for requests that are prepared before measuring.
 	maxPrepared  = 8 << 30
 	numberBytes  = 13 // approximate maximum size of a number in JSON
-	base64Bytes  = 6  // approximate size of a value
+	base64Bytes  = 6  // approximate size of a float32 in base64
 	perPoint     = 64 // approximate size of a point without its vector
 	loadAttempts = 500
 )
@@ -42,7 +42,7 @@ func runIngest(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	return report, err
 }
 
-// openDataset reads the set of a run, or returns random vectors.
+// openDataset reads the data set that cfg names, or generates random vectors if cfg names none.
 func openDataset(cfg Config) (*dataset, error) {
 	rows, dim := cfg.Keys, cfg.Vectors.Dim
 	var d *dataset
@@ -66,12 +66,13 @@ func openDataset(cfg Config) (*dataset, error) {
 	return d, nil
 }
 
-// batches are requests that write each vector of a set once. They are prepared before
-// measuring, because formatting numbers takes as long as parsing them.
+// batches holds the request bodies that together write every vector of a data set once. They are encoded
+// before the measurement, because formatting the numbers costs the client as much time as parsing them
+// costs the server.
 type batches struct {
 	path   string
 	bodies [][]byte
-	sizes  []int // vectors of each
+	sizes  []int // the number of vectors in each body
 }
 
 func newBatches(cfg Vectors, base *matrix[float32]) *batches {
@@ -97,7 +98,7 @@ func newBatches(cfg Vectors, base *matrix[float32]) *batches {
 	return b
 }
 
-// appendVector appends the field of a vector.
+// appendVector appends v to b as the JSON field "vector" or, if inBase64 is set, "vector_b64".
 func appendVector(b []byte, v []float32, inBase64 bool) []byte {
 	if inBase64 {
 		raw := make([]byte, 0, 4*len(v))
@@ -117,10 +118,10 @@ func appendVector(b []byte, v []float32, inBase64 bool) []byte {
 	return append(b, ']')
 }
 
-// errOverloaded means that nothing was written and the request can be repeated.
+// errOverloaded means that nothing was written and the request can be retried.
 var errOverloaded = errors.New("overloaded")
 
-// write is a step that writes one batch.
+// write sends the batch with the given number, and returns how many vectors it contained.
 func (b *batches) write(c *conn, number int) (vectors int, err error) {
 	status, response, err := c.do("POST", b.path, b.bodies[number])
 	switch {
@@ -134,7 +135,7 @@ func (b *batches) write(c *conn, number int) (vectors int, err error) {
 	return b.sizes[number], nil
 }
 
-// load writes every batch once and measures this.
+// load writes every batch once, and reports the throughput and latency of the writes.
 func load(ctx context.Context, cfg Config, to targets, b *batches) (*Report, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -170,7 +171,7 @@ func load(ctx context.Context, cfg Config, to targets, b *batches) (*Report, err
 	return report, usage.stop(report)
 }
 
-// loadOne writes a batch, and repeats this while the node is overloaded.
+// loadOne writes the batch with the given number, retrying while the node is overloaded.
 func (w *worker) loadOne(ctx context.Context, b *batches, number int) error {
 	start := time.Now()
 	for attempt := 1; ; attempt++ {

@@ -14,7 +14,7 @@ import (
 const (
 	keyPrefix    = "bench-"
 	fillBatch    = 100
-	fillBytes    = 512 << 10 // most bytes of values in one batch
+	fillBytes    = 512 << 10 // the maximum total size of the values in one batch
 	errorBackoff = 10 * time.Millisecond
 )
 
@@ -35,8 +35,8 @@ func runLoad(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	return report, err
 }
 
-// measure runs all workers during the warm-up and the measurement. Each sends its next
-// request after the response to the last one.
+// measure runs the workers concurrently through the warm-up and the measurement. Each worker waits for a
+// response before it sends its next request.
 func measure(ctx context.Context, cfg Config, workers []*worker) (*Report, error) {
 	var phase atomic.Int32
 	var running sync.WaitGroup
@@ -61,7 +61,7 @@ func measure(ctx context.Context, cfg Config, workers []*worker) (*Report, error
 	return report, usageErr
 }
 
-// The phases of a run. Only phaseMeasure counts.
+// These are the phases of a benchmark. Only requests that finish during phaseMeasure are counted.
 const (
 	phaseWarmUp int32 = iota
 	phaseMeasure
@@ -116,7 +116,8 @@ type worker struct {
 	failure   string
 }
 
-// newWorkers returns a worker for each client. They use the nodes in turn.
+// newWorkers returns cfg.Clients workers, assigned to the nodes round-robin. stepOf creates the function
+// with which a worker sends its requests.
 func newWorkers(cfg Config, to targets, stepOf func(c *conn, number int) step) []*worker {
 	workers := make([]*worker, cfg.Clients)
 	for i := range workers {
@@ -156,7 +157,7 @@ type stateClient struct {
 	random *rand.Rand
 	number uint64
 	head   []byte // header lines of every request
-	keyed  []byte // the same with an Idempotency-Key
+	keyed  []byte // head plus an Idempotency-Key header
 	query  string
 	path   []byte
 	body   []byte
@@ -170,7 +171,8 @@ func newStateClient(cfg Config, c *conn, number uint64) *stateClient {
 	return s
 }
 
-// request is a step: one operation on a random key.
+// request gets or puts one random key. It returns 0 if a get did not find the key, and 1 for any other
+// success.
 func (s *stateClient) request() (got int, err error) {
 	put := s.cfg.Op == OpPut || s.cfg.Op == OpMixed && s.random.IntN(2) == 0
 	s.path = appendKey(append(s.path[:0], "/v1/state/"...), s.random.IntN(s.cfg.Keys))
@@ -198,7 +200,7 @@ func (s *stateClient) request() (got int, err error) {
 	return 0, fmt.Errorf("%s: %d %.200s", method, status, response)
 }
 
-// setIdempotencyKey sets a new Idempotency-Key: a UUID of version 7.
+// setIdempotencyKey gives the next request a new UUIDv7 as its Idempotency-Key.
 func (s *stateClient) setIdempotencyKey() {
 	ms, random := time.Now().UnixMilli(), s.random.Uint64()
 	s.keyed = fmt.Appendf(append(s.keyed[:0], s.head...), "Idempotency-Key: %08x-%04x-7%03x-8%03x-%012x\r\n",

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// opLoad is the operation of the report about loading the vectors.
+// opLoad is the Report.Op for the phase that loads the vectors before a search benchmark.
 const opLoad = "load"
 
 // Print writes the report as text.
@@ -45,7 +45,8 @@ func (r *Report) Print(w io.Writer) error {
 	return err
 }
 
-// printUsage writes the processor time, and how much was done per second of it.
+// printUsage prints the CPU time used and the throughput per CPU second of the servers. what names the unit
+// of work, such as "requests".
 func (r *Report) printUsage(w io.Writer, what string) error {
 	done := r.Done
 	if r.Vectors > 0 {

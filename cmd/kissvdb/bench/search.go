@@ -11,19 +11,21 @@ import (
 	"time"
 )
 
-// Each vector has a slot in its metadata. Slots are evenly distributed and independent
-// of the vectors, so that a filter on them matches a known fraction.
+// The metadata of each vector has a "slot" field with a number from 0 to slots-1. These numbers are evenly
+// distributed and independent of the vectors, so a filter on the field matches a known fraction of the
+// collection.
 const (
 	slotField = "slot"
 	slots     = 1000
 )
 
-// slotOf returns the slot of a row: the high bits of a multiplicative hash.
+// slotOf returns the value of the "slot" metadata field for a row, taken from the high bits of a
+// multiplicative hash.
 func slotOf(row int) int {
 	return int(uint64(uint32(row)*2654435769) * slots >> 32)
 }
 
-// runSearch loads the vectors, measures the recall, and then the searches.
+// runSearch loads the vectors, measures the recall, and then measures the speed of searches.
 func runSearch(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	d, err := openDataset(cfg)
 	if err != nil {
@@ -102,9 +104,9 @@ func searchRequests(cfg Vectors, to target, queries *matrix[float32]) [][]byte {
 			body = append(body, `,"ef":`...)
 			body = strconv.AppendInt(body, int64(cfg.Ef), 10)
 		}
-		if below := slotsOf(cfg.Selectivity); below < slots {
+		if slotLimit := slotsOf(cfg.Selectivity); slotLimit < slots {
 			body = append(body, `,"filters":{"`+slotField+`":{"$lt":`...)
-			body = strconv.AppendInt(body, int64(below), 10)
+			body = strconv.AppendInt(body, int64(slotLimit), 10)
 			body = append(body, `}}`...)
 		}
 		requests[i] = to.appendRequest(nil, "POST", path, append(body, '}'))
@@ -112,7 +114,8 @@ func searchRequests(cfg Vectors, to target, queries *matrix[float32]) [][]byte {
 	return requests
 }
 
-// slotsOf returns how many slots contain this fraction of the vectors; at least one.
+// slotsOf returns how many slot values a filter must accept to match the fraction selectivity of the
+// vectors. The result is at least 1.
 func slotsOf(selectivity float64) int {
 	return max(1, min(slots, int(selectivity*slots+.5)))
 }
@@ -126,7 +129,8 @@ func search(c *conn, request []byte) (response []byte, err error) {
 	return response, err
 }
 
-// measureRecall sends each query once, to the nodes in turn.
+// measureRecall sends each query once, spreading them over the nodes, and stores the mean recall in
+// searched.
 func measureRecall(
 	ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *SearchReport,
 ) error {
@@ -182,12 +186,12 @@ func recallOf(response []byte, want []uint32) (float64, error) {
 	return float64(right) / float64(max(1, len(want))), nil
 }
 
-// nearest returns the k rows nearest to a query among those in slots lower than below.
-// It uses the ground truth of the set if that is sufficient.
-func (d *dataset) nearest(query, k, below int) []uint32 {
+// nearest returns the k rows nearest to the given query, among the rows whose slot is less than slotLimit.
+// It uses the data set's ground truth if that has enough such rows, and otherwise searches by brute force.
+func (d *dataset) nearest(query, k, slotLimit int) []uint32 {
 	found := make([]uint32, 0, k)
 	for _, row := range d.truth.row(query) {
-		if len(found) < k && slotOf(int(row)) < below {
+		if len(found) < k && slotOf(int(row)) < slotLimit {
 			found = append(found, row)
 		}
 	}
@@ -200,7 +204,7 @@ func (d *dataset) nearest(query, k, below int) []uint32 {
 	}
 	var all []scored
 	for row := range d.base.rows {
-		if slotOf(row) < below {
+		if slotOf(row) < slotLimit {
 			all = append(all, scored{uint32(row), dot(d.queries.row(query), d.base.row(row))})
 		}
 	}

@@ -69,7 +69,7 @@ func newSQLClient(cfg Config, c *conn, number uint64) *sqlClient {
 	return s
 }
 
-// request is a step: one row.
+// request inserts or selects one row. It returns 0 if a select found no row, and 1 for any other success.
 func (s *sqlClient) request() (got int, err error) {
 	if s.cfg.Op == OpSQLSelect {
 		s.body = append(s.body[:0], `{"sql":"SELECT id, value FROM bench WHERE id = ?","params":[`...)

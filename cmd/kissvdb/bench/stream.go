@@ -22,8 +22,8 @@ const (
 	timeMarker   = `,"t":`
 )
 
-// runStreams opens the streams, writes at a constant rate, and counts the events of
-// each stream. Every write contains its number and the time.
+// runStreams opens the streams, writes at a constant rate, and counts the events that each stream receives.
+// Every written value contains a sequence number and the time at which it was sent.
 func runStreams(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	writes := int((cfg.WarmUp + cfg.Duration).Seconds() * float64(cfg.Rate))
 	run := &streamRun{cfg: cfg, acked: make([]atomic.Bool, writes+1)}
@@ -49,26 +49,30 @@ func runStreams(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	return report, nil
 }
 
-// streamRun is shared by the writers and the streams of a run.
+// streamRun is the state that the writers and the streams of a stream benchmark share.
 type streamRun struct {
 	cfg     Config
 	streams []*stream
-	acked   []atomic.Bool // by number of write
-	writes  atomic.Int64  // acknowledged
-	from    atomic.Int64  // start of the measurement in Unix ns; 0 = not started
-	until   atomic.Int64  // end of the measurement; 0 = not ended
-	closed  atomic.Bool
+	// acked records which writes were acknowledged, indexed by sequence number.
+	acked []atomic.Bool
+	// writes counts the acknowledged writes.
+	writes atomic.Int64
+	// from is the start of the measurement in Unix nanoseconds, or zero during the warm-up.
+	from atomic.Int64
+	// until is the end of the measurement in Unix nanoseconds, or zero before it has ended.
+	until  atomic.Int64
+	closed atomic.Bool
 }
 
-// stream reads events.
+// stream reads one event stream and records which writes it has delivered.
 type stream struct {
 	run  *streamRun
 	conn *conn
 	in   *bufio.Reader
-	seen atomic.Int64 // number of different writes
+	seen atomic.Int64 // the number of distinct writes received
 
-	// Used by the reading goroutine until it ends.
-	got       []uint64 // bits by number of write
+	// The following fields belong to the reading goroutine until it exits.
+	got       []uint64 // a bitmap of the sequence numbers received
 	doubled   uint64
 	latencies histogram
 	failure   error
@@ -91,7 +95,8 @@ func (r *streamRun) close() {
 		return
 	}
 	for _, s := range r.streams {
-		s.conn.tcp.Close() // the reader then ends with an error
+		// Closing the connection unblocks the goroutine that reads from it.
+		s.conn.tcp.Close()
 	}
 }
 
@@ -115,7 +120,8 @@ func (s *stream) read() {
 func (s *stream) record(line []byte, now int64) {
 	number, sent, ok := parseEvent(line)
 	if !ok || number >= len(s.run.acked) {
-		return // from another bench
+		// The event was not written by this benchmark run.
+		return
 	}
 	bit := uint64(1) << (number % 64)
 	if s.got[number/64]&bit != 0 {
@@ -130,7 +136,7 @@ func (s *stream) record(line []byte, now int64) {
 	}
 }
 
-// parseEvent returns the number and the time in the value of a write.
+// parseEvent extracts a write's sequence number and send time from the data line of its event.
 func parseEvent(line []byte) (number int, sent int64, ok bool) {
 	_, rest, found := bytes.Cut(line, []byte(valueMarker))
 	if !found {
@@ -185,8 +191,9 @@ func (r *streamRun) write(ctx context.Context, to target, report *Report) error 
 	return usageErr
 }
 
-// pace sends numbers, starting at next, at the configured rate for d. If all writers
-// are busy, it falls behind and does not catch up, which shows as fewer writes.
+// pace sends sequence numbers to the writers at the configured rate for the duration d, starting at next,
+// and returns the first unused number. If all writers are busy, ticks are dropped, so the report shows
+// fewer writes.
 func (r *streamRun) pace(ctx context.Context, numbers chan<- int, next int, d time.Duration) int {
 	if r.cfg.Rate == 0 {
 		sleep(ctx, d)

@@ -10,10 +10,10 @@ import (
 
 const (
 	txTable   = "kissvdb_bench"
-	txVectors = 64 // number of different vectors
+	txVectors = 64 // the number of distinct vectors that the transactions write
 )
 
-// runTx runs transactions with an operation for each model.
+// runTx measures transactions that each write to every data model.
 func runTx(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	if err := createCollection(to.leader, cfg.Vectors.Collection, cfg.Vectors.Dim); err != nil {
 		return nil, err
@@ -31,7 +31,8 @@ func runTx(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	return measure(ctx, cfg, workers)
 }
 
-// createTable creates the table of a run, unless SQL is disabled.
+// createTable creates the SQL table for the transaction benchmark. hasSQL is false if the node has SQL
+// disabled.
 func createTable(to target) (hasSQL bool, err error) {
 	c := newConn(to, requestTimeout)
 	defer c.close()
@@ -59,7 +60,7 @@ type txClient struct {
 	body    []byte
 }
 
-// request is a step: a random key, document, point and row.
+// request sends one transaction that writes a key, a document, a vector and, if SQL is enabled, a row.
 func (t *txClient) request() (got int, err error) {
 	n := t.random.IntN(t.cfg.Keys)
 	b := append(t.body[:0], `{"operations":[{"op":"state.put","key":"`...)

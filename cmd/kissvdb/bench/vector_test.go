@@ -21,15 +21,15 @@ import (
 	"time"
 )
 
-// node is a server with one collection that compares every vector.
+// node is a fake server with one vector collection, which it searches by brute force.
 type node struct {
 	t *testing.T
 
 	mu      sync.Mutex
 	dim     int
 	points  map[string]point
-	refused int  // batches to refuse before one is taken
-	blind   bool // finds the farthest instead of the nearest
+	refused int  // the number of batches to refuse before accepting any
+	blind   bool // makes searches return the farthest vectors instead of the nearest
 }
 
 type point struct {
@@ -157,7 +157,8 @@ func (n *node) search(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// writeSet writes a set of random vectors with its truth, and returns its name.
+// writeSet writes the files of a random data set with its ground truth, and returns their common path
+// prefix.
 func writeSet(t *testing.T, rows, dim, depth int) string {
 	t.Helper()
 	d := randomDataset(rows, dim)
@@ -179,7 +180,8 @@ func writeSet(t *testing.T, rows, dim, depth int) string {
 		}
 	}
 	var truth []uint32
-	d.truth = matrix[uint32]{rows: d.queries.rows} // of depth 0, so that nearest compares all
+	// An empty ground truth makes d.nearest search by brute force.
+	d.truth = matrix[uint32]{rows: d.queries.rows}
 	for query := range d.queries.rows {
 		truth = append(truth, d.nearest(query, depth, slots)...)
 	}
@@ -277,7 +279,7 @@ func TestSearchWithoutTruth(t *testing.T) {
 	}
 }
 
-// TestLoadFails checks that a refusal ends the run.
+// TestLoadFails checks that the benchmark fails if the server refuses to load the vectors.
 func TestLoadFails(t *testing.T) {
 	n, cfg := startNode(t)
 	n.dim = 8
@@ -327,7 +329,8 @@ func TestBadSets(t *testing.T) {
 	}
 }
 
-// TestSlots checks that a filter matches about the part that it should.
+// TestSlots checks that slot values are evenly distributed, so that a filter on them matches the expected
+// fraction of the vectors.
 func TestSlots(t *testing.T) {
 	counts := make([]int, slots)
 	for row := range 100_000 {

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// killTimeout is how long a process may take to exit after SIGTERM. A node promises 5 s.
+// killTimeout is how long a child may take to exit after SIGTERM before it gets SIGKILL. A node normally
+// stops within 5 s.
 const killTimeout = 6 * time.Second
 
 // A Group runs this program several times as child processes.
@@ -22,7 +23,7 @@ type Group struct {
 	program  string
 	environ  []string
 	output   *lockedWriter
-	starts   chan func() // run on the thread that starts children
+	starts   chan func() // functions for starter to run on its locked OS thread
 	children []*Process
 }
 
@@ -30,7 +31,7 @@ type Group struct {
 type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has exited
-	err  error         // result of the process; valid after done
+	err  error         // the result of cmd.Wait; valid once done is closed
 }
 
 // NewGroup returns a group whose output is written to w, with the name of the
@@ -76,7 +77,8 @@ func (g *Group) Start(name string, arguments []string) (*Process, error) {
 	return p, nil
 }
 
-// Stop ends all children, first with SIGTERM, and waits for them.
+// Stop sends SIGTERM to all children and waits for them to exit. Children still running after killTimeout
+// get SIGKILL.
 func (g *Group) Stop() {
 	for _, p := range g.children {
 		p.signal(syscall.SIGTERM)
@@ -126,7 +128,8 @@ func (p *Process) signal(s os.Signal) {
 	select {
 	case <-p.done:
 	default:
-		_ = p.cmd.Process.Signal(s) // it may just have exited
+		// The error is ignored because the process may just have exited.
+		_ = p.cmd.Process.Signal(s)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// lockedWriter is shared by several processes.
+// lockedWriter serializes writes to w, so that several child processes can share it.
 type lockedWriter struct {
 	mu sync.Mutex
 	w  io.Writer
@@ -23,10 +23,10 @@ func (l *lockedWriter) Write(b []byte) (int, error) {
 type prefixWriter struct {
 	prefix string
 	to     io.Writer
-	part   []byte // an incomplete line
+	part   []byte // the buffered start of a line whose newline has not arrived yet
 }
 
-// maxLine is the maximum length of an incomplete line.
+// maxLine is the length at which a buffered line is written even though its newline has not arrived.
 const maxLine = 64 << 10
 
 // Write implements io.Writer.

@@ -7,22 +7,25 @@ import (
 	"syscall"
 )
 
-// reaperScript reads the target of kill, and ends it when the input closes. Its grace is shorter
-// than the two thirds of a second for which the shortest lock outlives its holder.
+// reaperScript reads a process id from standard input, waits until the input is closed, and then sends that
+// process SIGTERM and, 0.5 s later, SIGKILL. The process is thus dead before its lock can expire: even with
+// the shortest TTL, a lock outlives its holder by two thirds of a second.
 const reaperScript = `read -r target || exit; read -r _; ` +
 	`kill -s TERM -- "$target" || exit; sleep 0.5; kill -s KILL -- "$target"`
 
-// A reaper is a process that ends a subprocess and its children if this process is killed. The
-// kernel can do that only for the subprocess itself, and only on Linux. A nil reaper does nothing.
+// A reaper is a watchdog process that terminates a subprocess and its children if this process is killed.
+// The kernel's parent-death signal is not enough: it reaches only the subprocess itself, and exists only on
+// Linux. A nil reaper does nothing.
 type reaper struct {
 	cmd   *exec.Cmd
-	input io.Writer // closed by the death of this process
+	input io.Writer // the reaper's stdin, which closes when this process dies
 }
 
 // startReaper returns a reaper, or nil if the machine has no shell. stop must be called.
 func startReaper() *reaper {
 	cmd := exec.Command("/bin/sh", "-c", reaperScript)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // out of reach of signals to this process's group
+	// A separate session protects the reaper from signals sent to this process's group.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	input, err := cmd.StdinPipe()
 	if err != nil || cmd.Start() != nil {
 		return nil
@@ -30,17 +33,20 @@ func startReaper() *reaper {
 	return &reaper{cmd, input}
 }
 
-// watch names the process to end, or with a negative number the process group.
+// watch tells the reaper which process to terminate. As in kill(2), a negative target names a process
+// group.
 func (r *reaper) watch(target int) {
 	if r != nil {
 		fmt.Fprintln(r.input, target)
 	}
 }
 
-// stop ends the reaper, which leaves its target alone.
+// stop kills the reaper without affecting the process that it watches.
 func (r *reaper) stop() {
 	if r != nil {
-		_ = r.cmd.Process.Kill() // it may have been killed already
-		_ = r.cmd.Wait()         // reports that signal
+		// Both errors are ignored: the reaper may be dead already, and Wait only reports that it was
+		// killed.
+		_ = r.cmd.Process.Kill()
+		_ = r.cmd.Wait()
 	}
 }

@@ -14,16 +14,17 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 )
 
-// terminateGrace is how long a subprocess may take to exit after SIGTERM, once the lock or
-// claim that it works under is lost.
+// terminateGrace is how long a subprocess may take to exit after SIGTERM before it gets SIGKILL. A
+// subprocess is terminated when the lock or the queue job that it runs under is lost.
 const terminateGrace = time.Second
 
-// Parent is what a subprocess gets from this process.
+// Parent holds the environment, output streams and signals that this process passes on to a subprocess.
 type Parent struct {
 	Environ        []string
 	Stdout, Stderr io.Writer
-	Notify         func(c chan<- os.Signal, wanted ...os.Signal) // like signal.Notify; nil = none are forwarded
-	IsTerminal     func(stream any) bool
+	// Notify registers for signals, like signal.Notify. If it is nil, no signals are forwarded.
+	Notify     func(c chan<- os.Signal, wanted ...os.Signal)
+	IsTerminal func(stream any) bool
 }
 
 // Run runs a subprocess, and terminates it when ctx is done.
@@ -32,7 +33,9 @@ type Parent struct {
 // If it reads from a terminal it must stay in the foreground group, to which the terminal
 // itself sends SIGINT and SIGQUIT.
 func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
-	runtime.LockOSThread() // the kernel ends the subprocess with the thread that started it
+	// Keep this OS thread alive, because Linux terminates the subprocess when the thread that started it
+	// exits.
+	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	grouped := !p.IsTerminal(sub.Stdin)
 	cmd := exec.Command(sub.Args[0], sub.Args[1:]...)
@@ -60,7 +63,8 @@ func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
 		target = -target
 	}
 	reaper.watch(target)
-	send := func(s syscall.Signal) { _ = syscall.Kill(target, s) } // it may just have exited
+	// The error is ignored because the subprocess may just have exited.
+	send := func(s syscall.Signal) { _ = syscall.Kill(target, s) }
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
 	var kill <-chan time.Time
@@ -77,14 +81,16 @@ func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
 			send(syscall.SIGKILL)
 		case err := <-exited:
 			if grouped && ctx.Err() != nil {
-				send(syscall.SIGKILL) // its children
+				// Kill any children that the subprocess has left behind.
+				send(syscall.SIGKILL)
 			}
 			return exitStatus(cmd.ProcessState, err)
 		}
 	}
 }
 
-// exitStatus returns the result of a subprocess, given the error of waiting for it.
+// exitStatus converts the result of cmd.Wait to nil or a *commands.ExitError. As in a shell, death by a
+// signal gives the status 128 plus the signal number.
 func exitStatus(state *os.ProcessState, err error) error {
 	if state == nil {
 		return err

@@ -41,8 +41,10 @@ type Session struct {
 	// an [*ExitError].
 	Spawn func(ctx context.Context, sub Subprocess) error
 
-	tx      *client.SQLTx // the open SQL transaction; nil = none
-	keysOff bool          // PRAGMA foreign_keys=OFF was typed outside a transaction
+	tx *client.SQLTx // the open SQL transaction, or nil
+	// keysOff is true after the user has typed PRAGMA foreign_keys=OFF outside a transaction. The pragma is
+	// then sent again with each later write or transaction.
+	keysOff bool
 }
 
 // An ArgumentError reports an invalid argument or flag.
@@ -56,8 +58,8 @@ type Reading struct {
 	Local bool `help:"Read what one node has, even if it is older than the last write or most nodes are missing."`
 }
 
-// IsLocal reports whether stale data is acceptable. Otherwise reads are linearizable, so
-// that a command sees the writes of all earlier ones.
+// IsLocal reports whether stale data is acceptable. Otherwise reads are linearizable, so that a command
+// sees the writes of all earlier commands.
 func (r *Reading) IsLocal() bool { return r.Local }
 
 // Condition holds the flags of conditional writes.
@@ -99,7 +101,7 @@ func (c *Creation) options() (options []client.PutOption, err error) {
 	return options, nil
 }
 
-// revisions converts the flag to a precondition, if it is set.
+// revisions converts --if-revision to a precondition, if the flag is set.
 func (c *Condition) revisions() []client.Revision {
 	if c.IfRevision == nil {
 		return nil
@@ -107,7 +109,7 @@ func (c *Condition) revisions() []client.Revision {
 	return []client.Revision{client.IfRevision(*c.IfRevision)}
 }
 
-// deleteOptions is like revisions, for a delete.
+// deleteOptions converts --if-revision to an option of a delete, if the flag is set.
 func (c *Condition) deleteOptions() (options []client.DeleteOption) {
 	for _, revision := range c.revisions() {
 		options = append(options, revision)

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Add adds to an integer.
+// Add adds a number to the integer stored under a key.
 type Add struct {
 	Key string         `arg:"" help:"The key."`
 	By  integer        `arg:"" optional:"" default:"1" help:"What to add; 1 by default. Write -- before a negative number."`
@@ -39,7 +39,7 @@ func (*Add) Help() string {
 		"  kissvdb add stock --min 0 -- -3"
 }
 
-// Run adds to the key.
+// Run adds to the counter and prints the sum.
 func (c *Add) Run(ctx context.Context, s *Session) error {
 	var options []client.AddOption
 	if c.Min != nil {
@@ -71,7 +71,7 @@ func (*Touch) Help() string {
 	return "The value and the revision stay the same. Example:\n\n  kissvdb touch session:42 --ttl 30m"
 }
 
-// Run touches the key.
+// Run sets the key's new TTL and prints when the key expires.
 func (c *Touch) Run(ctx context.Context, s *Session) error {
 	touched, err := s.Touch(ctx, c.Key, c.TTL, c.revisions()...)
 	if err != nil {

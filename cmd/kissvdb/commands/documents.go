@@ -20,7 +20,7 @@ type Document struct {
 
 func (d *Document) name() string { return d.Collection + "/" + d.ID }
 
-// documentJSON returns the JSON output for a document, in the form of the API.
+// documentJSON returns the JSON output for a document, in the same shape as the HTTP API uses.
 func documentJSON(d client.Document) any {
 	return struct {
 		client.Document
@@ -248,7 +248,8 @@ func (c *FindDocuments) print(out *results.Printer, docs iter.Seq2[client.Docume
 	return found, rows.Close()
 }
 
-// field returns the value at a dotted path, or the array that the path leads into.
+// field returns the value at a dotted path within value. If the path passes through an array, field returns
+// that whole array.
 func field(value json.RawMessage, path string) json.RawMessage {
 	for name := range strings.SplitSeq(path, ".") {
 		var object map[string]json.RawMessage

@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// hints suggests what to do about an error code. ErrInsufficientStorage has none: the remedy depends on
-// what is short, and the node's message names both.
+// hints maps error codes to advice for the user. ErrInsufficientStorage has no hint, because the node's
+// message already says which resource has run out and what to do about it.
 var hints = map[client.Code]string{
 	client.ErrUnauthorized:     "--api-key (RUSTKISS_API_KEY) takes the API key or a token",
 	client.ErrForbidden:        "kissvdb token creates a token with access to it",

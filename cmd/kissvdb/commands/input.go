@@ -46,8 +46,8 @@ func (s *Session) json(name, argument string) (json.RawMessage, error) {
 	return text, nil
 }
 
-// value returns an argument as JSON if it is valid JSON, and otherwise as a string. Text
-// that only starts like JSON is an error. isText forces a string.
+// value returns an argument as JSON if it is valid JSON, and otherwise as a string. Invalid JSON that
+// begins with a brace, bracket or double quote is an error. isText forces a string.
 func (s *Session) value(name, argument string, isText bool) (any, error) {
 	text, err := s.read(name, argument)
 	if err != nil {
@@ -89,7 +89,8 @@ func (s *Session) decode(name, argument, shape string, into any) error {
 		return err
 	}
 	if _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); errors.Is(err, jsontext.ErrDuplicateName) {
-		return &ArgumentError{name, "has a name twice in one object"} // encoding/json would drop a condition
+		// encoding/json would keep only the last duplicate, and so silently drop a condition of a filter.
+		return &ArgumentError{name, "has a name twice in one object"}
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -108,7 +109,8 @@ func (s *Session) filter(name, argument string) (filter client.Filter, err error
 	return filter, err
 }
 
-// SortFields is the value of --sort. The parser's own lists take a minus after a comma for a flag.
+// SortFields is the comma-separated value of --sort. It has its own decoder because kong's decoder for
+// lists would mistake the "-age" in "name,-age" for a flag.
 type SortFields []string
 
 // Decode implements kong.MapperValue.

@@ -14,7 +14,7 @@ import (
 // A Subprocess is a program that a command runs for the user.
 type Subprocess struct {
 	Args    []string
-	Environ []string // in addition to that of this process
+	Environ []string // variables to add to the inherited environment
 	Stdin   io.Reader
 
 	// ForwardSignals passes the signals that would end this process on to the subprocess.
@@ -27,14 +27,14 @@ type ExitError struct{ Status int }
 // Error implements error.
 func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
-// Invocation holds the last argument of commands that run a program. Flags after the name of
-// the program are its own.
+// Invocation holds the program that "lock" or "queue work" runs, and its arguments. Flags after the
+// program's name are passed to the program.
 type Invocation struct {
 	Command []string `arg:"" passthrough:"partial" help:"The program and its arguments, after --."`
 }
 
-// check drops a leading "--", and refuses a program that cannot be run before anything is
-// taken for it.
+// check drops a leading "--" and verifies that the program can be run, so that no lock is acquired and no
+// job is claimed in vain.
 func (i *Invocation) check() error {
 	if i.Command[0] == "--" {
 		i.Command = i.Command[1:]
@@ -107,7 +107,8 @@ func (c *Lock) acquire(ctx context.Context, s *Session) (*client.Lock, error) {
 	defer cancel()
 	lock, err := s.Lock(limited, c.Name, c.TTL)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return s.TryLock(ctx, c.Name, c.TTL) // tells a held lock from a slow or unavailable cluster
+		// One last attempt distinguishes a lock that is held from a cluster that is slow or unavailable.
+		return s.TryLock(ctx, c.Name, c.TTL)
 	}
 	return lock, err
 }

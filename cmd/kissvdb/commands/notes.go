@@ -11,12 +11,14 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// The API returns an empty result for a mistyped name, too. These notes name the likely cause.
+// The API returns an empty result rather than an error for a mistyped collection or field name. The
+// functions in this file print notes on the likely cause of an empty result.
 
-// explainNoMatch writes a note on why no document of a collection matches, if it finds a reason. It
+// explainNoMatch prints a note on why filter matches no document in collection, if it can find a reason. It
 // reports whether the collection is empty.
 func (s *Session) explainNoMatch(ctx context.Context, collection string, filter client.Filter) (empty bool) {
-	if found, err := s.anyMatch(ctx, collection, nil); !found && err == nil { // a token may write what it cannot read
+	// Errors are ignored, because a token may allow writing to the collection but not reading it.
+	if found, err := s.anyMatch(ctx, collection, nil); !found && err == nil {
 		fmt.Fprintf(s.Stderr,
 			"note: the collection %s has no documents; kissvdb doc list shows the others\n", collection)
 		return true
@@ -25,7 +27,8 @@ func (s *Session) explainNoMatch(ctx context.Context, collection string, filter 
 	return false
 }
 
-// noteArrays writes a note for each equality of a filter whose value is in arrays of that field.
+// noteArrays prints a note for each equality condition in filter whose value occurs as an array element in
+// that field. Equality does not match array elements, so the note suggests $contains.
 func (s *Session) noteArrays(ctx context.Context, collection string, filter client.Filter) {
 	for _, field := range slices.Sorted(maps.Keys(filter)) {
 		value := filter[field]
@@ -37,15 +40,18 @@ func (s *Session) noteArrays(ctx context.Context, collection string, filter clie
 		}
 		contains := client.Filter{field: client.Filter{"$contains": value}}
 		if found, _ := s.anyMatch(ctx, collection, contains); found {
-			text, _ := json.Marshal(contains) // it was JSON
+			// Marshaling cannot fail, because the value was decoded from JSON.
+			text, _ := json.Marshal(contains)
 			fmt.Fprintf(s.Stderr, "note: %s holds arrays, which equal no element; %s finds it in them\n", field, text)
 		}
 	}
 }
 
-// noteUnknownFields writes a note for each of the fields of a flag that no document has.
+// noteUnknownFields prints a note for each name in fields that no document in collection has. flag is the
+// command-line flag that listed the names.
 func (s *Session) noteUnknownFields(ctx context.Context, collection, flag string, fields []string) {
-	const maxDots = 4 // each doubles the filter
+	// Deeper paths are skipped, because each dot doubles the size of the filter that exists builds.
+	const maxDots = 4
 	for _, field := range fields {
 		if strings.Count(field, ".") > maxDots {
 			continue
@@ -56,7 +62,8 @@ func (s *Session) noteUnknownFields(ctx context.Context, collection, flag string
 	}
 }
 
-// exists returns the filter for documents that have a path, which may pass through arrays.
+// exists returns a filter that matches documents with a field at the given dotted path. The path may pass
+// through arrays.
 func exists(path string) client.Filter {
 	ways := []client.Filter{{path: client.Filter{"$exists": true}}}
 	for i := range len(path) {
@@ -70,7 +77,7 @@ func exists(path string) client.Filter {
 	return client.Filter{"$or": ways}
 }
 
-// anyMatch reports whether a document of a collection matches a filter.
+// anyMatch reports whether any document in collection matches filter.
 func (s *Session) anyMatch(ctx context.Context, collection string, filter client.Filter) (bool, error) {
 	for _, err := range s.Documents(collection).Find(ctx, filter, client.Limit(1)) {
 		return err == nil, err

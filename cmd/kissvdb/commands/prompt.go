@@ -10,7 +10,7 @@ import (
 // terminal is a Prompt whose history is kept in a file.
 type terminal struct {
 	*liner.State
-	history string // path of the history file; empty = none
+	history string // the path of the history file, or empty to save no history
 }
 
 // OpenPrompt opens a line editor on the process's terminal.

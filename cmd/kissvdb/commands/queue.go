@@ -55,7 +55,8 @@ func (*WorkQueue) Help() string {
 		"  kissvdb queue work mails --max-attempts 5 -- ./send-mail"
 }
 
-// Run works until ctx is done or the limit is reached. A job that has begun is finished.
+// Run processes jobs until ctx is done or the limit is reached. A job that has already started is allowed
+// to finish.
 func (c *WorkQueue) Run(ctx context.Context, s *Session) error {
 	if c.Timeout < time.Second {
 		return &ArgumentError{"--timeout", "must be at least 1s"}
@@ -78,13 +79,14 @@ func (c *WorkQueue) Run(ctx context.Context, s *Session) error {
 		}
 		return err
 	})
-	if err == context.Canceled { //nolint:errorlint // wrapped, it is the error of a write that failed
+	if err == context.Canceled { //nolint:errorlint // a wrapped Canceled means that a write failed
 		return nil
 	}
 	return err
 }
 
-// handle runs the program for a job, and terminates it only if the claim is lost.
+// handle runs the program for job. The program is terminated only if this worker loses its claim on the
+// job, not if ctx ends for another reason.
 func (c *WorkQueue) handle(ctx context.Context, s *Session, job *client.Job) error {
 	claimed, lose := context.WithCancel(context.WithoutCancel(ctx))
 	defer lose()

@@ -24,10 +24,11 @@ type Ranking struct {
 	Syntax   string   `placeholder:"plain" help:"With plain, quotes, minus signs and stars in the text have no meaning."`
 }
 
-// weighted matches a field with a weight, also as other search engines write it: title^3, title:3.
+// weighted matches a field name with a weight, written as title=3 or, as in other search engines, title^3
+// or title:3.
 var weighted = regexp.MustCompile(`^(.*)(=.*|[:^][\d.]+)$`)
 
-// weights parses --in.
+// weights parses the --in flag into a map from field name to weight.
 func (r *Ranking) weights() (map[string]float64, error) {
 	if r.In == nil {
 		return nil, nil
@@ -37,7 +38,8 @@ func (r *Ranking) weights() (map[string]float64, error) {
 		field, weight := given, 1.0
 		if match := weighted.FindStringSubmatch(given); match != nil {
 			field = match[1]
-			weight, _ = strconv.ParseFloat(match[2][1:], 64) // 0 or infinite after an error
+			// On error, ParseFloat returns 0 or infinity, and the check below rejects both.
+			weight, _ = strconv.ParseFloat(match[2][1:], 64)
 		}
 		if valid := weight > 0 && !math.IsInf(weight, 0); !valid {
 			return nil, &ArgumentError{"--in", fmt.Sprintf("the weight in %q is not a number above zero", given)}
@@ -69,7 +71,7 @@ func (*SearchDocuments) Help() string {
 		`  kissvdb doc search shop '"desk lamp" brig*' -halogen --in name=3,about --facets brand`
 }
 
-// Run searches.
+// Run searches the collection and prints the hits.
 func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	text, err := s.read("<text>", strings.Join(c.Text, " "))
 	if err != nil {
@@ -90,7 +92,7 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	// The node cuts a page at MAX_DOC_FIND.
+	// Warn if the node has truncated the result to its MAX_DOC_FIND setting.
 	if n := len(found.Hits); n < min(search.Limit, found.Count-search.Offset) {
 		fmt.Fprintf(s.Stderr, "warning: the node returns at most %s (MAX_DOC_FIND); --offset %d continues\n",
 			results.Count(n, "hit"), search.Offset+n)
@@ -104,20 +106,20 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	return nil
 }
 
-// unmatched returns those of some fields that no highlight of the hits is known to be in.
+// unmatched returns the sorted names in fields for which none of the hits has a highlight.
 func unmatched(fields map[string]float64, hits []client.DocumentHit) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(fields)), func(field string) bool {
 		return slices.ContainsFunc(hits, func(hit client.DocumentHit) bool { return hit.Highlights[field] != nil })
 	})
 }
 
-// hitJSON is the JSON output for a hit, in the form of the API.
+// hitJSON is the JSON output for a hit, in the same shape as the HTTP API uses.
 type hitJSON struct {
 	client.DocumentHit
 	ExpiresAt *int64 `json:"expires_at_ms,omitempty"`
 }
 
-// searchJSON is the JSON output of a search, in the form of the API.
+// searchJSON is the JSON output of a search, in the same shape as the HTTP API uses.
 type searchJSON struct {
 	Hits   []hitJSON                      `json:"hits,omitzero"`
 	Count  int                            `json:"count"`
@@ -145,7 +147,8 @@ func (c *SearchDocuments) print(out *results.Printer, found *client.SearchResult
 	return c.printFacets(out, found.Facets)
 }
 
-// printHits prints a row for each hit. Only a table has titles, since programs count the other columns.
+// printHits prints a row for each hit. Only the table format gets a TITLE column, because scripts rely on
+// the column positions of the other formats.
 func printHits(out *results.Printer, hits []hitJSON) error {
 	const titleColumn = 2
 	columns := []string{"ID", "SCORE", "FIELD", "TEXT"}
@@ -213,7 +216,7 @@ func (*SearchVectors) Help() string {
 		"  kissvdb vector search books --like 17"
 }
 
-// Run searches.
+// Run searches the collection and prints the hits.
 func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	vectors := s.Vectors(c.Collection)
 	search := client.Search{
@@ -267,8 +270,8 @@ func (c *SearchVectors) checkFlags() error {
 	return nil
 }
 
-// print prints a row for each hit. Only a table has columns for the scores of the two rankings,
-// because programs count the columns of the other formats.
+// print prints a row for each hit. Only the table format gets separate columns for the vector score and the
+// text score, because scripts rely on the column positions of the other formats.
 func (c *SearchVectors) print(out *results.Printer, hits []client.Hit) error {
 	columns := []string{"ID", "SCORE"}
 	bothScores := c.Text != "" && out.Tabular()

@@ -59,7 +59,9 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		return s.completeSQL(ctx, line, pos)
 	})
 	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and exit ends.")
-	for interrupted := false; interrupted || ctx.Err() == nil; { // Ctrl-C cancels ctx too
+	// A Ctrl-C that interrupts a statement also cancels ctx, so ctx is ignored from then on to keep the
+	// shell running.
+	for interrupted := false; interrupted || ctx.Err() == nil; {
 		prompt := "sql> "
 		if s.tx != nil {
 			prompt = "sql*> "
@@ -86,7 +88,8 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		case canceled && errors.Is(err, client.ErrUnknownOutcome):
 			fmt.Fprintln(s.Stderr, "\nThe statement may still take effect.")
 		case canceled && errors.Is(err, context.Canceled):
-			fmt.Fprintln(s.Stderr) // the terminal has echoed ^C
+			// Start a new line after the ^C that the terminal has echoed.
+			fmt.Fprintln(s.Stderr)
 		case err != nil:
 			fmt.Fprintln(s.Stderr, results.Printable(Explain(err)))
 		}
@@ -135,7 +138,7 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 	return s.runSQL(ctx, text, nil)
 }
 
-// bareCommand matches shell commands as other SQL shells spell them.
+// bareCommand matches exit, quit, help and \q, which other SQL shells accept without a leading dot.
 var bareCommand = regexp.MustCompile(`(?i)^[ \t]*(exit|quit|help|\\q)[; \t\r]*$`)
 
 // readStatement reads lines until they form a shell command or complete statements.

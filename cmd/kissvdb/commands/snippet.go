@@ -11,18 +11,24 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// The dimensions of a snippet, in runes.
+// These lengths of search result snippets are measured in runes.
 const (
-	snippetLead   = 16  // before its first match
-	snippetWindow = 50  // whose matches are compared: about what a narrow terminal shows
-	snippetLength = 200 // in all
+	// snippetLead is the maximum length of the context before the first match.
+	snippetLead = 16
+	// snippetWindow is the length of the passages that are compared to choose a snippet. It is about what a
+	// narrow terminal shows.
+	snippetWindow = 50
+	// snippetLength is the maximum length of a whole snippet.
+	snippetLength = 200
 	titleLength   = 40
 )
 
-// title returns the beginning of the first string of a document that is named like a title, or "".
+// title returns the first non-empty string among doc's title, name, headline, subject and label fields,
+// truncated to titleLength. It returns "" if there is none.
 func title(doc json.RawMessage) string {
 	var named struct{ Title, Name, Headline, Subject, Label string }
-	_ = json.Unmarshal(doc, &named) // members of other types stay empty
+	// The error is ignored: fields that are not strings simply stay empty.
+	_ = json.Unmarshal(doc, &named)
 	text := cmp.Or(named.Title, named.Name, named.Headline, named.Subject, named.Label)
 	line := []rune(strings.Join(strings.Fields(text), " "))
 	if len(line) > titleLength {
@@ -58,8 +64,9 @@ func snippet(hit *client.DocumentHit) (field, text string) {
 	return field, strings.TrimSpace(string(lead) + string(rest))
 }
 
-// weigh returns the total length of the distinct matches in the window that starts with the
-// first fragment, or 0 if that is no match. Long words tend to be the rare ones.
+// weigh scores the passage of snippetWindow runes that starts at fragments[0]. The score is the total
+// length of the distinct matching words, since long words tend to be rarer. It is 0 if fragments[0] is not
+// a match.
 func weigh(fragments []client.Fragment) (weight int) {
 	if !fragments[0].Match {
 		return 0
@@ -86,6 +93,6 @@ func oneLine(fragments []client.Fragment) string {
 		}
 		b.WriteString(f.Text)
 	}
-	// The last word keeps a space at the end from being dropped.
+	// The temporary "." keeps strings.Fields from dropping a trailing space.
 	return strings.TrimSuffix(strings.Join(strings.Fields(b.String()+"."), " "), ".")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// SQL runs SQL.
+// SQL runs SQL statements, or starts an interactive SQL shell.
 type SQL struct {
 	Statement string         `arg:"" optional:"" help:"What to run. Several statements are one transaction. Without it, the standard input is run; if that is a terminal, a shell begins."`
 	Params    string         `placeholder:"JSON" help:"Values of the parameters: an array for ?, or an object for :name."`
@@ -32,7 +32,7 @@ func (*SQL) Help() string {
 		"  kissvdb sql"
 }
 
-// Run runs the statement, the standard input or the shell.
+// Run executes the SQL in the argument or on standard input, or else starts the shell.
 func (c *SQL) Run(ctx context.Context, s *Session) error {
 	if c.Abort {
 		return c.abort(ctx, s)
@@ -64,7 +64,8 @@ func (c *SQL) Run(ctx context.Context, s *Session) error {
 	return s.runSQL(ctx, string(script), params)
 }
 
-// abort ends the holder of the write lock, and prints whether there was one.
+// abort aborts the statement or transaction that holds the SQL write lock, and prints whether the lock was
+// held.
 func (c *SQL) abort(ctx context.Context, s *Session) error {
 	if c.Statement != "" || c.Params != "" || c.Timeout != nil {
 		return &ArgumentError{"--abort", "takes no statement, --params or --timeout"}
@@ -110,7 +111,8 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 			"a transaction ends with the command: give all its statements at once, or use the shell"}
 	case slices.ContainsFunc(statements, needsSavepoints):
 		return s.runNested(ctx, statements, params)
-	case err != nil || len(statements) > 1: // let the node report a syntax error
+	// Text that cannot be split is sent as a script too, so that the node reports the syntax error.
+	case err != nil || len(statements) > 1:
 		return s.execSQL(ctx, text, params, true)
 	case len(statements) == 0:
 		return nil
@@ -121,16 +123,18 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 		return s.execSQL(ctx, text, params, false)
 	}
 	err = s.querySQL(ctx, text, params)
-	if errors.Is(err, client.ErrInvalidArgument) { // not read-only after all
+	// The statement may have been refused because it is not read-only, so retry it as a write.
+	if errors.Is(err, client.ErrInvalidArgument) {
 		return s.execSQL(ctx, text, params, false)
 	}
 	return err
 }
 
-// writingPragma matches a PRAGMA that a query refuses.
+// writingPragma matches the PRAGMA statements that set a value and therefore cannot be sent as read-only
+// queries.
 var writingPragma = regexp.MustCompile(`(?i)^PRAGMA\s+(\w*foreign_keys|user_version|application_id)\s*[=(]`)
 
-// An sqlRunner is a client or its transaction.
+// An sqlRunner runs SQL. Both the client and an open transaction implement it.
 type sqlRunner interface {
 	QueryRows(ctx context.Context, sql string, params ...any) iter.Seq2[client.Row, error]
 	Exec(ctx context.Context, sql string, params ...any) (*client.Result, error)
@@ -200,7 +204,8 @@ func (s *Session) script(ctx context.Context, text string, params []any) (*clien
 	return s.sql().Script(ctx, text, named)
 }
 
-// printResults prints the rows of all statements that have columns, or else the totals.
+// printResults prints the rows of each statement that returned a result set. If no statement did, it prints
+// the number of changed rows.
 func (s *Session) printResults(all *client.ScriptResult) error {
 	found := slices.DeleteFunc(all.Results, func(result client.Result) bool { return result.Columns == nil })
 	if len(found) == 0 {
@@ -219,7 +224,8 @@ func (s *Session) printResults(all *client.ScriptResult) error {
 			}
 		}
 	}
-	if len(tables) > 1 && s.Out.Format == results.JSON { // one value: an array for each result
+	// JSON output must be a single value, so several result sets are wrapped in an outer array.
+	if len(tables) > 1 && s.Out.Format == results.JSON {
 		return s.Out.Note(tables, "")
 	}
 	for i, table := range tables {

@@ -22,7 +22,8 @@ func errNoBegin(statement string) error {
 	return &ArgumentError{syntax.FirstWord(statement), "has no matching BEGIN"}
 }
 
-// classOf returns the class of a statement. An invalid one is a write, whose error the node reports.
+// classOf classifies statement. An invalid statement is treated as a write, so that it is sent to the node,
+// which reports the error.
 func classOf(statement string) syntax.Class {
 	c, err := syntax.Classify(statement)
 	if err != nil {
@@ -39,13 +40,14 @@ func isControl(statement string) bool {
 	return hasVerb(statement, "BEGIN", "COMMIT", "END") || needsSavepoints(statement)
 }
 
-// needsSavepoints reports whether a script with this statement cannot be one request.
+// needsSavepoints reports whether statement is ROLLBACK, SAVEPOINT or RELEASE. A script that contains such
+// a statement cannot be sent as a single request.
 func needsSavepoints(statement string) bool {
 	return hasVerb(statement, "ROLLBACK", "SAVEPOINT", "RELEASE")
 }
 
-// firstStep returns the first statement if it controls a transaction, or else all that
-// precede the next such one, as a script.
+// firstStep splits off the statements to send in the next request. The step is either a single transaction
+// control statement, or a script of all statements up to the next control statement.
 func firstStep(statements []string) (step string, rest []string) {
 	n := slices.IndexFunc(statements, isControl)
 	if n < 0 {
@@ -76,7 +78,7 @@ func (s *Session) runTyped(ctx context.Context, text string) error {
 	return err
 }
 
-// control runs a typed statement for which isControl is true.
+// control runs a transaction control statement, such as BEGIN, COMMIT or SAVEPOINT, and updates s.tx.
 func (s *Session) control(ctx context.Context, statement string) error {
 	c := classOf(statement)
 	switch tx := s.tx; {
@@ -90,7 +92,8 @@ func (s *Session) control(ctx context.Context, statement string) error {
 		return &ArgumentError{"BEGIN", "takes only DEFERRED, IMMEDIATE or EXCLUSIVE; is a semicolon missing?"}
 	case tx == nil:
 		return errNoBegin(statement)
-	case !endsTransaction(c.Verb): // a savepoint, or a syntax error
+	// The statement concerns a savepoint or is invalid. The node handles both cases.
+	case !endsTransaction(c.Verb):
 		_, err := tx.Exec(ctx, statement)
 		return err
 	case c.Verb == syntax.VerbRollback:
@@ -102,7 +105,8 @@ func (s *Session) control(ctx context.Context, statement string) error {
 	}
 }
 
-// begin opens a transaction that lasts however slowly its statements come.
+// begin opens a transaction and keeps it alive in the background, so that it does not time out as idle
+// while the user types.
 func (s *Session) begin(ctx context.Context, mode client.SQLMode) error {
 	tx, err := s.Arrays().Begin(ctx, client.SQLTxOptions{Mode: mode, KeepAlive: true})
 	if err != nil {
@@ -117,13 +121,15 @@ func (s *Session) begin(ctx context.Context, mode client.SQLMode) error {
 	return nil
 }
 
-// runNested runs a script that has savepoints or ROLLBACK. Like any script, it is one
-// transaction, so its own transactions become savepoints.
+// runNested runs a script that contains savepoints or ROLLBACK. The whole script runs in one transaction,
+// like any other script, so each BEGIN block inside it becomes a savepoint.
 func (s *Session) runNested(ctx context.Context, statements []string, params []any) (err error) {
 	if statements, err = nest(statements); err != nil {
 		return err
 	}
-	if s.tx != nil { // .read within a transaction
+	// The shell's .read command can run a script inside an open transaction. A savepoint keeps the script
+	// atomic there.
+	if s.tx != nil {
 		statements = slices.Concat([]string{"SAVEPOINT script"}, statements, []string{"RELEASE script"})
 		total, err := s.runSteps(ctx, statements, params)
 		if err != nil {
@@ -146,7 +152,7 @@ func (s *Session) runNested(ctx context.Context, statements []string, params []a
 	return s.printResults(total)
 }
 
-// nest replaces BEGIN, COMMIT and ROLLBACK with a savepoint.
+// nest replaces BEGIN, COMMIT and ROLLBACK with the equivalent savepoint statements.
 func nest(statements []string) (nested []string, err error) {
 	open := false
 	for _, statement := range statements {
@@ -174,8 +180,8 @@ func nest(statements []string) (nested []string, err error) {
 	return nested, nil
 }
 
-// runSteps runs statements and savepoints in the open transaction. The totals leave out
-// what was rolled back.
+// runSteps runs statements, which may include savepoint statements, in the open transaction. The returned
+// RowsAffected and LastInsertID exclude changes that were rolled back.
 func (s *Session) runSteps(ctx context.Context, statements []string, params []any) (*client.ScriptResult, error) {
 	total, saved := &client.ScriptResult{}, map[string]client.ScriptResult{}
 	for len(statements) > 0 {

@@ -47,7 +47,7 @@ func (s *Session) printText(text string) error {
 	return err
 }
 
-// item is the JSON output for a key, in the form of the API.
+// item is the JSON output for a key, in the same shape as the HTTP API uses.
 type item struct {
 	Key      string          `json:"key"`
 	Value    json.RawMessage `json:"value,omitempty"`
@@ -111,7 +111,7 @@ func (*Del) Help() string {
 		"  kissvdb del --prefix job:"
 }
 
-// Run deletes the keys. If there is none, the error is ErrNotFound.
+// Run deletes the key or keys. It returns client.ErrNotFound if there was nothing to delete.
 func (c *Del) Run(ctx context.Context, s *Session) error {
 	switch {
 	case (c.Key == "") == (c.Prefix == nil):
@@ -139,7 +139,8 @@ func (c *Del) Run(ctx context.Context, s *Session) error {
 // deleteBatch is the number of keys that one transaction deletes.
 const deleteBatch = 200
 
-// deletePrefix deletes the keys with a prefix that are not documents, and returns their number.
+// deletePrefix deletes all keys that begin with prefix, except the keys of documents, and returns how many
+// it deleted.
 func (s *Session) deletePrefix(ctx context.Context, prefix string) (deleted int, err error) {
 	var tx client.Tx
 	var batch []*client.Deleted
@@ -177,7 +178,7 @@ func isDocumentKey(key string) bool {
 	return strings.HasPrefix(key, "doc:") || strings.HasPrefix(key, indexPrefix)
 }
 
-// notFound returns the error that a node has for a missing item.
+// notFound returns a client.ErrNotFound error with the given message, as if a node had reported it.
 func notFound(message string) error {
 	return &client.Error{Code: client.ErrNotFound, Message: message, Operation: -1}
 }
@@ -219,7 +220,8 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 			return err
 		}
 		if strings.HasPrefix(i.Key, indexPrefix) && !strings.HasPrefix(c.Prefix, indexPrefix) {
-			continue // derived from the documents
+			// Index keys are derived from the documents, so they are listed only on request.
+			continue
 		}
 		revision := strconv.FormatUint(i.Revision, 10)
 		if err := rows.Add(itemJSON(i), i.Key, revision, s.formatTime(i.Expires), string(i.Value)); err != nil {

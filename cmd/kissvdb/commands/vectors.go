@@ -41,7 +41,7 @@ type ListVectors struct{ Reading }
 // Help returns the long text of --help.
 func (*ListVectors) Help() string { return "Example:\n\n  kissvdb vector list" }
 
-// collection is the JSON output for a collection, in the form of the API.
+// collection is the JSON output for a collection, in the same shape as the HTTP API uses.
 type collection struct {
 	Name      string        `json:"collection"`
 	Dim       int           `json:"dim"`
@@ -137,7 +137,8 @@ func (c *PatchVector) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	if !bytes.HasPrefix(bytes.TrimSpace(patch), []byte("{")) { // the node would ignore null
+	// Check this here, because the node would silently ignore a patch of null.
+	if !bytes.HasPrefix(bytes.TrimSpace(patch), []byte("{")) {
 		return &ArgumentError{"<patch>", "is not a JSON object"}
 	}
 	if err := s.Vectors(c.Collection).PatchMeta(ctx, c.ID, patch); err != nil {
@@ -172,7 +173,7 @@ func (c *GetVector) Run(ctx context.Context, s *Session) error {
 	return s.Out.Value(json.RawMessage(object), object)
 }
 
-// pointJSON returns the JSON output for a point, in the form of the API.
+// pointJSON returns the JSON output for a point, in the same shape as the HTTP API uses.
 func pointJSON(point client.Point) any {
 	return struct {
 		ID      string    `json:"id"`

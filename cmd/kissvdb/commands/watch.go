@@ -35,7 +35,8 @@ func (*Watch) Help() string {
 // recentEvents is the number of past events that watch prints by default.
 const recentEvents = 10
 
-// otherCluster is the reason of a gap after which the offsets start over.
+// otherCluster is the Reason of a gap event when the stream continues on a different cluster, whose offsets
+// are unrelated to the earlier offsets.
 const otherCluster = "other_cluster"
 
 // Run follows the stream until ctx is done or the limit is reached.
@@ -63,12 +64,16 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 			return err
 		}
 		if c.First > 0 && event.Type == client.Progress && last == client.Progress {
-			continue // it closes no group
+			// With --first, a progress event marks the end of a group of changes. A second one in a row
+			// adds nothing.
+			continue
 		}
 		leadingGap := last == "" && event.Type == client.Gap && event.Offset <= head && event.Reason != otherCluster
 		last = event.Type
 		if leadingGap && c.Since == "" {
-			continue // only some of the recent events are missing
+			// The user asked for no particular offset, so a gap in the recent history is not worth
+			// reporting.
+			continue
 		}
 		if err := s.printEvent(&event); err != nil {
 			return err
@@ -107,7 +112,7 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 		}
 		return offset, nil
 	}
-	// Any response carries the latest offset.
+	// Send a cheap request to learn the latest offset, which every response carries.
 	if err := s.Call(ctx, http.MethodGet, "/v1/state?limit=1", nil, nil); err != nil {
 		return 0, err
 	}
@@ -120,7 +125,7 @@ type marker struct {
 	Type   string `json:"type"`
 	Offset uint64 `json:"offset"`
 
-	// Only a gap has these members.
+	// These fields are set only for gap events.
 	From    uint64 `json:"from_offset,omitempty"`
 	Reason  string `json:"reason,omitempty"`
 	Cluster string `json:"cluster,omitempty"`

@@ -1,4 +1,4 @@
-// Package keypair keeps the certificate of a running node, and renews it from its files.
+// Package keypair holds the TLS certificate of a running node, and reloads it when its files change.
 package keypair
 
 import (
@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	reloadInterval = time.Second         // how often the files are checked
-	expiryWarning  = 30 * 24 * time.Hour // when a warning starts before a certificate expires
-	expiryShare    = 4                   // for a short-lived certificate: in the last quarter of its lifetime
+	reloadInterval = time.Second // how often the files are checked
+	// expiryWarning is how long before a certificate expires the health check starts to warn.
+	expiryWarning = 30 * 24 * time.Hour
+	// expiryShare limits the warning to the last quarter of the lifetime of a short-lived certificate.
+	expiryShare = 4
 )
 
 // A Pair is a certificate with its key and trusted authorities, read from files. It
@@ -26,18 +28,21 @@ const (
 // them. If the new files are invalid, the old pair remains in use. It is safe for
 // concurrent use.
 type Pair struct {
-	files  []string                     // certificate, key and, for peers, authorities
-	usable func(node.Credentials) error // may refuse a pair; nil = accept all
+	// files holds the paths of the certificate, the key and, for the peer port, the CA certificates.
+	files []string
+	// usable, if not nil, validates newly read credentials before they are used.
+	usable func(node.Credentials) error
 	log    *slog.Logger
 
 	mu        sync.Mutex // guards the fields below
 	pair      node.Credentials
-	contents  [][]byte  // content of the files of pair
-	reloadErr string    // why newer files were not used
+	contents  [][]byte  // the file contents from which pair was parsed
+	reloadErr string    // the error of the last reload, or empty if it succeeded
 	checked   time.Time // when the files were last checked
 }
 
-// Open reads the files. usable may refuse a pair; it may be nil.
+// Open loads a Pair from files: the certificate, the key and optionally the CA certificates. If usable is
+// not nil, it validates the credentials now and after every change.
 func Open(log *slog.Logger, usable func(node.Credentials) error, files ...string) (*Pair, error) {
 	k := &Pair{files: files, usable: usable, log: log, checked: time.Now()}
 	if _, err := k.read(); err != nil {
@@ -78,8 +83,9 @@ func (k *Pair) Reload() {
 	k.Current()
 }
 
-// Check warns if a certificate has expired or soon will, or if a new one cannot be
-// used. The result is public, so it names the setting and not the file.
+// Check returns a health check that warns if the certificate has expired or soon will, or if its
+// replacement cannot be used. Health checks are public, so the warning names the setting rather than the
+// file path.
 func (k *Pair) Check(name, setting string) node.Check {
 	leaf := k.Current().Certificate.Leaf
 	k.mu.Lock()
@@ -115,7 +121,8 @@ func (k *Pair) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return k.Current().Certificate, nil
 }
 
-// read uses the files if they are new and valid. mu is held, except during Open.
+// read reads the files, and replaces k.pair if they have changed and are valid. The caller must hold k.mu,
+// except in Open.
 func (k *Pair) read() (renewed bool, err error) {
 	contents := make([][]byte, len(k.files))
 	for i, file := range k.files {

@@ -15,7 +15,9 @@ func TestDescribeExpiry(t *testing.T) {
 	}{
 		{825 * day, 31 * day, ""},
 		{825 * day, 29 * day, "ends at 2030-03-01 00:00:00"},
-		{90 * day, 29 * day, ""}, // renewed at a third, as it should be
+		// Certificates are normally renewed with a third of their lifetime left, so there is no warning
+		// yet.
+		{90 * day, 29 * day, ""},
 		{90 * day, 20 * day, "ends at 2030-02-20 00:00:00"},
 		{6 * day, 2 * day, ""},
 		{6 * day, 0, "has ended at 2030-01-31 00:00:00"},

@@ -21,26 +21,29 @@ import (
 )
 
 const (
-	uploadTimeout = 10 * time.Second // for one request to the collector, by default
-	uploadBackoff = time.Second      // before the first retry; doubles
+	// uploadTimeout is the default timeout of one request to the collector.
+	uploadTimeout = 10 * time.Second
+	// uploadBackoff is the delay before the first retry. The delay doubles with each further retry.
+	uploadBackoff = time.Second
 )
 
-// collector sends spans to an OpenTelemetry collector, by OTLP over HTTP. It implements
-// otlptrace.Client, as otlptracehttp does, which would add gRPC to the program.
+// collector sends spans to an OpenTelemetry collector using OTLP over HTTP. It implements otlptrace.Client
+// in place of the standard package otlptracehttp, which would link gRPC into the program.
 type collector struct {
 	cfg    Config
 	gzip   bool
 	client *http.Client
 }
 
-// newCollector applies the standard variables of the OTLP exporter.
+// newCollector returns a collector configured from cfg and the standard OTEL_EXPORTER_OTLP_* environment
+// variables.
 func newCollector(cfg Config, log *slog.Logger) (*collector, error) {
 	otelChoice(log, otlpVariable("PROTOCOL"), "http/protobuf")
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	client := &http.Client{Transport: transport, Timeout: uploadTimeout}
 	timeout := otlpVariable("TIMEOUT")
 	if ms, err := strconv.ParseUint(os.Getenv(timeout), 10, 31); err == nil {
-		client.Timeout = time.Duration(ms) * time.Millisecond // 0 = none
+		client.Timeout = time.Duration(ms) * time.Millisecond // zero means no timeout
 	} else if text := os.Getenv(timeout); text != "" {
 		log.Warn("a variable for traces is ignored", "variable", timeout, "value", text, "supported", "milliseconds")
 	}
@@ -50,7 +53,8 @@ func newCollector(cfg Config, log *slog.Logger) (*collector, error) {
 	return &collector{cfg: cfg, gzip: compressed, client: client}, err
 }
 
-// collectorTLS returns the authorities that sign the collector's certificate, and the node's own.
+// collectorTLS returns the TLS configuration for connecting to the collector, with the CA certificates and
+// the client certificate that the environment names.
 func collectorTLS() (*tls.Config, error) {
 	config := &tls.Config{}
 	if name := otlpVariable("CERTIFICATE"); os.Getenv(name) != "" {
@@ -77,10 +81,11 @@ func (*collector) Start(context.Context) error { return nil }
 // Stop implements otlptrace.Client.
 func (*collector) Stop(context.Context) error { return nil }
 
-// UploadTraces implements otlptrace.Client. It retries until ctx ends if the collector
-// cannot be reached or asks for it.
+// UploadTraces implements otlptrace.Client. It retries until ctx ends while the collector is unreachable or
+// responds with a retryable status.
 func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
-	// TracesData has the fields of an ExportTraceServiceRequest.
+	// TracesData has the same wire format as ExportTraceServiceRequest, the message that the collector
+	// expects.
 	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans})
 	if err != nil {
 		return err
@@ -88,7 +93,7 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 	if c.gzip {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
-		_, _ = w.Write(body) // a buffer does not fail
+		_, _ = w.Write(body) // writing to a bytes.Buffer cannot fail
 		_ = w.Close()
 		body = packed.Bytes()
 	}
@@ -105,7 +110,7 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 	}
 }
 
-// post sends a request. retry means that it may succeed later.
+// post sends body to the collector once. retry reports whether a failed request may succeed later.
 func (c *collector) post(ctx context.Context, body []byte) (retry bool, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.cfg.URL, bytes.NewReader(body))
 	if err != nil {

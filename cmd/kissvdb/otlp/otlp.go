@@ -18,18 +18,18 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// flushTimeout limits the sending of the last spans when the node ends.
+// flushTimeout is how long a stopping node may take to send its buffered spans.
 const flushTimeout = 400 * time.Millisecond
 
-// Config names the collector, and the node whose spans it gets.
+// Config identifies the collector, and the node that sends spans to it.
 type Config struct {
-	URL             string // empty = there is no collector
+	URL             string // the collector's URL, or empty to disable tracing
 	Headers         map[string]string
 	NodeID, Version string
 }
 
-// otlpVariable returns the name of the variable with an option of the exporter: the one for
-// traces if it is set, or else the general one.
+// otlpVariable returns the name of the environment variable for an exporter option:
+// OTEL_EXPORTER_OTLP_TRACES_<option> if that is set, and otherwise OTEL_EXPORTER_OTLP_<option>.
 func otlpVariable(option string) string {
 	if name := "OTEL_EXPORTER_OTLP_TRACES_" + option; os.Getenv(name) != "" {
 		return name
@@ -37,8 +37,9 @@ func otlpVariable(option string) string {
 	return "OTEL_EXPORTER_OTLP_" + option
 }
 
-// otelChoice returns the value of a variable that is one of choices, in any case. The first is
-// the default. As the specification demands, other values are logged and ignored.
+// otelChoice returns the element of choices that the named environment variable selects, ignoring case. The
+// default is choices[0]. Unsupported values are logged and ignored, as the OpenTelemetry specification
+// requires.
 func otelChoice(log *slog.Logger, name string, choices ...string) string {
 	value := strings.ToLower(strings.TrimSpace(os.Getenv(name)))
 	if slices.Contains(choices, value) {
@@ -51,8 +52,8 @@ func otelChoice(log *slog.Logger, name string, choices ...string) string {
 	return choices[0]
 }
 
-// Open returns a tracer whose spans go to the collector, and a function that sends the
-// last ones. The tracer is nil if there is no collector, or tracing is disabled. The SDK reads
+// Open returns a tracer whose spans go to the collector, and a function that flushes the buffered spans at
+// shutdown. The tracer is nil if no collector is configured or tracing is disabled. The SDK reads
 // OTEL_TRACES_SAMPLER and other variables itself.
 func Open(cfg Config, log *slog.Logger) (trace.Tracer, func()) {
 	if cfg.URL == "" || otelChoice(log, "OTEL_SDK_DISABLED", "false", "true") == "true" ||

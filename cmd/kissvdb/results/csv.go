@@ -6,8 +6,9 @@ import (
 )
 
 var (
-	// formula matches what a spreadsheet would run, also behind the apostrophes that mark it
-	// as text, so that removing one restores the cell.
+	// formula matches a cell that a spreadsheet would evaluate as a formula, and that is therefore escaped
+	// with a leading apostrophe. It also matches such a cell after any number of apostrophes, so that
+	// removing one apostrophe always restores the original.
 	formula = regexp.MustCompile(`^'*[-+=@\t\r]`)
 	number  = regexp.MustCompile(`^-\d+(\.\d+)?([eE][-+]?\d+)?$`)
 )
@@ -23,7 +24,8 @@ func (p *Printer) record(cells []string) string {
 		if p.Width > 0 {
 			cell = Printable(cell)
 		}
-		// Spreadsheets may also split at semicolons and tabs, and readers skip empty lines.
+		// Quote more cells than RFC 4180 requires: spreadsheets may also split at semicolons and tabs, and
+		// CSV readers would skip a lone empty cell as an empty line.
 		if strings.ContainsAny(cell, ",;\t\"\r\n") || strings.TrimSpace(cell) != cell || cell == "" && len(cells) == 1 {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 		}

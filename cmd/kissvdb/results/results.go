@@ -21,8 +21,9 @@ type Format string
 // The output formats. The empty Format prints tables to a terminal, and tab-separated
 // rows without a header to a pipe or file.
 const (
-	Table     Format = "table"
-	CSV       Format = "csv"   // rows under a header; other results are text
+	Table Format = "table"
+	// CSV prints rows under a header line. Results that are not rows are printed as plain text.
+	CSV       Format = "csv"
 	JSON      Format = "json"  // one JSON value
 	JSONLines Format = "jsonl" // one JSON object per line
 )
@@ -30,7 +31,7 @@ const (
 // Formats lists the names of the formats.
 const Formats = "table|csv|json|jsonl"
 
-// ParseFormat returns the format with a name.
+// ParseFormat returns the format with the given name.
 func ParseFormat(name string) (Format, error) {
 	names := strings.Split(Formats, "|")
 	if !slices.Contains(names, name) {
@@ -43,13 +44,14 @@ func ParseFormat(name string) (Format, error) {
 type Printer struct {
 	Out    io.Writer
 	Format Format
-	Width  int // of the terminal, in characters; 0 = not a terminal
+	Width  int // the terminal width in columns, or 0 if Out is not a terminal
 }
 
 // structured reports whether the output is JSON.
 func (p *Printer) structured() bool { return p.Format == JSON || p.Format == JSONLines }
 
-// Value prints value or, if the output is JSON, object.
+// Value prints object if the output format is JSON or JSONLines. Otherwise it prints value, indented if it
+// is wider than the terminal.
 func (p *Printer) Value(object any, value json.RawMessage) error {
 	if p.structured() {
 		return p.object(object)
@@ -64,7 +66,7 @@ func (p *Printer) Value(object any, value json.RawMessage) error {
 	return p.Text(string(value))
 }
 
-// Note prints a status message or, if the output is JSON, object.
+// Note prints object if the output format is JSON or JSONLines, and otherwise the formatted status message.
 func (p *Printer) Note(object any, format string, args ...any) error {
 	if p.structured() {
 		return p.object(object)
@@ -98,7 +100,8 @@ func (p *Printer) Line(object any, cells ...string) error {
 	return err
 }
 
-// LineHeader names the columns of the lines that follow. Only CSV prints them.
+// LineHeader prints the column names for subsequent calls to Line. It does nothing unless the format is
+// CSV.
 func (p *Printer) LineHeader(columns ...string) error {
 	if p.Format != CSV {
 		return nil
@@ -106,7 +109,8 @@ func (p *Printer) LineHeader(columns ...string) error {
 	return p.Line(nil, columns...)
 }
 
-// Absent returns the cell for a missing value: placeholder, or nothing in CSV.
+// Absent returns the text of a cell whose value is missing: "" in CSV, and placeholder in all other
+// formats.
 func (p *Printer) Absent(placeholder string) string {
 	if p.Format == CSV {
 		return ""

@@ -16,7 +16,8 @@ func TestTable(t *testing.T) {
 		{0, "ID  NAME                VALUE\n1   漢字                {\"a\":\"0123456789\"}\n2   e\\u001b[31m\\u202ee  x\n"},
 		{40, "ID  NAME               VALUE\n1   漢字               {\"a\":\"0123456789…\n2   e\\u001b[31m\\u202…  x\n"},
 		{30, "ID  NAME          VALUE\n1   漢字          {\"a\":\"01234…\n2   e\\u001b[31m…  x\n"},
-		{5, "ID  NAME      VALUE\n1   漢字      {\"a\":\"0…\n2   e\\u001b…  x\n"}, // it can not be narrower
+		// Columns are never truncated below minWidth.
+		{5, "ID  NAME      VALUE\n1   漢字      {\"a\":\"0…\n2   e\\u001b…  x\n"},
 	} {
 		var out strings.Builder
 		rows := (&Printer{Out: &out, Format: Table, Width: tt.width}).Rows("ID", "NAME", "VALUE")
@@ -50,7 +51,7 @@ func TestManyRows(t *testing.T) {
 	}
 }
 
-// TestValue indents what does not fit a terminal.
+// TestValue checks that a JSON value is indented if it is wider than the terminal.
 func TestValue(t *testing.T) {
 	for width, want := range map[int]string{0: `{"a":[1,"\u009b"]}` + "\n", 40: `{"a":[1,"\u009b"]}` + "\n", 10: "{\n  \"a\": [\n    1,\n    \"\\u009b\"\n  ]\n}\n"} {
 		var out strings.Builder

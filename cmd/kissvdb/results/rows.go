@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	gap = "  " // between two columns
+	gap = "  " // the separator between two columns
 	// sampleRows is the number of rows buffered to determine the column widths.
 	sampleRows = 1000
 	// minWidth is the width below which a column is not truncated.
@@ -18,8 +18,8 @@ type Rows struct {
 	printer  *Printer
 	out      *bufio.Writer
 	header   []string
-	buffered [][]string // buffered until the widths are known
-	widths   []int      // nil = not known yet
+	buffered [][]string // rows held back until the column widths are known
+	widths   []int      // the column widths, or nil until they are known
 	count    int
 }
 
@@ -27,12 +27,13 @@ type Rows struct {
 func (p *Printer) Rows(columns ...string) *Rows {
 	r := &Rows{printer: p, out: bufio.NewWriterSize(p.Out, 64<<10), header: columns}
 	if p.Format == CSV && len(columns) > 0 {
-		_ = r.line(p.record(columns)) // bufio.Writer errors are sticky
+		// A bufio.Writer remembers its error, so a later write or Close reports it.
+		_ = r.line(p.record(columns))
 	}
 	return r
 }
 
-// Add prints a row of cells or, if the output is JSON, object.
+// Add prints one row. The JSON formats print object, and all other formats print cells.
 func (r *Rows) Add(object any, cells ...string) error {
 	r.count++
 	if r.printer.structured() {

@@ -67,7 +67,7 @@ func isUnprintable(r rune) bool {
 // width returns the number of terminal columns that text occupies.
 func width(text string) int { return runewidth.StringWidth(text) }
 
-// truncate shortens text to limit columns; 0 = no limit.
+// truncate shortens text to at most limit terminal columns. Zero means no limit.
 func truncate(text string, limit int) string {
 	if limit == 0 || len(text) <= limit {
 		return text

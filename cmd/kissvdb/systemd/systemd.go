@@ -16,12 +16,14 @@ import (
 // startTimeout is how long systemd waits for a keep-alive message while a node reads its data.
 const startTimeout = 30 * time.Second
 
-// A Notifier sends the reports. Without a service manager, it does nothing.
+// A Notifier sends state notifications to systemd. If the process does not run under systemd, it does
+// nothing.
 type Notifier struct {
-	socket   string        // empty = no service manager
-	interval time.Duration // between keep-alive messages
+	socket   string        // the value of NOTIFY_SOCKET; empty without systemd
+	interval time.Duration // the time between keep-alive messages
 	log      *slog.Logger
-	live     atomic.Pointer[func() []node.Check] // nil = the node is not open yet
+	// live points to the function that runs the node's liveness checks. It is nil until the node is open.
+	live atomic.Pointer[func() []node.Check]
 }
 
 // New returns a Notifier for the service manager that the environment names.
@@ -50,8 +52,8 @@ func (n *Notifier) Watch(ctx context.Context) {
 	}
 }
 
-// keepAlive returns a keep-alive message; empty if only a restart helps. While the node reads its
-// data, the message also extends the time that the start may take.
+// keepAlive returns a keep-alive message, or "" if a liveness check fails, so that systemd's watchdog
+// restarts the node. While the node is reading its data, the message also extends the startup timeout.
 func (n *Notifier) keepAlive() string {
 	live := n.live.Load()
 	if live == nil {
@@ -71,8 +73,8 @@ func (n *Notifier) Starting() {
 	n.notify("STATUS=reading the data\n" + n.keepAlive())
 }
 
-// Serving reports that the node accepts requests. From then on, live decides whether
-// it is alive.
+// Serving reports that the node accepts requests at url. From then on, keep-alive messages are sent only
+// while all checks returned by live pass.
 func (n *Notifier) Serving(url string, live func() []node.Check) {
 	n.live.Store(&live)
 	n.notify("READY=1\nSTATUS=serving " + url)
@@ -83,7 +85,7 @@ func (n *Notifier) Stopping(limit time.Duration) {
 	n.notify(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", limit.Microseconds()))
 }
 
-// Reload calls work, which reads settings again.
+// Reload calls work. If the node is serving, systemd is told that it is reloading until work returns.
 func (n *Notifier) Reload(work func()) {
 	if n.live.Load() != nil {
 		n.notify("RELOADING=1")

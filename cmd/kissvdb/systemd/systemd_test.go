@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestWatchdog: the systemd watchdog fails under the same condition as /livez.
+// TestWatchdog checks that keep-alive messages to systemd stop under the same condition under which /livez
+// fails.
 func TestWatchdog(t *testing.T) {
 	s := New(nil, nil)
 	if keepAlive := s.keepAlive(); !strings.Contains(keepAlive, "WATCHDOG=1") {

@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
-// addressableMemory returns how much memory the Go runtime can use under ulimit -v;
-// math.MaxInt64 = there is no such limit. A third of what it could map is left for gaps in its
-// heap, and for threads and SQL queries that start later.
+// addressableMemory returns how much memory the Go runtime can use under ulimit -v, or math.MaxInt64 if
+// there is no such limit. A third of the available address space is held back for heap fragmentation, and
+// for threads and SQL queries that start later.
 func addressableMemory() int64 {
 	limit, used, limited := memory.AddressSpace()
 	if !limited {
@@ -22,8 +22,9 @@ func addressableMemory() int64 {
 	return (limit - used + int64(mapped[0].Value.Uint64())) / 3 * 2
 }
 
-// LimitArenas executes the program again with one malloc arena if its address space is limited.
-// In a build with cgo, glibc reserves 64 MiB for each thread, and reads the variable only at the start.
+// LimitArenas re-executes the program with MALLOC_ARENA_MAX=1 if its address space is limited. In a build
+// with cgo, glibc would otherwise reserve a 64 MiB arena for each thread. The exec is needed because glibc
+// reads the variable only at startup.
 func LimitArenas() {
 	const variable = "MALLOC_ARENA_MAX"
 	if _, _, limited := memory.AddressSpace(); !limited {

@@ -12,34 +12,42 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// Tuning of the garbage collector. By default, it runs when the heap has doubled. With
-// a small store, it would run many times per second because of the garbage of requests;
-// a large store would need twice its size.
+// These constants tune the garbage collector. Go's default is to collect when the heap has doubled. With a
+// small store, the garbage from requests would then trigger many collections per second, while a large
+// store would need twice its size in memory.
 const (
-	smallHeap        = 256 << 20 // up to this size, a heap may double and grow by garbageHeadroom
-	garbageHeadroom  = 48 << 20
-	largeHeapPercent = 50   // GOGC for a larger heap, at most
-	maxPercent       = 1200 // maximum of GOGC
+	// Between collections, a small heap may grow to twice its live size plus garbageHeadroom, up to about
+	// smallHeap.
+	smallHeap       = 256 << 20
+	garbageHeadroom = 48 << 20
+	// largeHeapPercent is the highest GOGC for a heap above smallHeap, and the lowest GOGC for a smaller
+	// heap.
+	largeHeapPercent = 50
+	maxPercent       = 1200 // the highest GOGC for any heap
 	gcTunePeriod     = 2 * time.Second
 
-	// A process that allocates less than idleGarbage in a period is idle. After shortIdle, it
-	// returns memory to the system, if it has at least minReclaim. That splits its huge pages and
-	// makes the next requests slower. So one that has allocated busyGarbage since the last time gets
-	// huge pages again, and waits for longIdle.
+	// The process is idle while it allocates less than idleGarbage per gcTunePeriod. After being idle for
+	// shortIdle, it releases memory to the operating system if it has allocated more than minReclaim since
+	// the last release. Releasing splits huge pages and slows down later requests. So a process that has
+	// allocated busyGarbage since the last release counts as busy: it gets huge pages back, and must be
+	// idle for longIdle before it releases memory again.
 	idleGarbage = 4 << 20
 	minReclaim  = 16 << 20
 	busyGarbage = 2 * garbageHeadroom
 	shortIdle   = 8 * time.Second
 	longIdle    = 30 * time.Second
 
-	// minEnded is how many goroutines must have ended for that without minReclaim.
+	// minEnded is the number of goroutines whose exit makes an idle process release memory, even if it has
+	// allocated less than minReclaim.
 	minEnded = 100
 
 	// minHugeLimit is the lowest memory limit with which the heap gets huge pages.
 	minHugeLimit = 4 * smallHeap
 )
 
-// prepareHeap puts the part of the heap on huge pages that the garbage of requests passes through.
+// prepareHeap backs the next smallHeap bytes of heap growth with huge pages, because the short-lived
+// allocations of requests keep reusing that region. It does nothing if GOGC is set or the memory limit is
+// low.
 func prepareHeap() memory.Heap {
 	if os.Getenv("GOGC") != "" || debug.SetMemoryLimit(-1) < minHugeLimit {
 		return nil
@@ -47,8 +55,8 @@ func prepareHeap() memory.Heap {
 	return memory.Prepare(smallHeap)
 }
 
-// Economize makes the heap grow little between collections, for a command that may run beside a node
-// in its container. Such a heap is small, so collections are cheap.
+// Economize lowers GOGC to keep the heap small. It is meant for commands that may share a container's
+// memory with a running node. Their heap is small, so frequent collections are cheap.
 func Economize() {
 	const percent = 30
 	if os.Getenv("GOGC") == "" {
@@ -56,18 +64,20 @@ func Economize() {
 	}
 }
 
-// activity decides from a process's allocations when it returns memory to the system.
+// activity tracks the allocations of the process to decide when to release memory to the operating system.
 type activity struct {
-	last, released uint64 // bytes allocated at the last observation, and when memory was returned
-	garbage        uint64 // bytes allocated since then in periods that were not idle
-	idle           time.Duration
-	goroutines     int // the most since memory was returned
+	// last and released are the cumulative bytes allocated as of the last observation and the last release.
+	last, released uint64
+	// garbage is the number of bytes allocated in non-idle periods since the last release.
+	garbage    uint64
+	idle       time.Duration
+	goroutines int // the peak number of goroutines since the last release
 }
 
-// observe is called after each period, with the bytes that are in use and those ever allocated.
-// It reports whether the process has become busy, and whether to return memory.
-// Goroutines that have ended count too: connections that close cause little garbage, but may have
-// held much memory.
+// observe is called once per gcTunePeriod with the live heap size, the cumulative bytes allocated, and the
+// number of goroutines. It reports whether the process has just become busy, and whether to release memory
+// now. A drop in goroutines can trigger a release too, because closing connections allocates little but may
+// free much memory.
 func (a *activity) observe(live, allocated uint64, goroutines int) (busy, release bool) {
 	a.goroutines = max(a.goroutines, goroutines)
 	delta := allocated - a.last
@@ -105,7 +115,7 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 	defer tick.Stop()
 	collected := host.NextCollection()
 	for set := 0; ; {
-		// Setting it stops all goroutines for a moment, so do it only if it matters.
+		// SetGCPercent briefly stops the world, so call it only if the value changes by more than 10%.
 		if want := gcPercent(live.Uint64(), scanned.Uint64()); want < set*9/10 || want > set*11/10 {
 			debug.SetGCPercent(want)
 			set = want
@@ -123,15 +133,16 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 				prepared.Collapse()
 			case release:
 				prepared.DisableHugePages()
-				runtime.GC() // pools are only emptied by the second collection
+				// It takes two collections to empty a sync.Pool. FreeOSMemory runs the second.
+				runtime.GC()
 				debug.FreeOSMemory()
 			}
 		}
 	}
 }
 
-// gcPercent returns GOGC for a heap with live bytes in use, of which the collector scans
-// some. If it has little to scan, as with many vectors, it may run often.
+// gcPercent returns the GOGC value for a heap, given its live size and its scannable size in bytes. A large
+// heap with little to scan, such as a heap full of vectors, is cheap to collect and gets a lower value.
 func gcPercent(live, scanned uint64) int {
 	if live >= smallHeap {
 		return int(min(max(scanned, smallHeap)*100/live, largeHeapPercent))

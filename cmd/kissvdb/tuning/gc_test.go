@@ -24,8 +24,9 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
-// TestActivity: b is a period with much garbage, and B one after which the process counts as busy.
-// The others are idle, and after T memory is returned. Connections open after + and close after -.
+// TestActivity describes each scenario with one character per period. "b" is a period with many
+// allocations, and "B" is such a period after which the process must count as busy. All other periods are
+// idle: memory must be released after "T", connections open after "+", and they close after "-".
 func TestActivity(t *testing.T) {
 	for _, periods := range []string{"............", "b...T........", "b...b..Bb..............T....", "b...T..b...T....", "+b...T......-T....", "+.-T...."} {
 		var process activity

@@ -10,21 +10,23 @@ import (
 )
 
 const (
-	// sysmonSlack is how much longer than it asks for the runtime's monitor may sleep. Go's
-	// timers are no more exact than this, so it does little harm to a thread that inherits it.
+	// sysmonSlack is the timer slack for the Go runtime's monitor thread, sysmon: the kernel may wake it
+	// this much later than requested. Go's timers are no more precise than this, so the slack does little
+	// harm to a thread that inherits it.
 	sysmonSlack = time.Millisecond
-	// spareThreads are started in advance, because those that sysmon starts inherit its slack.
+	// spareThreads is the number of extra threads to start in advance, because threads that sysmon starts
+	// later inherit its timer slack.
 	spareThreads = 16
 )
 
-// throttleSysmon makes sysmon, the thread that watches Go's scheduler, wake up less often. In a
-// process that keeps waiting for disk and network, it asks for that every 20 µs, which takes a
-// fifth of a write's processor time on a virtual machine. Goroutines queued after a blocked system
-// call do not depend on it as long as there is an idle P: see addBuilders.
+// throttleSysmon makes sysmon, the thread that monitors Go's scheduler, wake up less often. In a process
+// that constantly waits for disk and network, sysmon wakes every 20 µs, which accounts for a fifth of a
+// write's CPU time on a virtual machine. Goroutines queued behind a blocked system call do not depend on
+// sysmon as long as there is an idle P; see addBuilders.
 //
-// The runtime has no setting for this, and sysmon runs no code of ours. So all threads get a
-// timer slack, and those that run goroutines reset it. It must be called while the process
-// is idle. Where the system refuses, nothing changes.
+// The runtime has no setting for this, and we cannot run code on the sysmon thread. So throttleSysmon
+// raises the timer slack of all threads, and then resets it on the threads that run goroutines. It must be
+// called while the process is idle. If the kernel refuses, nothing changes.
 func throttleSysmon() {
 	defaultSlack, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_GET_TIMERSLACK, 0, 0)
 	if errno != 0 || os.Getenv("GOMAXPROCS") == "1" {
@@ -32,7 +34,8 @@ func throttleSysmon() {
 	}
 	_, _, errno = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(sysmonSlack), 0)
 	if errno != 0 {
-		threads, _ := os.ReadDir("/proc/self/task") // with cgo there is only this way, which needs CAP_SYS_NICE
+		// AllThreadsSyscall is unsupported with cgo. Fall back to /proc, which requires CAP_SYS_NICE.
+		threads, _ := os.ReadDir("/proc/self/task")
 		for _, thread := range threads {
 			_ = os.WriteFile("/proc/"+thread.Name()+"/timerslack_ns", []byte(strconv.Itoa(int(sysmonSlack))), 0)
 		}
@@ -42,7 +45,8 @@ func throttleSysmon() {
 	})
 }
 
-// onThreads calls do on n different threads. The runtime takes its idle ones first.
+// onThreads calls do on n distinct OS threads. The runtime reuses its idle threads before it starts new
+// threads.
 func onThreads(n int, do func()) {
 	var busy, done sync.WaitGroup
 	busy.Add(n)

@@ -2,5 +2,5 @@
 
 package tuning
 
-// throttleSysmon is an optimisation that this system does not offer.
+// throttleSysmon does nothing, because it relies on timer slack, which only Linux offers.
 func throttleSysmon() {}

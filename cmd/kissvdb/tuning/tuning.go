@@ -1,5 +1,5 @@
 // Package tuning adapts the Go runtime to a node. Everything here affects the whole process,
-// so only the program uses it. What the user has set (GOGC, GOMAXPROCS, GOMEMLIMIT) is respected.
+// so only package main uses it. It respects GOGC, GOMAXPROCS and GOMEMLIMIT if the user has set them.
 //
 //	gc.go            GOGC, huge pages for the heap, and returning memory to the system
 //	memlimit.go      the memory limit, from the machine and its cgroups
@@ -13,13 +13,14 @@ import (
 	"runtime"
 )
 
-// Start tunes the scheduler, the memory limit and the garbage collector. The last two follow the
-// load until ctx ends. It returns the number of threads that may build vector graphs. A process
-// may call it only once, while it is idle.
+// Start tunes the scheduler, the memory limit and the garbage collector, and keeps adjusting the memory
+// limit and the collector until ctx ends. It returns the number of threads that may build vector graphs. A
+// process may call Start only once, while it is idle.
 func Start(ctx context.Context) (builders int) {
 	throttleSysmon()
 	go limitMemory("/")(ctx)
-	go tuneGC(ctx, prepareHeap()) // depends on the limit
+	// prepareHeap must run after limitMemory, because it reads the memory limit.
+	go tuneGC(ctx, prepareHeap())
 	return addBuilders()
 }
 
