@@ -20,7 +20,8 @@ func normalize(root *kong.Node, args []string) ([]string, error) {
 		switch {
 		case child != nil:
 			command = child
-		case args[depth] == "help": // as in "doc help find"
+		// Treat "doc help find" like "doc find --help".
+		case args[depth] == "help":
 			return normalize(root, slices.Concat(args[:depth], args[depth+1:], []string{"--help"}))
 		default:
 			return nil, unknownCommand(command, args[depth])
@@ -41,16 +42,18 @@ func expectsCommand(parent *kong.Node, word string) bool {
 	return len(parent.Children) > 0 && !strings.HasPrefix(word, "-")
 }
 
-// synonyms maps the verbs of other programs to commands.
+// synonyms maps command names that are common in other programs to the equivalent kissvdb commands.
 var synonyms = map[string]string{
 	"set": "put", "delete": "del", "rm": "del", "drop": "del", "ls": "list", "keys": "list",
 }
 
-// unknownCommand returns the error for a word that is no subcommand of parent. It suggests the
-// nearest commands below parent.
+// unknownCommand returns the error for a word that is not a subcommand of parent. The error suggests the
+// commands below parent whose names are most similar to word.
 func unknownCommand(parent *kong.Node, word string) error {
 	var nearest []string
-	least := 2 * (1 + min(len(word)/5, 1)) // a typo counts twice, and one is allowed in short words
+	// Allow one typo in a word of fewer than five bytes, and two in a longer word. Each typo adds 2 to the
+	// distance, and being a nested command adds 1.
+	least := 2 * (1 + min(len(word)/5, 1))
 	for _, command := range slices.Concat(parent.Children, parent.Leaves(true)) {
 		distance := 2 * search.Distance(strings.ToLower(word), command.Name)
 		if synonyms[word] == command.Name ||
@@ -76,8 +79,9 @@ func unknownCommand(parent *kong.Node, word string) error {
 	return &usageError{reason: reason + "; did you mean " + strings.Join(nearest, " or ") + "?"}
 }
 
-// attachValues rewrites "--sort -age" as "--sort=-age", which the parser would take for short flags.
-// A value that is a flag of the command stays apart, so that the missing value is reported.
+// attachValues rewrites "--sort -age" as "--sort=-age", because the parser would mistake "-age" for short
+// flags. A value that is itself a flag of the command is not attached, so that the parser reports the
+// missing value.
 func attachValues(command *kong.Node, args []string) (attached []string) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -97,11 +101,12 @@ func attachValues(command *kong.Node, args []string) (attached []string) {
 	return attached
 }
 
-// searchFlag matches the flags of doc search, whose short ones are -h and -o.
+// searchFlag matches the flags of "doc search": any long flag, and the short flags -h and -o.
 var searchFlag = regexp.MustCompile(`^(--.+|-h|-o(` + results.Formats + `)?)$`)
 
-// separateQuestion moves the arguments of doc search behind its flags and a "--". The parser
-// would take a -word for short flags, and refuse words that follow a flag.
+// separateQuestion reorders the arguments of "doc search" so that the flags come first, then "--", then the
+// positional arguments. Otherwise the parser would mistake a search term such as "-word" for short flags,
+// and would refuse search terms that follow a flag.
 func separateQuestion(command *kong.Node, args []string) []string {
 	flags, words := []string{}, []string{"--"}
 	for i := 0; i < len(args); i++ {
@@ -122,7 +127,7 @@ func separateQuestion(command *kong.Node, args []string) []string {
 	return slices.Concat(flags, words)
 }
 
-// findCommand returns the subcommand with a name, or nil.
+// findCommand returns the subcommand of parent with the given name, or nil if there is none.
 func findCommand(parent *kong.Node, name string) *kong.Node {
 	for _, child := range parent.Children {
 		if child.Name == name {
@@ -132,7 +137,8 @@ func findCommand(parent *kong.Node, name string) *kong.Node {
 	return nil
 }
 
-// findFlag returns the flag that a word names, if its value is the next word.
+// findFlag returns the flag of command that is spelled as word, such as "--output" or "-o". It returns nil
+// if there is no such flag, or if the flag is boolean and so takes no value.
 func findFlag(command *kong.Node, word string) *kong.Flag {
 	for _, flag := range command.Flags {
 		if !flag.IsBool() && (word == "--"+flag.Name || flag.Short != 0 && word == "-"+string(flag.Short)) {

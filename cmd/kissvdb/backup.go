@@ -24,7 +24,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// backupCommand groups the subcommands for backups. The default one takes a backup.
+// backupCommand groups the subcommands for backups. The default subcommand takes a backup.
 type backupCommand struct {
 	Create createBackup `cmd:"" default:"withargs" help:"Save all data of the running cluster. This is the default."`
 	List   listBackups  `cmd:"" help:"List the backups in a folder."`
@@ -52,7 +52,7 @@ func (b *Backups) target(name BackupTarget) archive.Target {
 	return archive.Target{Name: string(name), Endpoint: b.Endpoint, KeyFile: string(b.KeyFile)}
 }
 
-// source is target for reading, where - is the standard input.
+// source returns the location from which to read the named backup. The name "-" means standard input.
 func (b *Backups) source(name BackupTarget, p *Program) archive.Target {
 	from := b.target(name)
 	if name == "-" {
@@ -66,8 +66,8 @@ type BackupTarget string
 
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:/`)
 
-// parseBackupTarget refuses other URLs than those of a bucket. As the name of a directory, they would keep
-// a backup on this machine that is believed to be elsewhere.
+// parseBackupTarget parses a path or an s3:// URL. It refuses any other URL, which would be treated as a
+// directory name and would leave the backup on this machine while the user believes it to be elsewhere.
 func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
 	switch {
 	case text == "" && tag.Arg:
@@ -98,14 +98,16 @@ func (*createBackup) Help() string {
 		"  kissvdb backup s3://backups/kissvdb"
 }
 
-// Run implements run.
+// Run downloads a backup from the cluster and saves it to the target.
 func (c *createBackup) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
-	if len(c.Endpoints) == 1 { // the data of this node may be wanted, as after a halt
+	// Do not fall back to other nodes. The user may want the data of this particular node, for example
+	// after it has halted.
+	if len(c.Endpoints) == 1 {
 		node = node.At(c.Endpoints[0])
 	}
 	to := c.target(c.To)
@@ -130,7 +132,8 @@ func (c *createBackup) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// fetchBackup starts downloading a backup from a node. Closing it cancels the download.
+// fetchBackup runs fetch in the background and returns a reader of the backup that it downloads. Closing
+// the reader cancels the download.
 func fetchBackup(fetch func(w io.Writer) (offset uint64, err error)) io.ReadCloser {
 	r, w := io.Pipe()
 	go func() {
@@ -140,7 +143,8 @@ func fetchBackup(fetch func(w io.Writer) (offset uint64, err error)) io.ReadClos
 	return r
 }
 
-// addBackup adds a backup to a repository as it arrives.
+// addBackup streams a backup from the cluster into a repository (a directory or bucket of backups), and
+// prints a summary to out.
 func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *client.Client) error {
 	repository, err := archive.Create(ctx, to)
 	if err != nil {
@@ -151,7 +155,8 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 		b, err := fetchChanges(ctx, from, stored)
 		var refused *client.Error
 		if errors.As(err, &refused) && refused.Status == http.StatusRequestEntityTooLarge {
-			b, err = fetchChanges(ctx, from, nil) // the list of files is too long
+			// The list of stored files is too long for one request, so fetch the whole backup.
+			b, err = fetchChanges(ctx, from, nil)
 		}
 		return b, err
 	})
@@ -163,7 +168,7 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 	return err
 }
 
-// fetchChanges starts downloading what a repository lacks.
+// fetchChanges starts downloading a backup, omitting the data that the repository has already stored.
 func fetchChanges(ctx context.Context, from *client.Client, stored archive.Stored) (*archive.Backup, error) {
 	body, err := json.Marshal(map[string]archive.Stored{"files": stored})
 	if err != nil {
@@ -179,7 +184,7 @@ func fetchChanges(ctx context.Context, from *client.Client, stored archive.Store
 	return b, nil
 }
 
-// transferReader ends a transfer when its content is closed.
+// transferReader reads the content of a backup. Closing it also closes the underlying download.
 type transferReader struct {
 	io.ReadCloser
 	from io.Closer
@@ -190,7 +195,7 @@ func (f *transferReader) Close() error { return errors.Join(f.ReadCloser.Close()
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// listBackups prints what a repository holds.
+// listBackups prints the backups in a directory or bucket.
 type listBackups struct {
 	Backups
 	From   BackupTarget   `arg:"" name:"target" help:"Folder or bucket of backups."`
@@ -202,7 +207,7 @@ func (*listBackups) Help() string {
 	return "Example:\n\n  kissvdb backup list /mnt/backups/"
 }
 
-// Run implements run.
+// Run prints one row for each backup.
 func (c *listBackups) Run(ctx context.Context, p *Program) error {
 	repository, err := archive.Open(ctx, c.target(c.From))
 	if err != nil {
@@ -225,7 +230,7 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 	return rows.Close()
 }
 
-// verifyBackup reads a backup, or all of a repository.
+// verifyBackup checks the integrity of a backup file, or of all backups in a directory or bucket.
 type verifyBackup struct {
 	Backups
 	From BackupTarget `arg:"" name:"target" help:"File, folder or bucket, or - for standard input."`
@@ -243,7 +248,7 @@ func (*verifyBackup) Help() string {
 		"  kissvdb backup verify /mnt/backups/ --replay"
 }
 
-// Run implements run.
+// Run verifies the backups. With --repair, it first removes the damaged files.
 func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	if err != nil {
@@ -277,7 +282,8 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// replayBackups is verifyBackups with a restore. A file may be a pipe, so only the restore reads it.
+// replayBackups verifies the backups and also restores them to the directory cfg.Dir. A single backup file
+// is checked only by the restore, because it may be a pipe that can be read only once.
 func replayBackups(ctx context.Context, cfg offline.Config, from archive.Target, to offline.RestorePoint) error {
 	if from.IsRepository() {
 		if err := verifyBackups(ctx, from); err != nil {
@@ -312,7 +318,8 @@ type pruneBackups struct {
 	Cluster  string       `placeholder:"ID" help:"Prune only the cluster whose id begins like this. With --keep 0 --keep-days 0, all its backups are removed."`
 }
 
-// maxKeepDays is practically forever, and does not overflow a time.
+// maxKeepDays caps --keep-days. It is practically forever, yet small enough not to overflow date
+// arithmetic.
 const maxKeepDays = 365_000
 
 // Help returns the long text of --help.
@@ -320,7 +327,7 @@ func (*pruneBackups) Help() string {
 	return "Example:\n\n  kissvdb backup prune /mnt/backups/ --keep 7"
 }
 
-// Run implements run.
+// Run removes the backups that fall outside the retention limits.
 func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if c.Keep < 0 || c.Keep == 0 && c.Cluster == "" || c.KeepDays < 0 {
 		return &usageError{"--keep, --keep-days",
@@ -352,7 +359,7 @@ func (*createKey) Help() string {
 		"  kissvdb backup monday.backup --key-file backup.key"
 }
 
-// Run implements run.
+// Run writes a new key file and prints its public key.
 func (c *createKey) Run(_ context.Context, p *Program) error {
 	text, public, err := archive.NewKey()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestBackupAndRestore backs up a running node and starts a second node from the backup, and a
-// third from the data that the first left.
+// TestBackupAndRestore backs up a running node. It then restores a second node from the backup, and a third
+// from the first node's data directory.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	temp := t.TempDir()
@@ -35,7 +35,9 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("to a folder of something else: exit %d, %q", code, stderr)
 	}
 	socket := filepath.Join(temp, "socket")
-	device, err := net.Listen("unix", socket) // like /dev/null, it must not be replaced by a file
+	// The socket stands in for a special file such as /dev/null, which a backup must not replace with a
+	// regular file.
+	device, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +123,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
-// TestEncryptedBackup: every backup command works the same with a key file.
+// TestEncryptedBackup checks that every backup command also works with an encryption key file.
 func TestEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	temp := t.TempDir()
@@ -155,7 +157,8 @@ func TestEncryptedBackup(t *testing.T) {
 	}
 }
 
-// TestBackupThroughPipe: as between two machines, by ssh.
+// TestBackupThroughPipe passes a backup through standard output and standard input, as when piping it to
+// another machine over ssh.
 func TestBackupThroughPipe(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
@@ -178,7 +181,8 @@ func TestBackupThroughPipe(t *testing.T) {
 	}
 }
 
-// TestTargetsThatAreNoFolders: none of these may become a directory on this machine.
+// TestTargetsThatAreNoFolders checks that unsupported URLs and unexpanded paths are refused as backup
+// targets, instead of being created as local directories.
 func TestTargetsThatAreNoFolders(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for target, want := range map[string]string{

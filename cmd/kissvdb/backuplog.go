@@ -46,13 +46,14 @@ func (*listChanges) Help() string {
 		"  kissvdb backup log /mnt/backups --collection books --types state_deleted"
 }
 
-// Run implements run.
+// Run prints one line for each change that the flags select.
 func (c *listChanges) Run(ctx context.Context, p *Program) error {
 	selection, err := c.selection()
 	if err != nil {
 		return err
 	}
-	// If a reader such as head closes the output, the temporary copy must still be removed.
+	// Catch SIGPIPE, so that the temporary copy of the data is removed even if a reader such as "head"
+	// closes the output.
 	ctx, stop := p.notifyContext(ctx, func(os.Signal) bool { return false }, syscall.SIGPIPE)
 	defer stop()
 	out, left := p.printer(c.Output), c.Limit
@@ -107,19 +108,22 @@ func (c *listChanges) selection() (s offline.Selection, err error) {
 	return s, nil
 }
 
-// printChange prints a change as watch does, with the moment before it and what it has dropped.
+// printChange prints a change in the format of "kissvdb watch". It adds the offset that restores the state
+// just before the change, and any collections or tables that the change dropped.
 func printChange(out *results.Printer, c *offline.Change) error {
 	_, data, _ := bytes.Cut(bytes.TrimSpace(c.SSE()), []byte("\ndata: {"))
 	object := fmt.Appendf(nil, `{"before":%d,`, c.Before)
 	subject, detail := describeEvent(&c.Event.Event)
 	if c.Dropped != nil {
-		dropped, _ := json.Marshal(c.Dropped) // strings never fail
+		// Marshaling strings cannot fail.
+		dropped, _ := json.Marshal(c.Dropped)
 		object = fmt.Appendf(object, `"dropped":%s,`, dropped)
 		subject, detail = "DROPPED "+strings.Join(c.Dropped, ","), ""
 	}
 	before := strconv.FormatUint(c.Before, 10)
 	if c.Before == 0 {
-		before = out.Absent("-") // there was no data
+		// There is no earlier state to restore.
+		before = out.Absent("-")
 	} else if out.Format != results.CSV {
 		before = "--to " + before
 	}
@@ -128,7 +132,8 @@ func printChange(out *results.Printer, c *offline.Change) error {
 	return out.Line(line, strconv.FormatUint(c.Offset, 10), when, before, c.Type.String(), subject, detail)
 }
 
-// describeEvent returns what an event is about, and what has happened to it.
+// describeEvent returns the SUBJECT and DETAIL columns for e: the key, document, vector or tables that
+// changed, and a description of the change.
 func describeEvent(e *record.Event) (subject, detail string) {
 	if e.Changes != nil {
 		var rows []string

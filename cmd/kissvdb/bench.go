@@ -43,7 +43,7 @@ func (*benchCommand) Help() string {
 		"  kissvdb bench --op put --clients 64 --duration 10s"
 }
 
-// Run implements run. It fails if there was nothing to measure, or if a stream lost or
+// Run runs the benchmark and prints its report. It fails if no request succeeded, or if a stream lost or
 // repeated an event.
 func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	switch {
@@ -54,7 +54,8 @@ func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	}
 	endpoints, err := parseEndpoints(c.Endpoints, nil)
 	if err != nil {
-		return fmt.Errorf("--endpoints: %w", err) // exit code 1, as in version 0.1
+		// This is not a usageError, so that the exit code stays 1 for compatibility with version 0.1.
+		return fmt.Errorf("--endpoints: %w", err)
 	}
 	if len(endpoints) == 1 {
 		endpoints[0] = devFallback(endpoints[0])

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// benchUntilAnswered runs bench for ever longer times, until it has measured a response or an event.
+// benchUntilAnswered runs "kissvdb bench" repeatedly, doubling the duration, until it has measured at least
+// one response or event.
 func benchUntilAnswered(endpoint, args string) (stdout, stderr string, code int) {
 	for duration := 50 * time.Millisecond; ; duration *= 2 {
 		line := fmt.Sprintf("bench --endpoints %s --clients 4 --keys 50 --warm-up 10ms --duration %s %s", endpoint, duration, args)

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 )
 
-// certsCommand creates an authority and a certificate for each node.
+// certsCommand creates a certificate authority, and a certificate for each node.
 type certsCommand struct {
 	Nodes []Holder `arg:"" optional:"" name:"node" help:"Ids of the nodes, by default n1 n2 n3. With host names, as in n1=db1.example,10.0.0.1, the certificate is also valid for the API."`
 	Dir   Path     `default:"certs" help:"Folder for the authority, with a folder for each node in it."`
@@ -23,7 +23,7 @@ type certsCommand struct {
 	Renew bool     `help:"Also renew certificates that are still valid for a long time."`
 }
 
-// Holder is a node that gets a certificate, and the hosts of its API.
+// Holder identifies a node that gets a certificate, and the host names under which its API is reached.
 type Holder struct {
 	ID    NodeID
 	Hosts []string
@@ -67,7 +67,7 @@ func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 	return holder, nil
 }
 
-// Run implements run.
+// Run creates or renews the certificates, and prints the status of each.
 func (c *certsCommand) Run(_ context.Context, p *Program) error {
 	if c.Dir == "" {
 		return &usageError{"--dir", "is empty"}

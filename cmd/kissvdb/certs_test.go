@@ -18,7 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// makeCerts runs the command and returns its output.
+// makeCerts runs "kissvdb certs" and returns its output.
 func makeCerts(t *testing.T, args ...string) string {
 	t.Helper()
 	stdout, stderr, code := runOnce(append([]string{"certs"}, args...)...)
@@ -96,7 +96,7 @@ func TestCerts(t *testing.T) {
 	}
 }
 
-// TestCertsRefusals: a corrupt file is reported and left unchanged.
+// TestCertsRefusals checks that a corrupt file is reported and left unchanged.
 func TestCertsRefusals(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1", "n2")
@@ -168,7 +168,7 @@ func TestSecuredNodes(t *testing.T) {
 	}
 }
 
-// TestKeyPairIsRenewed replaces the files under a pair that is in use.
+// TestKeyPairIsRenewed replaces the certificate files of a key pair while it is in use.
 func TestKeyPairIsRenewed(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1", "n2")
@@ -189,7 +189,8 @@ func TestKeyPairIsRenewed(t *testing.T) {
 		if err := os.WriteFile(crt, []byte(bad), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // and reported once
+		// Load the bad certificate twice, to check that it is logged only once.
+		for range 2 {
 			if look() != first {
 				t.Error("a bad certificate was taken")
 			}

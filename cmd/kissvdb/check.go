@@ -31,7 +31,8 @@ func (s *Settings) AfterApply() error {
 	return nil
 }
 
-// AfterApply refuses an incomplete key pair and an empty address.
+// AfterApply applies --unsafe-bind. It refuses an empty bind address, and a TLS certificate without a key
+// or vice versa.
 func (e *Endpoint) AfterApply() error {
 	switch {
 	case e.UnsafeBind:
@@ -45,7 +46,8 @@ func (e *Endpoint) AfterApply() error {
 	return nil
 }
 
-// AfterApply lets a flag for the node on this machine override KISSVDB_ENDPOINTS.
+// AfterApply discards KISSVDB_ENDPOINTS if the command line selects the local node with --port, --bind or
+// --unsafe-bind.
 func (c *Cluster) AfterApply(ctx *kong.Context) error {
 	if countFlags(ctx, "endpoints") == 0 && countFlags(ctx, "port", "bind", "unsafe-bind") > 0 {
 		c.Endpoints = nil
@@ -110,7 +112,8 @@ func (s *Settings) checkPeers() error {
 	return &usageError{clusterPeers, fmt.Sprintf("does not name this node, %s (NODE_ID)", s.NodeID)}
 }
 
-// transient reports whether this node is a member only while it runs. It joins the nodes of Peers.
+// transient reports whether this node is a member of the cluster only while it runs. That is the case in an
+// elastic cluster for every node that Peers does not list. Such a node joins through the listed nodes.
 func (s *Settings) transient() bool {
 	return s.Elastic && !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.ID == s.NodeID })
 }
@@ -135,7 +138,8 @@ func (s *Settings) checkPeerAddress() error {
 			fmt.Sprintf("is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)}
 	}
 	if s.DataDir == "" {
-		return nil // in memory: there is no peer port
+		// An in-memory node accepts no peers, and by default picks a free peer port.
+		return nil
 	}
 	if s.ClusterBind != "" {
 		host, port = s.ClusterBind.split()
@@ -147,11 +151,11 @@ func (s *Settings) checkPeerAddress() error {
 	return nil
 }
 
-// peerTLS are the settings that secure the peer port.
+// peerTLS names the TLS settings of the peer port in error messages.
 const peerTLS = "CLUSTER_TLS_CERT, CLUSTER_TLS_KEY, CLUSTER_TLS_CA"
 
-// checkPeerSafety refuses an unencrypted peer port on other than loopback addresses,
-// unless InsecurePeers is set.
+// checkPeerSafety requires TLS on the peer port, unless all peer addresses are loopback addresses or
+// InsecurePeers is set.
 func (s *Settings) checkPeerSafety() error {
 	given := 0
 	for _, file := range []Path{s.ClusterTLSCert, s.ClusterTLSKey, s.ClusterTLSCA} {
@@ -180,20 +184,20 @@ func (s *Settings) checkPeerSafety() error {
 	return nil
 }
 
-// Names of settings with peer addresses, for errors.
+// These constants name the settings that hold peer addresses, as they appear in error messages.
 const (
 	clusterAddr  = "CLUSTER_ADDR (--cluster-addr)"
 	clusterPeers = "CLUSTER_PEERS (--peers)"
 	clusterJoin  = "CLUSTER_JOIN (--join)"
 )
 
-// peerAddress is a peer address of this node or another one.
+// peerAddress is the address of a node's peer port, together with the setting that it comes from.
 type peerAddress struct {
-	setting string // where it is set
+	setting string // the name of the setting, for error messages
 	address HostPort
 }
 
-// peerAddresses returns the addresses of this node and then those of the others.
+// peerAddresses returns all configured peer addresses, starting with this node's own.
 func (s *Settings) peerAddresses() []peerAddress {
 	all := []peerAddress{{clusterAddr, s.ClusterAddr}}
 	if s.ClusterBind != "" {
@@ -240,8 +244,8 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 	return nil
 }
 
-// isLocalHost reports whether host is a name or address of this machine. If it cannot be
-// resolved, it is not.
+// isLocalHost reports whether host is a name or address of this machine. It returns false if host cannot be
+// resolved.
 func isLocalHost(ctx context.Context, host string) bool {
 	if isLoopback(host) {
 		return true
@@ -283,7 +287,8 @@ func (s *Settings) warnings() (warnings []string) {
 	return warnings
 }
 
-// minRequestTimeout is in seconds. An unreachable leader is replaced after about two.
+// minRequestTimeout is the lowest request timeout, in seconds, that causes no warning. Requests must
+// outlast a failover, and replacing an unreachable leader takes about two seconds.
 const minRequestTimeout = 5
 
 // split returns the host and the port of a valid address.

@@ -26,7 +26,7 @@ const callTimeout = 10 * time.Second
 // retryTimeout is how long a command retries while the cluster is unavailable.
 const retryTimeout = 10 * time.Second
 
-// urls returns the nodes that the user has named, or the one on this machine.
+// urls returns the endpoints that the user has specified, or else the URL of the local node.
 func (c *Cluster) urls() []string {
 	if len(c.Endpoints) > 0 {
 		return c.Endpoints
@@ -34,8 +34,9 @@ func (c *Cluster) urls() []string {
 	return []string{devFallback(c.url())}
 }
 
-// newClient returns a client of the nodes that the user has named. Without any, it only
-// asks the one on this machine, and repeats requests for retryFor. It must be closed.
+// newClient returns a client for the endpoints that the user has specified, which retries requests for at
+// least retryTimeout. Without endpoints, the client talks only to the local node and retries for retryFor;
+// a negative value disables retries. The caller must close the client.
 func (c *Cluster) newClient(retryFor time.Duration) (*client.Client, error) {
 	if len(c.Endpoints) > 0 {
 		return c.open(c.Endpoints, max(retryFor, retryTimeout))
@@ -43,7 +44,7 @@ func (c *Cluster) newClient(retryFor time.Duration) (*client.Client, error) {
 	return c.openAt(c.urls()[0], retryFor)
 }
 
-// openAt returns a client that asks only one node. It must be closed.
+// openAt returns a client that talks only to the node at url. The caller must close the client.
 func (t *Target) openAt(url string, retryFor time.Duration) (*client.Client, error) {
 	opened, err := t.open([]string{url}, retryFor)
 	if err != nil {
@@ -52,7 +53,7 @@ func (t *Target) openAt(url string, retryFor time.Duration) (*client.Client, err
 	return opened.At(url), nil
 }
 
-// open returns a client of a cluster. It must be closed.
+// open returns a client for the cluster at urls. The caller must close the client.
 func (t *Target) open(urls []string, retryFor time.Duration) (*client.Client, error) {
 	cfg := client.Config{Endpoints: urls, APIKey: string(t.APIKey), RetryFor: retryFor}
 	if t.secure() || slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(url, "https:") }) {
@@ -93,10 +94,9 @@ func scheme(secure bool) string {
 // dialer opens the connections of a client.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// dialTLS returns a dialer for HTTPS. It accepts the certificate in the node's own
-// settings for any host, because the node on this machine is reached by its address.
-// Any other certificate must be valid for the host and signed by an authority in TLSCA,
-// or by one of the system's.
+// dialTLS returns a dialer for HTTPS. The dialer accepts the certificate in TLSCert for any host, because
+// the local node is reached by IP address rather than by name. Any other certificate must be valid for the
+// host and signed by a CA in TLSCA or, if TLSCA is unset, by a CA that the system trusts.
 func (t *Target) dialTLS() (dialer, error) {
 	var own []byte
 	if t.TLSCert != "" {
@@ -110,7 +110,7 @@ func (t *Target) dialTLS() (dialer, error) {
 		}
 		own = block.Bytes
 	}
-	var roots *x509.CertPool // nil = the system's
+	var roots *x509.CertPool // nil selects the system's root CAs
 	if t.TLSCA != "" {
 		text, err := authority.ReadPEM(string(t.TLSCA))
 		if err != nil {
@@ -145,8 +145,8 @@ func (t *Target) dialTLS() (dialer, error) {
 		if err != nil {
 			return nil, err
 		}
-		// VerifyConnection replaces the checks that InsecureSkipVerify disables. Its
-		// argument has no server name if the host is an address.
+		// VerifyConnection replaces the checks that InsecureSkipVerify disables. The host is passed
+		// explicitly because the connection state has no server name when the host is an IP address.
 		config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error { return verify(state, host) }}
 		conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, network, address)

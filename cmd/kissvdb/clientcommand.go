@@ -20,7 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// clientCommand is a command of package commands, with the flags that all of them have.
+// clientCommand wraps a command from package commands, and adds the output and connection flags that all
+// such commands share.
 type clientCommand[Command any] struct {
 	Command Command        `embed:""`
 	Output  results.Format `short:"o" help:"How to print the result; jsonl is a JSON object in each line. Without it, a terminal gets a table, and a pipe its rows with tabs between the cells."`
@@ -32,7 +33,7 @@ func (c *clientCommand[Command]) Help() string {
 	return any(&c.Command).(interface{ Help() string }).Help()
 }
 
-// Run implements run.
+// Run connects to the cluster and runs the wrapped command.
 func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 	urls := c.urls()
 	cluster, err := c.open(urls, retryTimeout)
@@ -40,7 +41,7 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	defer cluster.Close()
-	if err := reach(ctx, cluster, urls); err != nil {
+	if err := checkAnyNodeAnswers(ctx, cluster, urls); err != nil {
 		return err
 	}
 	parent := child.Parent{
@@ -64,9 +65,9 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 	}).Run(ctx, session)
 }
 
-// reach returns an error at once if no node answers, because the client would retry
-// for some time.
-func reach(ctx context.Context, cluster *client.Client, urls []string) error {
+// checkAnyNodeAnswers probes the nodes at urls concurrently, and returns an error if none of them answers.
+// This lets a command fail at once, whereas the client would keep retrying.
+func checkAnyNodeAnswers(ctx context.Context, cluster *client.Client, urls []string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	probes := make(chan error, len(urls))
@@ -79,14 +80,16 @@ func reach(ctx context.Context, cluster *client.Client, urls []string) error {
 	var failed *url.Error
 	for range urls {
 		if err := <-probes; !errors.As(err, &failed) {
-			return nil // it answers; the command handles the response
+			// A node has answered. If it answered with an error, the command deals with that itself.
+			return nil
 		}
 	}
 	var dial *net.OpError
 	if failed.Timeout() || errors.As(failed, &dial) && dial.Op == "dial" {
 		return &unreachableError{urls, failed}
 	}
-	return errors.New(failed.Err.Error()) // something answers, but no node that can be trusted
+	// The port is open, but the request failed, for example because the certificate is not trusted.
+	return errors.New(failed.Err.Error())
 }
 
 // unreachableError means that no node answers.
@@ -123,7 +126,7 @@ func isTerminal(stream any) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// terminalWidth returns the number of columns of a terminal; 0 = w is none.
+// terminalWidth returns the width of w in columns, or 0 if w is not a terminal.
 func terminalWidth(w io.Writer) int {
 	if !isTerminal(w) {
 		return 0

@@ -18,10 +18,10 @@ type call struct {
 	args           []string
 	stdin          string
 	code           int
-	stdout, stderr string // for stderr, a prefix
+	stdout, stderr string // stdout must match exactly; stderr is a prefix
 }
 
-// check runs the program against the node at a port.
+// check runs the program against the node on the given port, and verifies its output and exit code.
 func (c *call) check(t *testing.T, port string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -89,7 +89,8 @@ func TestDeletePrefix(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	var puts []string
-	for i := range 250 { // more than a page and a batch
+	// Use more keys than fit in one page of a listing or one batch of deletes.
+	for i := range 250 {
 		puts = append(puts, fmt.Sprintf(`{"op":"state.put","key":"day:%d","value":1}`, i))
 	}
 	for _, c := range []call{
@@ -224,7 +225,7 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 		{stdin: "SAVEPOINT s; INSERT INTO t VALUES (:a); RELEASE s;" + list, args: []string{"--params", `{"a":4}`}, stdout: "1,4\n"},
 		{stdin: "BEGIN; DELETE FROM t; SELECT count(*) n FROM t; ROLLBACK; SELECT count(*) n FROM t", args: []string{"-o", "json"}, stdout: `[[{"n":0}],[{"n":2}]]` + "\n"},
 		{stdin: ".mode table\nBEGIN;\nSAVEPOINT s;\nDELETE FROM t;\nROLLBACK TO s;\nINSERT INTO t VALUES (5);\nCOMMIT;", stdout: "1 row changed\n"},
-		// None of these writes.
+		// The following scripts fail, and must not change any data.
 		{stdin: "DELETE FROM t WHERE a = 1; SAVEPOINT s; INSERT INTO t VALUES (4); RELEASE s", code: exitError, stderr: "kissvdb: sqlite_error: "},
 		{stdin: "DELETE FROM t; ROLLBACK TO s", code: exitError, stderr: "kissvdb: sqlite_error: no such savepoint: s"},
 		{stdin: "DELETE FROM t; ROLLBACK", code: exitUsage, stderr: "kissvdb: ROLLBACK: has no matching BEGIN"},

@@ -87,7 +87,7 @@ type queueCommands struct {
 	Work clientCommand[commands.WorkQueue] `cmd:"" help:"Run a program for each job."`
 }
 
-// clusterCommands are the commands for members.
+// clusterCommands are the commands that manage the members of the cluster.
 type clusterCommands struct {
 	Add     clientCommand[commands.AddMember]     `cmd:"" help:"Add a node."`
 	Remove  clientCommand[commands.RemoveMember]  `cmd:"" help:"Remove a node for good."`
@@ -95,16 +95,17 @@ type clusterCommands struct {
 	Lead    clientCommand[commands.MoveLeader]    `cmd:"" help:"Make another node the leader."`
 }
 
-// run is implemented by every command.
-type run interface {
+// runner is implemented by every command.
+type runner interface {
 	Run(ctx context.Context, p *Program) error
 }
 
-// parse parses the command line and the environment. It returns the command, or nil if
-// it has printed the help. Errors are usage errors of one line.
-func parse(args []string, env environment, stdout io.Writer) (verb run, err error) {
+// parse parses the command line and the environment. It returns the selected command, or nil if it has
+// printed the help instead. Invalid input results in a one-line usageError.
+func parse(args []string, env environment, stdout io.Writer) (verb runner, err error) {
 	if len(args) == 1 && args[0] == "--version" {
-		args = []string{"version"} // a common attempt
+		// Accept the flag that users know from other programs.
+		args = []string{"version"}
 	}
 	helpPrinted := false
 	parser, err := newParser(grammarFor(args), env, stdout, func(int) { helpPrinted = true })
@@ -124,11 +125,12 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 	if err != nil {
 		return nil, toUsageError(err)
 	}
-	return chosen.Selected().Target.Addr().Interface().(run), nil
+	return chosen.Selected().Target.Addr().Interface().(runner), nil
 }
 
-// grammarFor returns the part of commandLine that args select, or all of it if they do not begin
-// with a command. Building the parser for all commands takes longer than most of them run.
+// grammarFor returns a kong grammar with only the command that args select, or the whole commandLine if
+// args do not begin with a command. This saves time: building the parser for all commands takes longer than
+// running most commands.
 func grammarFor(args []string) any {
 	name := "serve"
 	if len(args) > 0 {
@@ -161,8 +163,8 @@ func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (
 	return parser, disableKongEnv(parser)
 }
 
-// checkBindFlags refuses a combination of --bind and --unsafe-bind. A flag overrides
-// the variable, as always.
+// checkBindFlags refuses a command line with more than one --bind or --unsafe-bind flag. Either flag may be
+// combined with BIND_ADDR, which it overrides.
 func checkBindFlags(ctx *kong.Context) error {
 	if countFlags(ctx, "bind", "unsafe-bind") > 1 {
 		return &usageError{"--bind, --unsafe-bind", "give one of them, once"}
@@ -170,7 +172,7 @@ func checkBindFlags(ctx *kong.Context) error {
 	return nil
 }
 
-// countFlags returns how often these flags are on the command line.
+// countFlags returns how many times the flags with the given names occur on the command line.
 func countFlags(ctx *kong.Context, names ...string) (given int) {
 	for _, element := range ctx.Path {
 		if element.Flag != nil && !element.Resolved && slices.Contains(names, element.Flag.Name) {
@@ -193,7 +195,9 @@ func toUsageError(err error) error {
 	var parsing *kong.ParseError
 	if errors.As(err, &parsing) {
 		command := "kissvdb"
-		if chosen := parsing.Context.Selected(); chosen != nil && chosen.Name != "serve" { // which may be the default
+		// The parser also selects serve when no command is given, so errors of serve refer to the top-level
+		// help.
+		if chosen := parsing.Context.Selected(); chosen != nil && chosen.Name != "serve" {
 			command = chosen.FullPath()
 		}
 		reason += "; see " + command + " --help"

@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/search"
 )
 
-// completionCommand prints a script for a shell.
+// completionCommand prints the tab-completion script for a shell.
 type completionCommand struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
@@ -29,8 +29,8 @@ func (*completionCommand) Help() string {
 		"  kissvdb completion fish | source"
 }
 
-// completionScripts let each shell ask the program. If it has no completion, files are
-// completed.
+// completionScripts holds the completion script for each shell. The scripts get their candidates from
+// "kissvdb __complete", and fall back to file names if there are none.
 var completionScripts = map[string]string{
 	"bash": `_kissvdb() {
     local IFS=$'\n'
@@ -59,21 +59,21 @@ complete -c kissvdb -f -a '(__kissvdb)'
 `,
 }
 
-// Run implements run.
+// Run prints the completion script for the chosen shell.
 func (c *completionCommand) Run(_ context.Context, p *Program) error {
 	_, err := fmt.Fprint(p.Stdout, completionScripts[c.Shell])
 	return err
 }
 
-// completeCommand prints completions for the last word, one in each line.
+// completeCommand is the hidden command that the completion scripts call.
 type completeCommand struct {
 	Words []string `arg:"" optional:"" passthrough:""`
 }
 
-// completionTimeout limits the requests for the names of collections.
+// completionTimeout limits how long tab completion waits for the cluster to list its collections.
 const completionTimeout = 2 * time.Second
 
-// Run implements run.
+// Run prints the completions of the last word, one per line.
 func (c *completeCommand) Run(ctx context.Context, p *Program) error {
 	if len(c.Words) == 0 {
 		return nil
@@ -97,11 +97,11 @@ func (c *completeCommand) Run(ctx context.Context, p *Program) error {
 	return nil
 }
 
-// A partialLine is a command line up to the word that is completed.
+// A partialLine describes the part of a command line that precedes the word being completed.
 type partialLine struct {
 	command    *kong.Node
-	arguments  int        // how many positional ones it has
-	needsValue *kong.Flag // the flag whose value is the next word; nil = none
+	arguments  int        // the number of positional arguments so far
+	needsValue *kong.Flag // the flag whose value is the next word, or nil
 	connection []string   // the flags that select a cluster
 }
 
@@ -123,7 +123,8 @@ func scanLine(root *kong.Node, words []string) *partialLine {
 			line.needsValue = findFlag(line.command, word)
 		case child == nil:
 			line.arguments++
-		case word != "help": // which any command can follow
+		// "help" is skipped, so that the words after it are completed as commands.
+		case word != "help":
 			line.command = child
 		}
 		if flag != nil && flag.Group != nil && (flag.Group.Key == connectionGroup || flag.Group.Key == localGroup) {
@@ -133,8 +134,9 @@ func scanLine(root *kong.Node, words []string) *partialLine {
 	return line
 }
 
-// completions returns what can follow the line: flags if last begins with a minus, the
-// choices of a flag, or commands.
+// completions returns the candidates for last, the word being completed. These are the possible values if a
+// flag needs a value, the flags if last begins with a dash, and otherwise the subcommands and the fixed
+// choices for arguments.
 func (l *partialLine) completions(last string) (all []string) {
 	if l.needsValue != nil {
 		return choices(l.needsValue)
@@ -156,8 +158,8 @@ func (l *partialLine) completions(last string) (all []string) {
 	return all
 }
 
-// models returns the data models whose collections can follow the line, and whether their
-// names begin with the model, as in doc/books.
+// models returns the data models ("doc", "vector" or "sql") whose collection names are valid as the next
+// word. qualified reports whether the names need the model as a prefix, as in doc/books.
 func (l *partialLine) models(last string) (models []string, qualified bool) {
 	next := ""
 	if l.needsValue != nil {
@@ -181,8 +183,8 @@ func (l *partialLine) models(last string) (models []string, qualified bool) {
 	return nil, false
 }
 
-// collections asks the cluster that the line names for its collections. It leaves out what it
-// cannot get, and names that a shell would interpret.
+// collections fetches the collection names of the given models from the cluster that the command line
+// selects. It ignores errors, and omits names with characters that a shell might interpret.
 func (l *partialLine) collections(
 	ctx context.Context, env environment, models []string, qualified bool,
 ) (all []string) {
@@ -213,7 +215,8 @@ func (l *partialLine) collections(
 	return all
 }
 
-// collectionNames returns the collections or tables of a model; none after an error.
+// collectionNames returns the names of the collections or tables of the given data model. It ignores
+// errors.
 func collectionNames(ctx context.Context, node *client.Client, model string) (names []string) {
 	switch model {
 	case "doc":
@@ -237,7 +240,7 @@ func collectionNames(ctx context.Context, node *client.Client, model string) (na
 	return names
 }
 
-// choices returns the possible values of a flag, if they are few.
+// choices returns the possible values of flag, or nil if it has no fixed set of values.
 func choices(flag *kong.Flag) []string {
 	if flag.Enum != "" {
 		return flag.EnumSlice()

@@ -19,10 +19,11 @@ func TestCompletions(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"doc find --port PORT ":                               "people",
-		"doc find --port PORT people ":                        "",
-		"doc get --local --endpoints=127.0.0.1:PORT p":        "people",
-		"vector get --endpoints = http : //127.0.0.1 : PORT ": "faces", // as bash splits it
+		"doc find --port PORT ":                        "people",
+		"doc find --port PORT people ":                 "",
+		"doc get --local --endpoints=127.0.0.1:PORT p": "people",
+		// This is how bash splits a URL into words.
+		"vector get --endpoints = http : //127.0.0.1 : PORT ": "faces",
 		"vector create --port PORT ":                          "",
 		"watch --port PORT --collection ":                     "people faces",
 		"export --port PORT ":                                 "doc/people vector/faces sql/t",
@@ -49,7 +50,7 @@ func TestCompletions(t *testing.T) {
 	}
 }
 
-// TestCompletion lets the shells that are installed complete "kissvdb get -o ".
+// TestCompletion checks that each installed shell can complete "kissvdb get -o ".
 func TestCompletion(t *testing.T) {
 	dir := t.TempDir()
 	program, err := os.Executable()

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// nodeConfig returns the configuration of the node. builders is how many goroutines may
-// build vector graphs; 0 = the default of the store.
+// nodeConfig returns the configuration of the node. builders is the number of goroutines that may build
+// vector graphs; zero selects the vector store's default.
 func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShares) node.Config {
 	cfg := node.Config{
 		ID:               string(c.NodeID),
@@ -52,18 +52,19 @@ func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShar
 		cfg.Join = append(cfg.Join, string(address))
 	}
 	if c.DataDir == "" && c.ClusterAddr == defaultClusterAddr {
-		// No other node can join a node in memory. So use any free port, and several of
-		// them can run on one machine.
+		// No other node can join an in-memory node, so its peer port does not matter. Using any free port
+		// lets several in-memory nodes run on one machine.
 		cfg.PeerAddress, cfg.PeerBind = "", "127.0.0.1:0"
 	}
 	return cfg
 }
 
-// continuousBackup returns where the cluster keeps a backup of itself.
+// continuousBackup returns the configuration of the continuous backup.
 func (c *serveCommand) continuousBackup() node.ContinuousBackup {
 	to := c.target(c.BackupTo)
 	if to.Name != "" && !to.IsRepository() {
-		to.Name += "/" // a directory that does not exist yet
+		// The trailing slash marks the target as a directory even if it does not exist yet.
+		to.Name += "/"
 	}
 	return node.ContinuousBackup{
 		To:       to,
@@ -72,8 +73,8 @@ func (c *serveCommand) continuousBackup() node.ContinuousBackup {
 	}
 }
 
-// minSegment is the minimum size of a segment of the event log. Smaller values were
-// always accepted, but would create a file for each event.
+// minSegment is the minimum size of a segment of the event log, in bytes. A smaller setting would create a
+// file for each event. For compatibility it is raised to this value rather than refused.
 const minSegment = 1 << 10
 
 // retentionSegments is the default number of segments of the event log.

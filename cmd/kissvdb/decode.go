@@ -17,7 +17,8 @@ import (
 // usageError is an invalid command line or environment. Its text is one line with the
 // name of the flag or variable.
 type usageError struct {
-	setting string // empty = the reason contains the name
+	// setting is the name of the flag or variable. It is empty if reason is already a complete message.
+	setting string
 	reason  string
 }
 
@@ -29,15 +30,15 @@ func (e *usageError) Error() string {
 	return e.setting + ": " + e.reason
 }
 
-// fromEnvironment is the value of an environment variable before it is parsed, so that
-// an error can name the variable.
+// fromEnvironment pairs the unparsed value of an environment variable with its name, so that a parse error
+// can name the variable.
 type fromEnvironment struct {
 	variable string
 	text     string
 }
 
-// environment provides values for flags that are not set. An empty variable counts as
-// unset, so the next one in the list is used.
+// environment holds the environment variables, and provides values for flags that are not on the command
+// line. An empty variable counts as unset, so the next variable in the flag's env tag is tried.
 type environment map[string]string
 
 // newEnvironment parses "NAME=value" pairs. The last value of a name is used.
@@ -59,7 +60,8 @@ func (environment) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
 func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-	_, plain := flag.Target.Interface().(string) // which kong parses itself
+	// Plain strings have no custom decoder, so kong must get the bare text.
+	_, plain := flag.Target.Interface().(string)
 	for _, name := range flag.Envs {
 		if text := e[name]; text != "" && plain {
 			return text, nil
@@ -70,9 +72,9 @@ func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 	return nil, nil
 }
 
-// disableKongEnv prevents kong from reading the environment of the process. environment
-// does this instead, with values that tests can set, and with the name of the variable
-// in errors. The names remain in flag.Envs for the help.
+// disableKongEnv prevents kong from reading the environment of the process. The environment type resolves
+// variables instead, which lets tests supply their own values and lets errors name the variable. The
+// variable names remain in flag.Envs for the help text.
 func disableKongEnv(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {
@@ -153,8 +155,9 @@ func decoders() []kong.Option {
 
 const tracesPath = "/v1/traces"
 
-// decodeCollectorURL takes OTEL_EXPORTER_OTLP_TRACES_ENDPOINT as it is. The general variable and
-// the flag are base URLs, which get tracesPath unless they end in it.
+// decodeCollectorURL parses the URL of the trace collector. OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is used
+// unchanged. OTEL_EXPORTER_OTLP_ENDPOINT and the flag are base URLs, so tracesPath is appended unless they
+// already end in it.
 func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
 	from, _ := ctx.Scan.Peek().Value.(fromEnvironment)
 	return decoder[CollectorURL](func(text string, _ *kong.Tag) (CollectorURL, error) {

@@ -21,7 +21,9 @@ import (
 )
 
 const (
-	devPortStep  = 10 // between the API ports of two nodes; the peer port is one above the API port
+	// devPortStep is the distance between the API ports of consecutive nodes. A node's peer port is its API
+	// port plus one.
+	devPortStep  = 10
 	devReadyTime = 60 * time.Second
 	devReadyPoll = 50 * time.Millisecond
 )
@@ -55,7 +57,7 @@ func (n *devNode) url() string { return "http://" + loopback(n.port) }
 
 func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.FormatInt(port, 10)) }
 
-// Run implements run. It returns when ctx ends, or if the cluster does not start.
+// Run starts the nodes and supervises them until ctx ends. It fails if the cluster does not start.
 func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	// Handle all signals that would end the process, so that no node keeps running.
 	always := func(os.Signal) bool { return true }
@@ -78,7 +80,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	}
 	c.DataDir = Path(dir)
 	nodes := c.plan()
-	if err := portsFree(nodes); err != nil {
+	if err := checkPortsFree(nodes); err != nil {
 		return err
 	}
 	for _, node := range nodes {
@@ -122,13 +124,14 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.attend(ctx, p, view, nodes, func(node *devNode) string {
+	return c.supervise(ctx, p, view, nodes, func(node *devNode) string {
 		return prefix + group.CommandLine(c.arguments(node, nodes))
 	})
 }
 
-// attend announces a cluster that is ready to the user and to commands, and watches it until ctx ends.
-func (c *devCommand) attend(
+// supervise publishes the devRecord of a cluster that has become ready, prints instructions for the user,
+// and then reports nodes that exit until ctx ends. restart returns the shell command that restarts a node.
+func (c *devCommand) supervise(
 	ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string,
 ) error {
 	record := devRecord{Cluster: view.ID}
@@ -157,8 +160,8 @@ func (c *devCommand) plan() []*devNode {
 	return nodes
 }
 
-// portsFree returns an error if a port is in use.
-func portsFree(nodes []*devNode) error {
+// checkPortsFree returns an error if the API port or the peer port of any node is in use.
+func checkPortsFree(nodes []*devNode) error {
 	for _, node := range nodes {
 		for _, port := range []int64{node.port, node.port + 1} {
 			listener, err := net.Listen("tcp", loopback(port))
@@ -182,19 +185,23 @@ func (c *devCommand) arguments(node *devNode, nodes []*devNode) []string {
 		"--bind", "127.0.0.1", "--port", strconv.FormatInt(node.port, 10),
 		"--data-dir", node.dir, "--peers", strings.Join(peers, ","), "--sqlite-enabled"}
 	if c.APIKey == "" {
-		arguments = append(arguments, "--api-key=") // overrides the environment of another terminal
+		// The empty flag overrides any API key in the environment, in case the user restarts the node from
+		// another terminal.
+		arguments = append(arguments, "--api-key=")
 	}
 	return arguments
 }
 
-// devKey is a key of the nodes. Its file is for commands that are pasted into another
-// terminal. It exists while the cluster runs, with the same permissions as the data.
+// devKey is the API key or the token key of a dev cluster. While the cluster runs, the key is also stored
+// in a file that only its owner can read, so that the printed example commands work in another terminal
+// without showing the key.
 type devKey struct {
 	variable, file string
 	value          Secret
 }
 
-// keys returns the keys of the nodes, the API key first; none if the API is open.
+// keys returns the API key, followed by the token key if there is one. It returns nil if the API requires
+// no key.
 func (c *devCommand) keys() (keys []devKey) {
 	if c.APIKey != "" {
 		keys = append(keys, devKey{"RUSTKISS_API_KEY", filepath.Join(string(c.DataDir), "api-key"), c.APIKey})
@@ -207,16 +214,18 @@ func (c *devCommand) keys() (keys []devKey) {
 
 func (k *devKey) write() error {
 	if err := os.Remove(k.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err // otherwise others might be able to read it
+		// WriteFile would keep the old file's permissions, which might let other users read the key.
+		return err
 	}
 	return os.WriteFile(k.file, []byte(k.value), 0o600)
 }
 
-// inShell returns a shell expression for the key, which does not show it.
+// inShell returns a shell expression that reads the key from its file, so that the key itself is never
+// printed.
 func (k *devKey) inShell() string { return "$(cat " + child.ShellWord(k.file) + ")" }
 
-// assignments returns the settings from the environment for a shell command that
-// restarts a node.
+// assignments returns the "NAME=value " prefix for a shell command that restarts a node. The prefix
+// contains the keys and the node settings found in environ, except for the OTLP headers, which are secret.
 func (c *devCommand) assignments(environ []string) (string, error) {
 	parser, err := newParser(&commandLine{}, nil, io.Discard, func(int) {})
 	if err != nil {
@@ -266,8 +275,8 @@ func childEnviron(environ []string) []string {
 // devLogLevel returns the log level of the nodes, which log only errors by default.
 func devLogLevel(env environment) string { return cmp.Or(env["LOGS"], env["RUST_LOG"], "error") }
 
-// waitReady waits until all nodes are ready. If one exits first, it returns an error,
-// because it would exit again.
+// waitReady waits until all nodes are ready. If a node exits first, waitReady returns an error instead of
+// restarting it, because the node would only exit again.
 func (c *devCommand) waitReady(ctx context.Context, cluster *client.Client, nodes []*devNode) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, devReadyTime, errors.New("the cluster did not become ready in time"))
 	defer cancel()

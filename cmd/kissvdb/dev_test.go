@@ -65,8 +65,8 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// TestDevFallback checks that only a node of the recorded cluster replaces the first one, and
-// only while dev runs.
+// TestDevFallback checks that commands fall back from the first node only to a node of the same dev
+// cluster, and only while "kissvdb dev" runs.
 func TestDevFallback(t *testing.T) {
 	node := func(cluster string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Kiss-Cluster", cluster) }))
@@ -96,8 +96,8 @@ func TestDevFallback(t *testing.T) {
 	}
 }
 
-// restartFromShell pastes the command that dev has printed for n1 into a shell that has
-// none of its settings.
+// restartFromShell runs the restart command that "kissvdb dev" printed for n1, in a shell without any
+// kissvdb environment variables.
 func restartFromShell(t *testing.T, printed, port string) {
 	t.Helper()
 	_, command, found := strings.Cut(printed, "in another terminal, with:\n  ")
@@ -123,7 +123,7 @@ func restartFromShell(t *testing.T, printed, port string) {
 	}
 	end()
 
-	// Without the key it would open the cluster to everybody.
+	// Now omit the API key from the command. Such a node must not open the cluster to everybody.
 	_, keyless, _ := strings.Cut(command, `" `)
 	log, end = paste(t, keyless)
 	defer end()
@@ -133,7 +133,7 @@ func restartFromShell(t *testing.T, printed, port string) {
 	}
 }
 
-// paste runs a command in a shell that has no settings.
+// paste runs command in a shell without any kissvdb environment variables.
 func paste(t *testing.T, command string) (log *output, end func()) {
 	t.Helper()
 	shell := exec.Command("sh", "-c", command)
@@ -146,7 +146,7 @@ func paste(t *testing.T, command string) (log *output, end func()) {
 	}
 	return log, sync.OnceFunc(func() {
 		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGTERM)
-		_ = shell.Wait() // terminated
+		_ = shell.Wait() // the error only reports the termination signal
 	})
 }
 
@@ -164,14 +164,14 @@ func TestDevDies(t *testing.T) {
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = dev.Wait() // killed
+	_ = dev.Wait() // the error only reports that the process was killed
 	defer os.Remove(devRecordPath(fmt.Sprint(port)))
 	for i := range int64(2) {
 		testenv.Eventually(t, "end of the children", func() bool { return !portOpen(fmt.Sprint(port + i*devPortStep)) })
 	}
 }
 
-// TestDevDoesNotStart: dev prints the error of a child that rejects its settings.
+// TestDevDoesNotStart checks that "kissvdb dev" prints the error of a node that rejects its settings.
 func TestDevDoesNotStart(t *testing.T) {
 	dev := start(t, append(os.Environ(), asProgram+"=1", "MAX_K=none"), "dev", "--ephemeral", "--port", fmt.Sprint(freePorts(t, 3)))
 	testenv.Eventually(t, "end", dev.ended)

@@ -13,17 +13,19 @@ import (
 	"time"
 )
 
-// devProbeTimeout is how long a node of dev may take to answer before the next one is tried.
+// devProbeTimeout is how long a node of a "kissvdb dev" cluster may take to answer before the next node is
+// tried.
 const devProbeTimeout = 2 * time.Second
 
-// A devRecord tells commands where the other nodes of a running dev cluster are, so that they work
-// while its first node is down. It is a file that counts only while dev holds a lock on it.
+// A devRecord lists the nodes of a running "kissvdb dev" cluster, so that client commands keep working
+// while the first node is down. It is stored in a file that is valid only while the dev process holds a
+// lock on it.
 type devRecord struct {
-	Cluster string   `json:"cluster"` // id
-	Others  []string `json:"others"`  // URLs
+	Cluster string   `json:"cluster"` // the cluster id
+	Others  []string `json:"others"`  // the URLs of all nodes except the first
 }
 
-// devRecordPath returns the file of the cluster whose first node has a port.
+// devRecordPath returns the path of the devRecord for the cluster whose first node listens on port.
 func devRecordPath(port string) string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("kissvdb-dev-%d-%s.json", os.Getuid(), port))
 }
@@ -31,7 +33,8 @@ func devRecordPath(port string) string {
 // publish writes the record. It is valid until withdraw is called or the process ends.
 func (r *devRecord) publish(port int64) (withdraw func(), err error) {
 	path := devRecordPath(fmt.Sprint(port))
-	os.Remove(path) // left by a dev that was killed
+	// A dev process that was killed may have left the file behind.
+	os.Remove(path)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
@@ -47,7 +50,8 @@ func (r *devRecord) publish(port int64) (withdraw func(), err error) {
 	return withdraw, nil
 }
 
-// readDevRecord returns the record of this user's running cluster whose first node is at a URL.
+// readDevRecord returns the record of the dev cluster whose first node has the URL first. ok is false
+// unless such a cluster is running and belongs to the current user.
 func readDevRecord(first string) (r devRecord, ok bool) {
 	u, err := url.Parse(first)
 	if err != nil || u.Scheme != "http" || u.Hostname() != "127.0.0.1" {
@@ -69,8 +73,9 @@ func readDevRecord(first string) (r devRecord, ok bool) {
 	return r, ok
 }
 
-// devFallback returns node, unless that is the first node of dev and does not answer. Then it
-// returns another one that identifies itself as a node of the same cluster.
+// devFallback returns the URL that a command should connect to. Normally that is node itself. If node is
+// the first node of a "kissvdb dev" cluster and does not answer, devFallback returns another node that
+// answers with the same cluster id.
 func devFallback(node string) string {
 	record, ok := readDevRecord(node)
 	if !ok {
@@ -87,7 +92,7 @@ func devFallback(node string) string {
 	return node
 }
 
-// clusterAt returns the id of the cluster that a node belongs to. It sends no key.
+// clusterAt asks the node at the given URL for its cluster id. The request carries no API key.
 func clusterAt(node string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), devProbeTimeout)
 	defer cancel()

@@ -15,13 +15,14 @@ const (
 	exitError       = 1
 	exitUsage       = 2
 	exitNotFound    = 3
-	exitConflict    = 4 // with existing data
+	exitConflict    = 4 // the request conflicts with existing data
 	exitUnavailable = 5
 )
 
-// exitCode returns the exit code for the error of a command; nil = the command line was
-// refused. The commands of version 0.1 never have more than the first three.
-func exitCode(verb run, err error) int {
+// exitCode returns the exit code for the error of the command verb, which is nil if the command line could
+// not be parsed. For compatibility, the commands that existed in version 0.1 fail only with exitError or
+// exitUsage.
+func exitCode(verb runner, err error) int {
 	var usage *usageError
 	var argument *commands.ArgumentError
 	if errors.As(err, &usage) || errors.As(err, &argument) {
@@ -33,7 +34,7 @@ func exitCode(verb run, err error) int {
 		return exitError
 	}
 	var refused *client.Error
-	var failed *url.Error // there was no answer
+	var failed *url.Error // a request that got no response
 	switch {
 	case errors.As(err, &refused):
 		return refusalCode(refused.Code)
@@ -43,7 +44,7 @@ func exitCode(verb run, err error) int {
 	return exitError
 }
 
-// refusalCode returns the exit code for an error of a node.
+// refusalCode maps an error code of the API to an exit code.
 func refusalCode(code client.Code) int {
 	switch code {
 	case client.ErrNotFound:

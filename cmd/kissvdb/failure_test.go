@@ -21,8 +21,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// asFailingProgram makes the test binary behave as a kissvdb that cannot apply an entry with the word
-// poison. Its value is "error" or "panic".
+// asFailingProgram is an environment variable that makes the test binary act as a kissvdb that fails to
+// apply any log entry containing the word "poison". Its value selects the kind of failure: "error" or
+// "panic".
 const asFailingProgram = "KISSVDB_TEST_AS_FAILING_PROGRAM"
 
 func runFailing(how string) int {
@@ -39,11 +40,11 @@ func runFailing(how string) int {
 	return p.Run(context.Background())
 }
 
-// failingProcess is a process of runFailing.
+// failingProcess is a child process that runs with asFailingProgram set.
 type failingProcess struct {
 	log  output
 	done chan struct{}
-	code int // read after done
+	code int // the exit code; valid once done is closed
 	kill func()
 }
 
@@ -67,7 +68,8 @@ func startFailing(t *testing.T, how string, args ...string) *failingProcess {
 	return p
 }
 
-// lastLine waits for the exit, and returns the submatches of a pattern in the last line of the output.
+// lastLine waits for the process to exit with the given code, and returns the submatches of pattern in its
+// last line of output.
 func (p *failingProcess) lastLine(t *testing.T, code int, pattern string) []string {
 	t.Helper()
 	<-p.done
@@ -79,10 +81,10 @@ func (p *failingProcess) lastLine(t *testing.T, code int, pattern string) []stri
 	return match
 }
 
-// failingCluster is three nodes of runFailing.
+// failingCluster is a cluster of three nodes that run with asFailingProgram set.
 type failingCluster struct {
 	how       string
-	addresses []string // of the APIs, then of the peer ports
+	addresses []string // the three API addresses, followed by the three peer addresses
 	nodes     [3]*failingProcess
 }
 
@@ -107,7 +109,7 @@ func (c *failingCluster) startAll(t *testing.T, dir string) {
 	}
 }
 
-// firstToStop waits until a node has exited.
+// firstToStop waits until any node has exited, and returns its index.
 func (c *failingCluster) firstToStop() int {
 	select {
 	case <-c.nodes[0].done:
@@ -119,7 +121,8 @@ func (c *failingCluster) firstToStop() int {
 	}
 }
 
-// put writes a key, and returns the offset of the acknowledgment, or 0 if there is none.
+// put writes key through the given node. It returns the offset of the write, or 0 if the write was not
+// acknowledged.
 func (c *failingCluster) put(ctx context.Context, node int, key string) uint64 {
 	url := "http://" + c.addresses[node] + "/v1/state/" + key
 	req, _ := http.NewRequestWithContext(ctx, http.MethodPut, url, strings.NewReader(`{"value":1}`))
@@ -136,8 +139,9 @@ func (c *failingCluster) put(ctx context.Context, node int, key string) uint64 {
 	return offset
 }
 
-// poison writes through all nodes at once, so that the entry with the poison has other records and
-// successors. It returns the offsets of the acknowledged writes by their keys.
+// poison writes the key that makes apply fail, amid concurrent writes through all nodes, so that the
+// failing log entry also holds other writes and is followed by more entries. It returns the offset of each
+// acknowledged write, by key.
 func (c *failingCluster) poison(t *testing.T) map[string]uint64 {
 	var mu sync.Mutex
 	acknowledged := map[string]uint64{}
@@ -166,7 +170,8 @@ func (c *failingCluster) poison(t *testing.T) map[string]uint64 {
 	return acknowledged
 }
 
-// TestAllNodesStopAtOneEntry follows the procedure of that name in docs/PRODUCTION.md.
+// TestAllNodesStopAtOneEntry follows the recovery procedure in docs/PRODUCTION.md for a log entry that no
+// node can apply.
 func TestAllNodesStopAtOneEntry(t *testing.T) {
 	for _, how := range []string{"error", "panic"} {
 		t.Run(how, func(t *testing.T) {
@@ -210,7 +215,8 @@ func TestAllNodesStopAtOneEntry(t *testing.T) {
 	}
 }
 
-// checkKeys checks that the cluster has these keys, lacks the poison, and takes writes of keys and SQL.
+// checkKeys checks that the cluster has all acknowledged keys but not the "poison" key, and that it accepts
+// key and SQL writes.
 func (c *failingCluster) checkKeys(t *testing.T, acknowledged map[string]uint64) {
 	if len(acknowledged) == 0 {
 		t.Error("no write was acknowledged")
@@ -229,7 +235,8 @@ func (c *failingCluster) checkKeys(t *testing.T, acknowledged map[string]uint64)
 	}
 }
 
-// TestEntryThatOnlyTheRestoreCannotApply: its cluster has applied it, so leaving it out has a price.
+// TestEntryThatOnlyTheRestoreCannotApply restores a backup with a log entry that the original cluster
+// applied, but the restore cannot. Leaving out such an entry loses acknowledged writes.
 func TestEntryThatOnlyTheRestoreCannotApply(t *testing.T) {
 	t.Parallel()
 	dir, backups := t.TempDir(), t.TempDir()

@@ -11,27 +11,34 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// fileShares divides the open files of the process. Connections count as files.
-// Everything that grows with the data or the load has a share, and the sum with
-// otherFiles does not exceed the limit.
+// fileShares divides the process's limit of open files among the things that need file descriptors,
+// including connections. Every use that grows with the data or the load has a share. The shares plus
+// otherFiles stay within the limit, unless the limit is very low.
 type fileShares struct {
-	limit       int
-	clients     int // connections to the API: three quarters of the limit, if possible
-	spare       int // additional connections for the health and maintenance of the node
-	peers       int // connections from other nodes
-	collections int // vector collections that are being written to
-	queries     int // concurrent SQL queries
+	limit int
+	// clients is the maximum number of API connections. It is three quarters of the limit if the other
+	// shares leave room.
+	clients int
+	// spare is the number of extra API connections reserved for health checks and maintenance.
+	spare int
+	// peers is the maximum number of connections from other nodes.
+	peers int
+	// collections is the maximum number of vector collections that keep a file open for writing.
+	collections int
+	// queries is the maximum number of concurrent SQL queries.
+	queries int
 }
 
 const (
-	// otherFiles is what a node needs besides: the log, the database, snapshots, events
-	// that streams read, and its connections to other nodes.
+	// otherFiles is the number of file descriptors reserved for everything outside fileShares: the Raft
+	// log, the SQL database, snapshots, event files that streams read, and outgoing connections to other
+	// nodes.
 	otherFiles = 96
 	// lowFileLimit is the limit below which a warning is logged.
-	lowFileLimit = 4096 // below this limit, the log contains a warning
+	lowFileLimit = 4096
 )
 
-// shareFiles divides a limit.
+// shareFiles divides the given limit of open files into shares.
 func shareFiles(limit int) fileShares {
 	part := func(of, least, most int) int { return min(max(limit/of, least), most) }
 	s := fileShares{
@@ -43,8 +50,8 @@ func shareFiles(limit int) fileShares {
 	return s
 }
 
-// fileLimit returns how many files this process may open: one less than the hard limit,
-// to which Go raises the soft limit at the start. Child processes get the old one.
+// fileLimit returns how many files this process may open. At startup, Go raises the soft limit to one less
+// than the hard limit; child processes get the original soft limit.
 func fileLimit() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -65,11 +72,10 @@ type openFiles struct {
 	open    int
 }
 
-// countInterval is how long a count is used, because counting takes a while if there are
-// many files.
+// countInterval is how long the count of open files is cached, because counting is slow if there are many.
 const countInterval = 5 * time.Second
 
-// check warns if few files are left.
+// check returns a health check that warns if more than three quarters of the allowed files are open.
 func (o *openFiles) check() node.Check {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -84,8 +90,8 @@ func (o *openFiles) check() node.Check {
 	return c
 }
 
-// countFiles returns the number of open files. This needs a file itself; if none can be
-// opened, it returns the limit.
+// countFiles returns the number of open files. Counting may itself need a file descriptor; if none is
+// available, countFiles returns limit.
 func countFiles(limit int) int {
 	if info, err := os.Stat("/proc/self/fd"); err == nil && info.Size() > 0 {
 		return int(info.Size()) // Linux 6.2 and later return the number as the size
@@ -99,5 +105,6 @@ func countFiles(limit int) int {
 	if err != nil {
 		return limit
 	}
-	return len(names) - 1 // without the directory itself
+	// Do not count the descriptor of the directory itself.
+	return len(names) - 1
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestShareFiles: the shares fit within the limit, and clients get three
-// quarters wherever the limit allows.
+// TestShareFiles checks that the shares of open files fit within the limit, and that clients get three
+// quarters of it whenever the limit is high enough.
 func TestShareFiles(t *testing.T) {
 	for _, limit := range []int{256, 512, 1024, 1500, 4096, 20000, 65536, 1 << 20} {
 		s := shareFiles(limit)
@@ -31,7 +31,8 @@ func TestOpenFilesWarn(t *testing.T) {
 		}
 		defer f.Close()
 	}
-	if now := countFiles(1 << 20); now < before+5 { // the runtime may close some of its own
+	// Allow some slack, because the runtime may close files of its own in the meantime.
+	if now := countFiles(1 << 20); now < before+5 {
 		t.Errorf("%d files are open, %d before ten more", now, before)
 	}
 	if c := (&openFiles{limit: 1 << 20}).check(); c.Err != nil || c.Warning != "" {

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// healthCommand checks the node that has the same settings.
+// healthCommand checks the health of the local node, which it finds through the same settings that serve
+// uses.
 type healthCommand struct {
 	Target
 	Ready bool `help:"Check whether the node should receive requests, not only whether it works."`
@@ -16,7 +17,7 @@ func (*healthCommand) Help() string {
 	return "Prints a line for each check. Example:\n\n  kissvdb health --ready"
 }
 
-// Run implements run. It fails if the node does not respond or a check has failed.
+// Run prints the node's health checks. It fails if the node does not respond or a check has failed.
 func (c *healthCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.openAt(c.url(), -1)
 	if err != nil {

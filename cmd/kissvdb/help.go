@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// helpCommand prints what --help does.
+// helpCommand prints the same text as --help.
 type helpCommand struct {
 	Command []string `arg:"" optional:"" help:"The command. Without it, all commands are listed."`
 }
@@ -18,20 +18,21 @@ type helpCommand struct {
 // Help returns the long text of --help.
 func (*helpCommand) Help() string { return "Example:\n\n  kissvdb help doc find" }
 
-// Run implements run.
+// Run prints the help of the named command.
 func (c *helpCommand) Run(_ context.Context, p *Program) error {
 	_, err := parse(append(c.Command, "--help"), nil, p.Stdout)
 	return err
 }
 
-// The keys of the groups of flags that select a cluster.
+// These keys identify the groups in the help text whose flags select the cluster to connect to.
 const (
 	connectionGroup = "connection"
 	localGroup      = "local"
 )
 
-// describeFlags completes the help of flags that several commands share. A command that connects
-// to a node takes some of its settings, which mean something else there.
+// describeFlags adjusts the help of flags that several commands share. Client commands reuse server
+// settings such as --port and --api-key to find and access a node, so these flags need different groups and
+// descriptions there.
 func describeFlags(k *kong.Kong) error {
 	connection := &kong.Group{Key: connectionGroup, Title: "Connection:"}
 	local := &kong.Group{Key: localGroup, Title: "Settings of the node on this machine, to find it:"}
@@ -65,8 +66,8 @@ func withVariables(value *kong.Value) string {
 	return value.Help + " ($" + strings.Join(value.Flag.Envs, ", then $") + ")"
 }
 
-// printHelp prints the help of a command. For the program, it prints the commands and
-// the settings of serve, which is the default command.
+// printHelp prints the help of the selected command. If no command is selected, it lists all commands,
+// followed by the settings of serve, which is the default command.
 func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if err := kong.DefaultHelpPrinter(options, ctx); err != nil || ctx.Selected() != nil {
 		return err

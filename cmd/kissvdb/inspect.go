@@ -31,7 +31,7 @@ func (*inspectCommand) Help() string {
 	return "Reads all data and compares its checksums, but changes nothing. Example:\n\n  kissvdb inspect monday.backup"
 }
 
-// Run implements run.
+// Run reads the source and prints a summary of its contents.
 func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	if err != nil {
@@ -75,8 +75,8 @@ func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Co
 	return p.askForCluster(errors.Join(err, os.RemoveAll(temp)))
 }
 
-// createTemp creates the directory for the copy of the data. A container may have no /tmp, so it
-// tries other places, but none within the source.
+// createTemp creates the directory for the temporary copy of the data. Without --temp it tries several
+// locations, because a container may have no /tmp, and skips any location inside source.
 func (s *Scratch) createTemp(env environment, source BackupTarget) (string, error) {
 	const pattern = "kissvdb-backup-"
 	if s.Temp != "" {
@@ -100,7 +100,8 @@ func isWithin(path, dir string) bool {
 	for last := os.FileInfo(nil); err == nil; path += "/.." {
 		var info os.FileInfo
 		if info, err = os.Stat(path); err != nil || last != nil && os.SameFile(info, last) {
-			break // the root is its own parent
+			// Stop on an error or at the root directory, which is its own parent.
+			break
 		}
 		last = info
 		if os.SameFile(info, dirInfo) {
@@ -110,7 +111,8 @@ func isWithin(path, dir string) bool {
 	return false
 }
 
-// A contentPart is the keys, a collection or a table of a backup.
+// A contentPart is one line in the summary of a backup. It counts the items in the key-value store, a
+// collection or a table.
 type contentPart struct {
 	name         string
 	count        int64
@@ -142,11 +144,11 @@ func describe(c *offline.Contents) string {
 	for _, part := range partsOf(c) {
 		fmt.Fprintf(table, "\n%s\t%s%s", part.name, results.Count(part.count, part.noun), part.detail)
 	}
-	_ = table.Flush() // writing to text cannot fail
+	_ = table.Flush() // writing to a strings.Builder cannot fail
 	return text.String()
 }
 
-// describeMoment describes a state of the store by its last change.
+// describeMoment formats the offset and time of the store's last change for the user.
 func describeMoment(offset uint64, at time.Time) string {
 	if at.UnixMilli() == 0 {
 		return "offset 0, before the first write"

@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// newLogger returns a logger that writes lines of this level and above.
+// newLogger returns a logger that writes messages of the given level and above to w.
 func newLogger(w io.Writer, level LogLevel, format LogFormat) *slog.Logger {
 	options := slog.HandlerOptions{Level: slog.Level(level)}
 	if format != logJSON {
 		return slog.New(slog.NewTextHandler(w, &options))
 	}
-	options.ReplaceAttr = readable
+	options.ReplaceAttr = readableAttr
 	return slog.New(slog.NewJSONHandler(w, &options))
 }
 
-// readable writes values in JSON as they are written in text, and the names of all levels.
-func readable(_ []string, a slog.Attr) slog.Attr {
+// readableAttr is the ReplaceAttr hook of the JSON log. It formats durations and fmt.Stringer values as the
+// text log does, and gives levelCritical the name "CRITICAL".
+func readableAttr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
 	case slog.Level:
 		if value == levelCritical {
@@ -29,7 +30,7 @@ func readable(_ []string, a slog.Attr) slog.Attr {
 		}
 	case time.Duration:
 		a.Value = slog.StringValue(value.String())
-	case error: // the handler formats them
+	case error: // the JSON handler already formats errors
 	case fmt.Stringer:
 		if a.Value.Kind() == slog.KindAny {
 			a.Value = slog.StringValue(value.String())
@@ -38,26 +39,28 @@ func readable(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// logger returns the logger of the program itself; the parts of a node add their own names.
+// logger returns the logger for messages from package main, labeled as the component "program". The
+// components of a node add their own labels.
 func (c *serveCommand) logger(to *slog.Logger) *slog.Logger {
 	return to.With("component", "program", "node", string(c.NodeID))
 }
 
-// report writes the error that ends the program as one line. If a node should log in JSON, so
-// is this line, even if the settings are refused.
+// report writes the error that ends the program to Stderr as one line. If serve was asked to log in JSON,
+// the line is JSON too, even if the other settings are invalid.
 func (p *Program) report(ctx context.Context, text string) {
 	serves := len(p.Args) == 0 || p.Args[0] == "serve" || strings.HasPrefix(p.Args[0], "-")
-	if !serves || p.given("log-format", "LOG_FORMAT") != string(logJSON) {
+	if !serves || p.rawSetting("log-format", "LOG_FORMAT") != string(logJSON) {
 		fmt.Fprintf(p.Stderr, "kissvdb: %s\n", text)
 		return
 	}
 	c := serveCommand{}
-	c.NodeID = NodeID(cmp.Or(p.given("node-id", "NODE_ID"), "n1"))
+	c.NodeID = NodeID(cmp.Or(p.rawSetting("node-id", "NODE_ID"), "n1"))
 	c.logger(newLogger(p.Stderr, 0, logJSON)).Log(ctx, levelCritical, text)
 }
 
-// given returns the text of a setting, also if the command line cannot be parsed.
-func (p *Program) given(flag, variable string) string {
+// rawSetting returns the unparsed value of a setting from its flag or else its environment variable. It
+// works even if the command line is invalid.
+func (p *Program) rawSetting(flag, variable string) string {
 	text := newEnvironment(p.Environ)[variable]
 	for i, argument := range p.Args {
 		if value, found := strings.CutPrefix(argument, "--"+flag+"="); found {

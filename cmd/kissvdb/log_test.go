@@ -33,8 +33,8 @@ func jsonLog(t *testing.T, text string) (lines []logLine) {
 	return lines
 }
 
-// TestJSONLog checks the log of a node from start to shutdown. It is not parallel, because
-// package log writes to the node that started last.
+// TestJSONLog checks the log of a node from start to shutdown. It cannot run in parallel, because the
+// standard log package writes to the logger of whichever node started last.
 func TestJSONLog(t *testing.T) {
 	node, port := serveOnFreePort(t, "--node-id", "db1", "--log-format", "json", "--data-dir", t.TempDir(), "--cluster-addr", loopback(freePorts(t, 1)))
 	if err := log.Output(1, "of a library"); err != nil {
@@ -60,8 +60,8 @@ func TestJSONLog(t *testing.T) {
 	}
 }
 
-// TestJSONLogOfRefusedSettings: a node with invalid settings logs a single line, which is JSON
-// too.
+// TestJSONLogOfRefusedSettings checks that a node with invalid settings reports the error as a single line
+// of JSON.
 func TestJSONLogOfRefusedSettings(t *testing.T) {
 	t.Parallel()
 	for _, arguments := range [][]string{{"--port", "x"}, {"serve", "--none"}, {}} {
@@ -77,7 +77,7 @@ func TestJSONLogOfRefusedSettings(t *testing.T) {
 	}
 }
 
-// TestJSONLogValues: values are formatted as in the text log.
+// TestJSONLogValues checks that the JSON log formats values as the text log does.
 func TestJSONLogValues(t *testing.T) {
 	var out output
 	newLogger(&out, 0, logJSON).With("component", "c", "node", "db1").Warn("m", "secret", Secret("hidden"), "took", 1500*time.Millisecond, "error", errors.New("a\nb"), "n", 7, "list", []string{"x"})

@@ -10,25 +10,27 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 )
 
-// Program is a run of kissvdb. It contains what the process provides, so that tests can
-// run it in their own process.
+// Program represents one invocation of kissvdb. It holds the arguments, environment and standard streams
+// explicitly, so that tests can run the program in-process.
 type Program struct {
-	Args    []string // without the program's name
-	Environ []string // "NAME=value"
+	Args    []string // the command-line arguments, without the program name
+	Environ []string // the environment, as "NAME=value" pairs
 	Stdin   io.Reader
 	Stdout  io.Writer
 	Stderr  io.Writer
 
-	// Notify registers for signals like signal.Notify; nil = signals are ignored.
+	// Notify registers for signals, like signal.Notify. If it is nil, commands handle no signals.
 	Notify func(c chan<- os.Signal, wanted ...os.Signal)
 
-	// Tune adapts the Go runtime to a node like tuning.Start; nil = it is left unchanged.
+	// Tune configures the Go runtime for running a node, like tuning.Start. If it is nil, the runtime is
+	// left unchanged.
 	Tune func(ctx context.Context) (builders int)
 
-	// Economize adapts it to reading a backup like tuning.Economize; nil = it is left unchanged.
+	// Economize configures the Go runtime for reading a backup, like tuning.Economize. If it is nil, the
+	// runtime is left unchanged.
 	Economize func()
 
-	// ApplyFailpoint lets a test fail the entries that a node or a restore applies; nil = none fails.
+	// ApplyFailpoint, if not nil, lets a test inject an error when a node or a restore applies a log entry.
 	ApplyFailpoint func(entry []byte) error
 }
 
@@ -43,12 +45,14 @@ func (p *Program) Run(ctx context.Context) int {
 		return exitOK
 	}
 	if failed, ok := errors.AsType[*commands.ExitError](err); ok {
-		return failed.Status // the subprocess has reported why
+		// The subprocess has already reported its own error.
+		return failed.Status
 	}
 	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(err), isControl), "; "))
 	code := exitCode(verb, err)
 	if code == exitUnavailable && ctx.Err() != nil {
-		return exitError // interrupted, which says nothing about the cluster
+		// The command was interrupted, which does not mean that the cluster is unavailable.
+		return exitError
 	}
 	return code
 }

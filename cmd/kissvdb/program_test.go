@@ -17,12 +17,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// asProgram makes the test binary behave as kissvdb, so that dev can start it
-// as its child processes.
+// asProgram is an environment variable that makes the test binary act as kissvdb, so that "kissvdb dev" can
+// start it as a node.
 const asProgram = "KISSVDB_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
-	os.Setenv("AWS_EC2_METADATA_DISABLED", "true") // no test may query the instance role
+	// Keep tests from asking the EC2 metadata service for credentials.
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	if how := os.Getenv(asFailingProgram); how != "" {
 		os.Exit(runFailing(how))
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestKilledLockEndsItsProgram kills the holder of a lock. The output ends once the shell has, and
-// its child that ignores SIGTERM.
+// TestKilledLockEndsItsProgram checks that killing "kissvdb lock" also ends the shell that it runs, and a
+// child of that shell that ignores SIGTERM. The output pipe closes only when both have exited.
 func TestKilledLockEndsItsProgram(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
@@ -25,7 +25,7 @@ func TestKilledLockEndsItsProgram(t *testing.T) {
 		t.Fatal(line, err)
 	}
 	send(t, holder, syscall.SIGKILL)
-	_ = holder.Wait() // reports the signal
+	_ = holder.Wait() // the error only reports that the process was killed
 	if err := read.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Fatal(err)
 	}

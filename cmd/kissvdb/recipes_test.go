@@ -46,8 +46,8 @@ func TestCountersAndUpdates(t *testing.T) {
 	}
 }
 
-// lockHolder runs a shell script under the lock "l", and returns when it has printed a line.
-// wait returns the exit code and the standard error.
+// lockHolder runs a shell script while holding the lock "l", and returns once the script has printed a
+// line. The returned wait function waits for the command, and returns its exit code and standard error.
 func lockHolder(t *testing.T, port, ttl, script string) (signals chan<- os.Signal, wait func() (int, string)) {
 	t.Helper()
 	read, write := io.Pipe()
@@ -61,7 +61,8 @@ func lockHolder(t *testing.T, port, ttl, script string) (signals chan<- os.Signa
 		code <- p.Run(t.Context())
 		write.Close()
 	}()
-	_, _ = bufio.NewReader(read).ReadString('\n') // or the exit code tells why not
+	// If no line arrives, the caller learns of the failure from the exit code.
+	_, _ = bufio.NewReader(read).ReadString('\n')
 	return signals, func() (int, string) { return <-code, stderr.String() }
 }
 

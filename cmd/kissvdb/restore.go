@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// restoreCommand creates the data of a new cluster from a backup, or from what is left of
-// an old one. With --into, it copies parts of the backup into a running cluster instead.
+// restoreCommand creates the data directory of a new cluster from a backup, or from the data directory of a
+// stopped node. With --into, it copies parts of the backup into a running cluster instead.
 type restoreCommand struct {
 	Storage
 	Backups
@@ -48,7 +48,7 @@ func (*restoreCommand) Help() string {
 		"  kissvdb restore /mnt/backups --to 884212 --only doc/books,sql/orders --into localhost:9917"
 }
 
-// Run implements run.
+// Run restores the source to the data directory or, with --into, to a running cluster.
 func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	switch {
@@ -92,7 +92,8 @@ func (m *Moment) parse() (offline.RestorePoint, error) {
 	return to, err
 }
 
-// parseMoment parses the value of a flag: an offset, a time, or nothing.
+// parseMoment parses text as an offset or an RFC 3339 time. Empty text yields the zero RestorePoint. flag
+// is the flag name to use in errors.
 func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
 	if text == "" {
 		return to, nil
@@ -114,8 +115,9 @@ func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
 
 func formatSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// askForCluster lists the clusters of an *archive.AmbiguousError, and returns a usage error
-// for it. It returns other errors as they are.
+// askForCluster handles an *archive.AmbiguousError, which means that the source has backups of several
+// clusters. It lists those clusters on Stderr and returns a usage error that asks for --cluster. Other
+// errors are returned unchanged.
 func (p *Program) askForCluster(err error) error {
 	var ambiguous *archive.AmbiguousError
 	if !errors.As(err, &ambiguous) {
@@ -127,6 +129,7 @@ func (p *Program) askForCluster(err error) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n",
 			c.ID, formatSecond(c.From), formatSecond(c.Until), c.Offset, megabytes(c.Bytes))
 	}
-	_ = table.Flush() // there is no other place to report it
+	// An error in writing to Stderr cannot be reported anywhere.
+	_ = table.Flush()
 	return &usageError{"--cluster", "is required: " + ambiguous.Error()}
 }

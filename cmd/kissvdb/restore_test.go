@@ -31,7 +31,8 @@ func tree(t *testing.T, dir string) string {
 	return text.String()
 }
 
-// TestTargetOfTwoClusters: a node has restarted on an empty volume with its old BACKUP_TO.
+// TestTargetOfTwoClusters covers a backup directory that holds backups of two clusters. That happens when a
+// node restarts on an empty volume with its old BACKUP_TO.
 func TestTargetOfTwoClusters(t *testing.T) {
 	temp := t.TempDir()
 	target, made := filepath.Join(temp, "backups"), filepath.Join(temp, "made")
@@ -104,7 +105,8 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	if after := tree(t, made); after != before {
 		t.Errorf("--if-empty has changed\n%s\nto\n%s", before, after)
 	}
-	if err := os.WriteFile(filepath.Join(made, "RESTORING"), nil, 0o600); err != nil { // it was interrupted
+	// Simulate an interrupted restore.
+	if err := os.WriteFile(filepath.Join(made, "RESTORING"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	expect(exitOK, "restored up to offset 2", "restore", target, "--data-dir", made, "--if-empty")

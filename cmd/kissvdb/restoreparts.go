@@ -43,11 +43,13 @@ type restoredParts struct {
 type restoredPart struct {
 	Name     string `json:"name"`
 	Restored int    `json:"restored"`
-	Kept     int    `json:"kept"` // as the cluster has them
-	Expired  int    `json:"expired"`
-	Rejected int    `json:"rejected"`
+	// Kept counts the items that already existed in the cluster and were left unchanged.
+	Kept     int `json:"kept"`
+	Expired  int `json:"expired"`
+	Rejected int `json:"rejected"`
 
-	Differing int `json:"differing"` // kept or overwritten items whose values differ from the backup's
+	// Differing counts the kept or overwritten items whose value in the cluster differed from the backup.
+	Differing int `json:"differing"`
 }
 
 // copyParts copies parts of the backup into a running cluster.
@@ -60,7 +62,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		return err
 	}
 	defer restore.Client.Close()
-	// A closed output must not end the copy.
+	// Catch SIGPIPE, so that the copy continues if standard output is closed.
 	ctx, stop := p.notifyContext(ctx, func(os.Signal) bool { return false }, syscall.SIGPIPE)
 	defer stop()
 	out := p.printer(c.Output)
@@ -78,7 +80,8 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		if lines {
 			printErr = errors.Join(printErr, out.Text(name+": "+c.summarize(done)))
 		}
-		if c.Overwrite { // a dry run has counted what exists
+		// A dry run counts existing items as skipped, but --overwrite would write them.
+		if c.Overwrite {
 			done.Written, done.Skipped = done.Written+done.Skipped, 0
 		}
 		part := restoredPart{name, done.Written, done.Skipped, done.Expired, done.Rejected, done.Differing}
@@ -132,7 +135,8 @@ func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 	return restore, restore.SetName(*c.As)
 }
 
-// connect returns a client that the cluster accepts, before much time is spent on the backup.
+// connect returns a client for the target cluster. It sends a test request, so that a wrong address or key
+// is reported before the slow work of reading the backup begins.
 func (r *PartialRestore) connect(ctx context.Context) (*client.Client, error) {
 	cluster := &Cluster{
 		Endpoints: r.Into,
@@ -149,7 +153,7 @@ func (r *PartialRestore) connect(ctx context.Context) (*client.Client, error) {
 	return into, nil
 }
 
-// summarize describes what was done with a part.
+// summarize formats the item counts for one restored collection, table or range of keys.
 func (r *PartialRestore) summarize(done transfer.Result) string {
 	restored, existing := "restored", "kept"
 	if r.DryRun {
@@ -168,7 +172,7 @@ func (r *PartialRestore) summarize(done transfer.Result) string {
 		andCount(done.Expired, "expired"), andCount(done.Rejected, "rejected"))
 }
 
-// andCount returns a further item of a summary, or nothing if n is 0.
+// andCount returns text such as ", 3 expired" to append to a summary, or "" if n is 0.
 func andCount(n int, what string) string {
 	if n == 0 {
 		return ""

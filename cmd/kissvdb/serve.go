@@ -22,8 +22,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
-// A node stops within 5 s. Handing over leadership may take handoverTimeout, running
-// requests drainTimeout, and the node itself the rest of stopTimeout.
+// These timeouts let a node stop within 5 s. Of the total stopTimeout, transferring leadership may take
+// handoverTimeout, finishing in-flight requests may take drainTimeout, and closing the node gets the
+// remainder.
 const (
 	handoverTimeout = time.Second
 	drainTimeout    = 1500 * time.Millisecond
@@ -31,8 +32,8 @@ const (
 	resolveTimeout  = 3 * time.Second
 )
 
-// resignTimeout is how long a transient node may try to give up its vote before it stops. The
-// leader may first have to remove members that have just failed, which takes up to 15 s.
+// resignTimeout is how long a transient node (see Settings.transient) may try to give up its vote before it
+// stops. The leader may first have to remove members that have just failed, which takes up to 15 s.
 const resignTimeout = 20 * time.Second
 
 // serveCommand runs a node.
@@ -45,8 +46,8 @@ func (*serveCommand) Help() string {
 	return "Example:\n\n  kissvdb serve --data-dir data --sqlite-enabled"
 }
 
-// Run implements run. It returns when ctx ends or the node fails. If the data is
-// damaged, it restarts the node, which then copies the data of the others.
+// Run runs the node until ctx ends or the node fails. If the node's data is damaged, Run restarts the node,
+// which then copies the data from the other nodes.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	builders := 0
 	if p.Tune != nil {
@@ -57,7 +58,8 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	}
 	base := newLogger(p.Stderr, c.Logs, c.LogFormat)
 	log := c.logger(base)
-	slog.SetDefault(log) // for libraries that use package log
+	// Libraries that use the standard log package write to this logger too.
+	slog.SetDefault(log)
 	pair, err := c.apiKeyPair(log)
 	if err != nil {
 		return err
@@ -98,9 +100,9 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	}
 }
 
-// signalHandler returns a function that handles a signal and reports whether the node
-// must stop. SIGHUP stops it if it has a terminal; otherwise it reloads the
-// certificates. SIGPIPE never stops it.
+// signalHandler returns a function that handles a signal and reports whether the node must stop. SIGHUP
+// stops the node if the process has a controlling terminal, and otherwise reloads the certificates. SIGPIPE
+// never stops the node.
 func signalHandler(log *slog.Logger, manager *systemd.Notifier, pairs ...*keypair.Pair) (ends func(os.Signal) bool) {
 	terminal := hasTerminal()
 	return func(s os.Signal) bool {
@@ -119,7 +121,8 @@ func signalHandler(log *slog.Logger, manager *systemd.Notifier, pairs ...*keypai
 	}
 }
 
-// certificateChecks returns the checks of the key pairs, which may be nil.
+// certificateChecks returns a function that runs the health checks of the API and peer certificates. Either
+// key pair may be nil.
 func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 	return func() (checks []node.Check) {
 		if pair != nil {
@@ -132,8 +135,8 @@ func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 	}
 }
 
-// serve runs the node once. restart means that its data is damaged and a restart will
-// repair it.
+// serve opens the node and serves the API until ctx ends or an error occurs. restart is true if the node's
+// data is damaged and a restart will repair it.
 func (c *serveCommand) serve(
 	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
@@ -151,7 +154,7 @@ func (c *serveCommand) serve(
 	}
 	server := api.New(apiCfg, n)
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(secured(listener, pair)) }()
+	go func() { served <- server.Serve(withTLS(listener, pair)) }()
 	c.logStart(log)
 	manager.Serving(strings.Join(c.advertised(), ","), n.Health.Live)
 	handover, drain := handoverTimeout, time.Duration(c.DrainSecs)*time.Second
@@ -167,15 +170,16 @@ func (c *serveCommand) serve(
 		}
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
-		handover = 0 // it must not respond any more
+		// A failed node must stop responding at once, so do not wait for a leadership transfer.
+		handover = 0
 		restart = errors.Is(err, integrity.ErrDamaged)
 	case err = <-served:
 	}
 	return restart && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))
 }
 
-// openNode opens the node. If ctx ends while the node is still reading its data,
-// openNode returns without it. This has the same effect as a crash.
+// openNode opens the node. If ctx ends while the node is still reading its data, openNode waits for at most
+// stopTimeout and then abandons the node, which has the same effect as a crash.
 func openNode(ctx context.Context, cfg node.Config) (*node.Node, error) {
 	type opened struct {
 		node *node.Node
@@ -199,8 +203,8 @@ func openNode(ctx context.Context, cfg node.Config) (*node.Node, error) {
 	}
 }
 
-// secured adds TLS to the API if there is a certificate.
-func secured(listener net.Listener, pair *keypair.Pair) net.Listener {
+// withTLS wraps listener in TLS, unless pair is nil.
+func withTLS(listener net.Listener, pair *keypair.Pair) net.Listener {
 	if pair == nil {
 		return listener
 	}
@@ -209,8 +213,8 @@ func secured(listener net.Listener, pair *keypair.Pair) net.Listener {
 	})
 }
 
-// leave gives up the vote of a transient node. The channel is closed after that, and not before
-// drain has passed.
+// leave makes a transient node give up its vote in the background. The returned channel is closed once that
+// attempt has ended and the drain period has passed.
 func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} {
 	left, drained := make(chan struct{}), time.After(drain)
 	go func() {
@@ -232,10 +236,12 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 	defer cancel()
 	handingOver, cancelHandover := context.WithTimeout(ctx, handover)
 	defer cancelHandover()
-	_ = n.Members.StepDown(handingOver) // Close retries and returns the error
+	// If this fails, n.Close tries again and returns the error.
+	_ = n.Members.StepDown(handingOver)
 	draining, cancelDraining := context.WithTimeout(ctx, drainTimeout)
 	defer cancelDraining()
-	_ = server.Shutdown(draining) // the others have had enough time
+	// Requests that are still running after drainTimeout are abandoned.
+	_ = server.Shutdown(draining)
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close(ctx) }()
 	select {
@@ -246,8 +252,9 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 	return errors.New("the node did not close in time; its data is in the same state as after a crash")
 }
 
-// awaitOwnNames waits until the host names on which a member of a cluster listens resolve to this
-// machine: the name of a container is often published after its start. It returns false if ctx ends.
+// awaitOwnNames waits until the host names on which this node listens resolve to this machine, because a
+// container's DNS name is often published only after it has started. A single node does not wait.
+// awaitOwnNames returns false if ctx ends first.
 func (c *serveCommand) awaitOwnNames(
 	ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error),
 ) bool {
@@ -293,7 +300,7 @@ func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
 	return listener, nil
 }
 
-// apiKeyPair opens the key pair of the API; nil if there is none.
+// apiKeyPair loads the TLS key pair of the API. It returns nil if none is configured.
 func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	if c.TLSCert == "" {
 		return nil, nil
@@ -305,7 +312,7 @@ func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	return pair, nil
 }
 
-// peerKeyPair opens the key pair of the peer port; nil if there is none.
+// peerKeyPair loads the TLS key pair of the peer port. It returns nil if none is configured.
 func (c *serveCommand) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	if c.ClusterTLSCert == "" {
 		return nil, nil
@@ -352,7 +359,7 @@ func (c *serveCommand) logWarnings(log *slog.Logger) {
 	}
 }
 
-// logStart logs one line about what is running.
+// logStart logs the node's URL, data directory, access mode and version.
 func (c *serveCommand) logStart(log *slog.Logger) {
 	access := "open"
 	if c.keyed() {

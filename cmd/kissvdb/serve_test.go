@@ -75,8 +75,8 @@ func TestServe(t *testing.T) {
 	}
 }
 
-// TestDrain: a stopping node fails its readiness check immediately, and keeps serving during
-// the drain period.
+// TestDrain checks that a stopping node fails its readiness check immediately, but keeps serving during the
+// drain period.
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	node, port := serveOnFreePort(t, "--drain-secs", "2")
@@ -153,8 +153,8 @@ func TestAPIKey(t *testing.T) {
 	}
 }
 
-// TestHTTPS serves with a certificate that lists no address: the commands recognize it through
-// the same settings.
+// TestHTTPS serves the API with a certificate that names no address. Commands must accept it when they are
+// given the same --tls-cert.
 func TestHTTPS(t *testing.T) {
 	t.Parallel()
 	cert, key := selfSigned(t)
@@ -168,7 +168,8 @@ func TestHTTPS(t *testing.T) {
 	}
 	tabs := &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer tabs.CloseIdleConnections()
-	for range 10 { // more streams than a browser's connection limit
+	// Open more streams than a browser's limit of connections per host.
+	for range 10 {
 		res, err := tabs.Get("https://127.0.0.1:" + port + "/v1/stream")
 		if err != nil {
 			t.Fatal(err)
@@ -221,8 +222,8 @@ func selfSigned(t *testing.T) (cert, key string) {
 	return write("cert.pem", "CERTIFICATE", der), write("key.pem", "EC PRIVATE KEY", secret)
 }
 
-// TestOwnNameIsLate: a member waits while its name is unknown, and while it still has the address
-// of an earlier container.
+// TestOwnNameIsLate checks that a cluster node waits at startup while its own host name does not resolve,
+// or still resolves to the address of an earlier container.
 func TestOwnNameIsLate(t *testing.T) {
 	t.Parallel()
 	c := serveCommand{Settings{Endpoint: Endpoint{Bind: "0.0.0.0"}, ClusterAddr: "db3:9918", Join: Members{"db1:9918"}}}

@@ -1,9 +1,8 @@
 package main
 
-// Settings are the settings of a node. Each line has the environment variable, the
-// default, the range and the help; the flag is the name of the field in kebab case. A
-// flag overrides the variable. An empty variable counts as unset. The table in
-// docs/SETTINGS.md is generated from this struct.
+// Settings are the settings of a node. The tags of each field give its environment variable, default, range
+// and help text; the flag is the name of the field in kebab case. A flag overrides the variable. An empty
+// variable counts as unset. The table in docs/SETTINGS.md is generated from this struct.
 type Settings struct {
 	Endpoint
 	APIKeyPrevious     Secret         `env:"RUSTKISS_API_KEY_PREVIOUS,API_KEY_PREVIOUS" placeholder:"KEY" group:"HTTP API:" help:"Previous key, which is still accepted while keys are rotated."`
@@ -67,13 +66,14 @@ type Storage struct {
 	WALRetentionSegments int64 `env:"WAL_RETENTION_SEGMENTS" placeholder:"8" max:"1000000" group:"Storage:" help:"Segments of the event log to keep. Streams can resume within them. If unset, up to 8 segments within an eighth of the disk, and fewer if it is almost full."`
 }
 
-// Target is the node that a command connects to: the one with the same settings.
+// Target holds the flags with which a command connects to the local node. They reuse the node's own
+// settings, so a command finds a node that runs with the same environment.
 type Target struct {
 	Endpoint
 	TLSCA Path `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"HTTP API:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
 }
 
-// Cluster is how a command connects to a cluster.
+// Cluster holds the flags with which a command connects to a cluster.
 type Cluster struct {
 	Endpoints Endpoints `env:"KISSVDB_ENDPOINTS" placeholder:"URL,..." group:"HTTP API:" help:"Nodes of the cluster; one is enough. Unset is the node on this machine, with the same settings."`
 	Target

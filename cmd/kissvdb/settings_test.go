@@ -35,7 +35,8 @@ func refusal(t *testing.T, environ []string, args ...string) string {
 	var stdout, stderr bytes.Buffer
 	p := Program{Args: args, Environ: environ, Stdout: &stdout, Stderr: &stderr}
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // a program that does start exits immediately
+	// If the settings are wrongly accepted, the canceled context makes the program exit at once.
+	cancel()
 	if code := p.Run(ctx); code != exitUsage {
 		t.Fatalf("%q with %q: exit %d, want %d; stderr %q", args, environ, code, exitUsage, stderr.String())
 	}
@@ -283,7 +284,8 @@ func TestPrioritySetting(t *testing.T) {
 	}
 }
 
-// TestLegacyNames covers the data of an earlier release, which took every path literally.
+// TestLegacyNames checks that a path with quotes, ~ or $ is accepted if it exists. Earlier releases took
+// such paths literally and may have stored data there.
 func TestLegacyNames(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{`"data"`, "data ", "~", "$HOME", "${DIR}"} {
@@ -294,7 +296,8 @@ func TestLegacyNames(t *testing.T) {
 			t.Errorf("got %q, want %q", s.DataDir, name)
 		}
 	}
-	for _, name := range []string{"a$", "a$.b", "5$-", "a b", "a~"} { // no shell would change these
+	// These names are always accepted, because no shell would expand them.
+	for _, name := range []string{"a$", "a$.b", "5$-", "a b", "a~"} {
 		settingsOf(t, nil, "--data-dir", name)
 	}
 }
@@ -377,7 +380,8 @@ func TestExamples(t *testing.T) {
 	}
 	for _, node := range parser.Model.Leaves(true) {
 		path := strings.TrimPrefix(node.FullPath(), "kissvdb ")
-		command := "kissvdb " + strings.TrimSuffix(path, " create") // the default of backup
+		// "create" is the default subcommand of backup, so its examples omit it.
+		command := "kissvdb " + strings.TrimSuffix(path, " create")
 		if !strings.Contains(node.Detail, command) && path != "version" {
 			t.Errorf("%s has no example:\n%s", path, node.Detail)
 		}
@@ -400,7 +404,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// golden compares with a file of testdata, or writes it with -update.
+// golden compares got with the named file in testdata. With -update, it rewrites the file instead.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
@@ -418,7 +422,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// TestSettingsPage keeps the table of docs/SETTINGS.md equal to the settings.
+// TestSettingsPage checks that the table in docs/SETTINGS.md matches the Settings struct.
 func TestSettingsPage(t *testing.T) {
 	const path, begin, end = "../../docs/SETTINGS.md", "<!-- settings: begin -->\n", "<!-- settings: end -->"
 	text, err := os.ReadFile(path)
@@ -465,7 +469,7 @@ func settingsTable(t *testing.T) string {
 	return table.String()
 }
 
-// TestPackagedSettings: a node accepts every setting in the file of the Debian package.
+// TestPackagedSettings checks that a node accepts every setting in the Debian package's env file.
 func TestPackagedSettings(t *testing.T) {
 	text, err := os.ReadFile("debian/env")
 	if err != nil {

@@ -29,10 +29,10 @@ func TestShell(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have exited
+		t.Cleanup(func() { _ = cmd.Process.Kill() }) // fails harmlessly if the process has exited
 		terminal.Close()
 		screen := &output{}
-		go func() { _, _ = io.Copy(screen, window) }() // until the terminal is closed
+		go func() { _, _ = io.Copy(screen, window) }() // runs until the terminal is closed
 		seen := 0
 		return cmd, screen, func(text, want string) {
 			t.Helper()
@@ -106,7 +106,7 @@ func TestShell(t *testing.T) {
 
 	cmd, _, enter = begin()
 	enter("", "sql> ")
-	enter("\x1b[A", "SELECT a FROM t;") // the history
+	enter("\x1b[A", "SELECT a FROM t;") // the up arrow recalls a statement from the history
 	enter("\x03", "sql> ")
 	run("BEGIN; DELETE FROM t;", "2 rows changed", "sql*> ")
 	enter("exit\r", "is rolled back")

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// configCommand prints the settings that a node would have.
+// configCommand prints the settings that serve would use with the same flags and environment.
 type configCommand struct {
 	Settings
 	Output results.Format `short:"o" help:"How to print them."`
@@ -35,15 +35,16 @@ func (c *configCommand) AfterApply(ctx *kong.Context) error {
 	return nil
 }
 
-// setting describes a setting to programs.
+// setting is the JSON form of one row in the output of "kissvdb config".
 type setting struct {
 	Flag     string `json:"flag"`
-	Variable string `json:"variable"` // empty = there is none
-	Value    string `json:"value"`    // empty = unset
-	Source   string `json:"source"`   // a flag, a variable or default
+	Variable string `json:"variable"` // empty if the setting has no environment variable
+	Value    string `json:"value"`    // empty if the setting is unset
+	// Source is the name of the flag or variable that supplied the value, or "default".
+	Source string `json:"source"`
 }
 
-// Run implements run.
+// Run prints each setting with its value and source.
 func (c *configCommand) Run(_ context.Context, p *Program) error {
 	for _, warning := range c.warnings() {
 		fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
@@ -52,7 +53,8 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 	rows := out.Rows("SETTING", "VALUE", "SOURCE")
 	for _, flag := range c.parsed.Selected().Flags {
 		if flag.Group == nil {
-			continue // of this command
+			// Flags without a group, such as --output, belong to this command and are not node settings.
+			continue
 		}
 		s := setting{
 			Flag:   "--" + flag.Name,
@@ -94,7 +96,8 @@ func (c *configCommand) source(flag *kong.Flag, env environment) string {
 	return source
 }
 
-// effective returns the value that a node uses, which may follow from other settings.
+// effective returns the value that a node would use for flag, including defaults that are derived from
+// other settings.
 func (c *configCommand) effective(flag *kong.Flag) string {
 	if !flag.Target.IsZero() || flag.IsBool() || flag.HasDefault {
 		return display(flag.Target)
@@ -112,7 +115,7 @@ func (c *configCommand) effective(flag *kong.Flag) string {
 	return ""
 }
 
-// display returns a value as it is written in a variable.
+// display formats value as it would be written in an environment variable.
 func display(value reflect.Value) string {
 	switch value := value.Interface().(type) {
 	case LogLevel:

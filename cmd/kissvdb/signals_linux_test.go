@@ -28,23 +28,24 @@ func process(t *testing.T, terminal *os.File, log io.Writer, args ...string) *ex
 	if terminal != nil {
 		cmd.Stdin, cmd.SysProcAttr.Setctty = terminal, true
 	}
-	// Ignored signals stay ignored in a child, and the tests may run under nohup.
+	// The tests may run under nohup, and a child inherits ignored signals. Handling SIGHUP here gives the
+	// child the default behavior.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have exited
+	t.Cleanup(func() { _ = cmd.Process.Kill() }) // fails harmlessly if the process has exited
 	return cmd
 }
 
-// openTerminal returns both ends of a pseudo-terminal. Closing the first is a hangup.
+// openTerminal returns both ends of a pseudo-terminal. Closing window hangs up the terminal.
 func openTerminal(t *testing.T) (window, terminal *os.File) {
 	t.Helper()
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip("no terminals here: ", err)
 	}
-	t.Cleanup(func() { _ = window.Close() }) // closed by the test
+	t.Cleanup(func() { _ = window.Close() }) // the test may have closed it already
 	if err := unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func send(t *testing.T, cmd *exec.Cmd, s syscall.Signal) {
 	}
 }
 
-// TestReload sends a node without a terminal what systemctl reload sends.
+// TestReload sends SIGHUP to a node that has no terminal, as "systemctl reload" does.
 func TestReload(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1")
@@ -84,7 +85,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// TestTerminalCloses hangs up the terminal of a node, and of a cluster.
+// TestTerminalCloses checks that "kissvdb serve" and "kissvdb dev" stop when their terminal hangs up.
 func TestTerminalCloses(t *testing.T) {
 	port := freePorts(t, 3)
 	for verb, args := range map[string][]string{"serve": nil, "dev": {"--ephemeral", "--nodes", "2"}} {
@@ -120,7 +121,7 @@ func TestClosedLogPipe(t *testing.T) {
 	for lines := bufio.NewScanner(reader); lines.Scan() && !strings.Contains(lines.Text(), "msg=serving"); {
 	}
 	reader.Close()
-	send(t, node, syscall.SIGHUP) // which it logs
+	send(t, node, syscall.SIGHUP) // makes the node write a log line to the closed pipe
 	if _, stderr, code := runOnce("health", "--port", port); code != exitOK {
 		t.Errorf("health: %s", stderr)
 	}

@@ -27,7 +27,7 @@ func (*statusCommand) Help() string {
 	return "Example:\n\n  kissvdb status --endpoints db1:9917,db2:9917"
 }
 
-// Run implements run. It fails if the node does not respond.
+// Run prints the status of the cluster. It fails if the node does not respond.
 func (c *statusCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *statusCommand) Run(ctx context.Context, p *Program) error {
 	return printCluster(out, view)
 }
 
-// printJSON prints the answer of a node as it is.
+// printJSON prints the response to GET /v1/cluster, either whole or as one member per line.
 func (c *statusCommand) printJSON(ctx context.Context, out *results.Printer, node *client.Client) error {
 	var answer json.RawMessage
 	if err := node.Call(ctx, http.MethodGet, "/v1/cluster", nil, &answer); err != nil {
@@ -74,7 +74,8 @@ func (c *statusCommand) printJSON(ctx context.Context, out *results.Printer, nod
 	return nil
 }
 
-// printCluster prints the members, and around a table also the leader and the warnings.
+// printCluster prints one row for each member. In table format, it also prints the leader above the table
+// and any warnings below it.
 func printCluster(out *results.Printer, v *client.Cluster) error {
 	if out.Tabular() {
 		fmt.Fprintf(out.Out, "cluster %s, leader %s, term %d, as seen by %s\n\n",
@@ -87,7 +88,7 @@ func printCluster(out *results.Printer, v *client.Cluster) error {
 		if m.Reachable {
 			offset, lag = fmt.Sprint(m.AppliedOffset), fmt.Sprint(m.Lag)
 		}
-		err := rows.Add(nil, m.ID, m.Role, yes(m.Voter), yes(m.Reachable), offset, lag, m.URL, m.Address, m.Version)
+		err := rows.Add(nil, m.ID, m.Role, yesNo(m.Voter), yesNo(m.Reachable), offset, lag, m.URL, m.Address, m.Version)
 		if err != nil {
 			return err
 		}
@@ -101,7 +102,7 @@ func printCluster(out *results.Printer, v *client.Cluster) error {
 	return out.Text(strings.Join(warnings, "\n"))
 }
 
-// printMemory prints a row for each part of each member's memory.
+// printMemory prints the memory usage of each member, with one row for each component.
 func printMemory(out *results.Printer, v *client.Cluster) error {
 	rows := out.Rows("NODE", "PART", "BYTES", "MiB")
 	var notes []string
@@ -114,7 +115,7 @@ func printMemory(out *results.Printer, v *client.Cluster) error {
 			}
 		}
 		if len(parts) == 0 {
-			notes = append(notes, withoutParts(&m))
+			notes = append(notes, missingMemoryNote(&m))
 		}
 	}
 	if err := rows.Close(); err != nil || notes == nil || !out.Tabular() {
@@ -129,15 +130,15 @@ func largestFirst(parts map[string]int64) []string {
 	})
 }
 
-// withoutParts says why a member reports no parts of its memory.
-func withoutParts(m *client.Member) string {
+// missingMemoryNote explains why there is no breakdown of memory usage for m.
+func missingMemoryNote(m *client.Member) string {
 	if !m.Reachable {
 		return m.ID + " cannot be reached"
 	}
 	return fmt.Sprintf("%s (version %s) does not report the parts of its memory", m.ID, m.Version)
 }
 
-func yes(is bool) string {
+func yesNo(is bool) string {
 	if is {
 		return "yes"
 	}

@@ -16,7 +16,8 @@ func TestStatusShowsWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if view.Members[0] == view.Members[1] {
-		t.Error("two members are the same") // members must stay comparable
+		// The comparison above also ensures that client.Member remains a comparable type.
+		t.Error("two members are the same")
 	}
 	var out strings.Builder
 	if err := printCluster(&results.Printer{Out: &out, Format: results.Table}, &view); err != nil || !strings.HasSuffix(out.String(), "\nwarning of n2: clock: an hour ahead\n") {

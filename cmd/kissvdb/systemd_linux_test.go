@@ -18,7 +18,8 @@ func TestSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer manager.Close()
-	expect := func(want string) { // checks the next message, skipping keep-alives
+	// expect checks the next notification, skipping keep-alive messages.
+	expect := func(want string) {
 		t.Helper()
 		if err := manager.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 			t.Fatal(err)

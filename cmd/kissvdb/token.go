@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// tokenCommand signs a token. It needs no node.
+// tokenCommand signs an access token locally, without contacting a node.
 type tokenCommand struct {
 	Expires time.Duration `default:"12h" help:"How long the token is valid."`
 	Read    []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read."`
@@ -51,7 +51,7 @@ RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and de
   kissvdb token --rule 'doc/messages read,create {"owner":"ann"}'`
 }
 
-// Run implements run.
+// Run signs the token and prints it.
 func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	setting, key := "TOKEN_KEY (--token-key)", cmp.Or(c.TokenKey, c.APIKey)
 	if c.TokenKey == "" {
@@ -86,7 +86,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	return err
 }
 
-// shortKey explains why a key cannot sign tokens.
+// shortKey returns the error text for a key that is too short to sign tokens.
 func shortKey(key Secret) string {
 	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token",
 		len(key), access.MinKey)

@@ -10,8 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// ruleWarnings returns a warning for each field from which a rule excludes values without also
-// excluding arrays that contain them. Such a rule allows more than it would in MongoDB.
+// ruleWarnings returns a warning for each field on which rule excludes a value, such as "secret", but not
+// an array that contains the value, such as ["secret"]. Such a rule allows more than the same filter would
+// in MongoDB.
 func ruleWarnings(rule access.Rule) (warnings []string) {
 	e := exclusions{values: map[string][]string{}, arrays: map[string]bool{}}
 	e.visit("", json.RawMessage(rule.Where), false)
@@ -31,11 +32,14 @@ func ruleWarnings(rule access.Rule) (warnings []string) {
 
 // exclusions collects the negated conditions of a valid filter by field.
 type exclusions struct {
-	values map[string][]string // the strings and numbers that the field must not equal, in JSON
-	arrays map[string]bool     // the filter also excludes elements of the field
+	// values maps each field to the JSON-encoded strings and numbers that it must not equal.
+	values map[string][]string
+	// arrays is true for each field on which the filter also excludes array elements.
+	arrays map[string]bool
 }
 
-// visit walks the condition on a field, or a filter if field is empty.
+// visit records the exclusions in condition, which applies to field, or is a whole filter if field is
+// empty. negated is true inside an odd number of negations.
 func (e exclusions) visit(field string, condition json.RawMessage, negated bool) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(condition, &members) != nil {

@@ -31,7 +31,7 @@ func (*exportCommand) Help() string {
 		"  kissvdb export state > keys.jsonl"
 }
 
-// Run implements run.
+// Run exports the data. If the output is a file, it also prints how many rows were written.
 func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// importCommand writes a file to a running cluster.
+// importCommand loads the contents of a file into a running cluster.
 type importCommand struct {
 	Cluster
 	Into string `arg:"" help:"Where to import to: state (keys), doc/NAME (documents), vector/NAME (vectors), sql (a whole SQL database) or sql/TABLE."`
@@ -84,7 +84,7 @@ func (*importCommand) Help() string {
 		"  kissvdb import doc/books books.csv"
 }
 
-// Run implements run.
+// Run imports the file and prints a summary. It fails if any row was rejected.
 func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
@@ -118,7 +118,8 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	return errors.Join(err, printErr)
 }
 
-// unit returns what is counted in a part of the store.
+// unit returns the noun for what an import or export of where counts: "statement" for a whole SQL database,
+// and otherwise "row".
 func unit(where string) string {
 	if where == "sql" {
 		return "statement"

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// vacuumCommand removes the dead rows of a collection on all nodes, or in the data of a
-// node that is not running.
+// vacuumCommand reclaims the space of deleted vectors in a collection, either on all nodes of a running
+// cluster or in the data directory of a stopped node.
 type vacuumCommand struct {
 	Cluster
 	Storage
@@ -41,8 +41,8 @@ func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
 	return c.Cluster.AfterApply(ctx)
 }
 
-// connect returns a client, which must be closed. A data directory belongs to a single node, so
-// no other node of a development cluster is asked in its place.
+// connect returns a client, which the caller must close. If a data directory selects the node, the client
+// talks only to that node and does not fall back to another node of a "kissvdb dev" cluster.
 func (c *vacuumCommand) connect() (*client.Client, error) {
 	if len(c.Endpoints) == 0 && c.DataDir != "" {
 		return c.openAt(c.url(), -1)
@@ -50,8 +50,8 @@ func (c *vacuumCommand) connect() (*client.Client, error) {
 	return c.newClient(-1)
 }
 
-// Run implements run. It prints by how much the file of the asked node has shrunk. It has no
-// time limit of its own, because the node has REQUEST_TIMEOUT_SECS.
+// Run vacuums the collection and prints how many bytes the contacted node reclaimed. It sets no timeout,
+// because the node enforces REQUEST_TIMEOUT_SECS.
 func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.connect()
 	if err != nil {

@@ -38,9 +38,11 @@ func TestVacuum(t *testing.T) {
 	if _, stderr, code := vacuum("docs", "--port", fmt.Sprint(freePorts(t, 1)), "--data-dir", dir); code != exitError || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("of data in use: exit %d, %q", code, stderr)
 	}
-	// The data at rest is the newest snapshot; a vacuum takes one.
+	// An offline vacuum works on the newest snapshot, so wait for the snapshot that the online vacuum
+	// triggers.
 	testenv.Eventually(t, "a snapshot", func() bool {
-		snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*[0-9]")) // not those still being written
+		// The pattern excludes snapshots that are still being written.
+		snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*[0-9]"))
 		return err == nil && len(snapshots) > 0
 	})
 	if code := node.stop(t); code != exitOK {
@@ -65,8 +67,8 @@ func TestVacuum(t *testing.T) {
 	}
 }
 
-// TestVacuumOfALog: data without a snapshot has no space to reclaim, and vacuum never creates
-// a data directory.
+// TestVacuumOfALog checks that a data directory without a snapshot has no space to reclaim, and that vacuum
+// never creates a data directory.
 func TestVacuumOfALog(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")

@@ -20,12 +20,12 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// The types of settings. Each has a function in this file that parses the text of a
-// flag or an environment variable. The zero value means unset.
+// These are the types of settings. Each has a function, listed in decoders, that parses the text of a flag
+// or an environment variable. An empty value means that the setting is unset.
 type (
 	// Path is the name of a file or directory.
 	Path string
-	// Secret is a text that is never printed.
+	// Secret is a string that is hidden in formatted output.
 	Secret string
 	// Host is an IP address or a host name.
 	Host string
@@ -37,21 +37,22 @@ type (
 	Collection string
 	// Endpoints are URLs of nodes.
 	Endpoints []string
-	// AdvertisedURLs are URLs of the same API: scheme, host and port.
+	// AdvertisedURLs are the URLs at which clients reach a node's API. Each has only a scheme, a host and a
+	// port.
 	AdvertisedURLs []string
-	// Origins are the origins of web pages.
+	// Origins are the web origins that CORS allows to call the API.
 	Origins []string
 	// Members are peer addresses of a running cluster.
 	Members []HostPort
 	// Peers are the founding nodes of a cluster.
 	Peers []Peer
-	// LogLevel is a level of the log.
+	// LogLevel is the lowest severity that is logged.
 	LogLevel slog.Level
 	// LogFormat is how lines of the log are written.
 	LogFormat string
-	// CollectorURL is where a collector takes traces.
+	// CollectorURL is the URL at which an OpenTelemetry collector receives traces.
 	CollectorURL string
-	// Headers are headers of requests, by name.
+	// Headers maps HTTP header names to their values, which may be secret.
 	Headers map[string]Secret
 )
 
@@ -74,8 +75,9 @@ const (
 	maxCollection = 255
 	maxPeers      = 15
 	maxURLs       = 8
-	maxQuoted     = 40 // how many bytes of an invalid value an error repeats
-	maxSetting    = 4096
+	// maxQuoted is the maximum number of bytes of an invalid value that an error message quotes.
+	maxQuoted  = 40
+	maxSetting = 4096
 )
 
 // levelCritical is for errors that end the process.
@@ -86,9 +88,9 @@ var logLevels = map[slog.Level]string{
 	slog.LevelInfo: "info", slog.LevelWarn: "warning", slog.LevelError: "error", levelCritical: "critical",
 }
 
-// parsePath refuses paths with quotes, ~ or variables, which were meant for a shell and
-// would name another file here. If a file with exactly this name exists, it is
-// accepted.
+// parsePath parses a file name. It refuses a name with surrounding quotes or spaces, a leading ~ or a
+// $variable, because the user probably expected a shell to expand it. Such a name is accepted if a file
+// with exactly that name exists.
 func parsePath(text string, _ *kong.Tag) (Path, error) {
 	if strings.ContainsFunc(text, isControl) {
 		return "", errors.New("holds a control character")
@@ -115,7 +117,7 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 	return Path(text), nil
 }
 
-// namesVariable reports whether a shell would replace a part of text.
+// namesVariable reports whether text contains a shell substitution such as $HOME, ${HOME} or $(pwd).
 func namesVariable(text string) bool {
 	return slices.ContainsFunc(strings.Split(text, "$")[1:], func(rest string) bool {
 		return rest != "" &&
@@ -129,8 +131,8 @@ func isQuoted(text string) bool {
 	return len(text) > 1 && (text[0] == '"' || text[0] == '\'') && text[len(text)-1] == text[0]
 }
 
-// parseSecret refuses keys that cannot be sent in a header, for example with the line
-// end of a key file.
+// parseSecret refuses a key that cannot be sent in an HTTP header, such as a key read from a file with its
+// trailing newline.
 func parseSecret(text string, _ *kong.Tag) (Secret, error) {
 	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return "", errors.New("holds a character that is not printable ASCII, or a space")
@@ -141,7 +143,8 @@ func parseSecret(text string, _ *kong.Tag) (Secret, error) {
 	return Secret(text), nil
 }
 
-// parseWhole parses a whole number between min (default 1) and max of the tag.
+// parseWhole parses an integer within the range given by the field's min and max tags. The default minimum
+// is 1.
 func parseWhole(text string, tag *kong.Tag) (int64, error) {
 	low, high, err := bounds(tag)
 	if err != nil {
@@ -227,10 +230,10 @@ func parseCollection(text string, _ *kong.Tag) (Collection, error) {
 	return Collection(text), checkName(text, maxCollection)
 }
 
-// checkName returns an error if text cannot be a file name.
-func checkName(text string, most int) error {
-	if len(text) > most {
-		return fmt.Errorf("is longer than %d bytes", most)
+// checkName returns an error if text is longer than maxLen bytes or is not safe to use as a file name.
+func checkName(text string, maxLen int) error {
+	if len(text) > maxLen {
+		return fmt.Errorf("is longer than %d bytes", maxLen)
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return !isNameByte(r) }) || strings.HasPrefix(text, ".") {
 		return fmt.Errorf("%s may hold only A-Z a-z 0-9 _ . - and no leading dot", quoteValue(text))
@@ -256,7 +259,7 @@ func parseURLs(text string, _ *kong.Tag) (AdvertisedURLs, error) {
 	return urls, nil
 }
 
-// parseEndpoints accepts nodes with and without a scheme.
+// parseEndpoints parses a comma-separated list of node URLs. The scheme defaults to http.
 func parseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
 	nodes := split(text)
 	for i, node := range nodes {
@@ -389,14 +392,15 @@ func parseHeaders(text string, _ *kong.Tag) (Headers, error) {
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		badName := name == "" || strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) })
 		if !found || badName || err != nil || strings.ContainsFunc(value, isControl) {
-			return nil, errors.New("is not a list of NAME=VALUE") // without the text, which may have a key
+			// The error does not quote the text, because a header may contain a secret.
+			return nil, errors.New("is not a list of NAME=VALUE")
 		}
 		headers[name] = Secret(value)
 	}
 	return headers, nil
 }
 
-// String returns the names.
+// String returns only the header names, because the values may be secret.
 func (h Headers) String() string { return strings.Join(slices.Sorted(maps.Keys(h)), ",") }
 
 // split splits a comma-separated list and trims its elements.
@@ -421,8 +425,8 @@ func quoteValue(text string) string {
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// isHostName reports whether text is a valid host name. If the last label is a number,
-// it is probably a mistyped IP address.
+// isHostName reports whether text is a valid host name. It rejects a name whose last label is a number,
+// because that is probably a mistyped IP address.
 func isHostName(text string) bool {
 	if text == "" || len(text) > 253 {
 		return false

@@ -31,7 +31,8 @@ func (*verifyCommand) Help() string {
 	return "The cluster continues to work meanwhile. Example:\n\n  kissvdb verify"
 }
 
-// Run implements run. It fails if the data of two nodes differs or a hash is missing.
+// Run compares the nodes' checksums. It fails if the data of two nodes differs or a node's checksum is
+// missing.
 func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
@@ -49,7 +50,8 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	want := mostCommon(members)
-	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0) // aligns the default format, which has no header
+	// The printer's default format is tab-separated rows without a header, which the tabwriter aligns.
+	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	out := &results.Printer{Out: table, Format: c.Output}
 	if c.Output == "" || out.Tabular() {
 		fmt.Fprintf(p.Stdout, "offset %d, hash %s\n\n", want.Offset, want.Hash)
@@ -84,8 +86,9 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 	return nil
 }
 
-// waitChecksums waits until all reachable members have a checksum of the same index, at
-// or after index, and returns the members. It returns before ctx ends in any case.
+// waitChecksums polls until all reachable members that have not halted report a checksum for the same log
+// index, at or after index, and returns the members. Shortly before ctx's deadline, it returns the members
+// even if some still lag.
 func waitChecksums(ctx context.Context, node *client.Client, index uint64) ([]client.Member, error) {
 	for {
 		view, err := node.Cluster(ctx)
@@ -106,7 +109,7 @@ func waitChecksums(ctx context.Context, node *client.Client, index uint64) ([]cl
 	}
 }
 
-// mostCommon returns the newest checksum that most members have.
+// mostCommon returns the most frequent checksum among the checksums with the highest log index.
 func mostCommon(members []client.Member) (most client.Checksum) {
 	count := map[client.Checksum]int{}
 	for _, m := range members {

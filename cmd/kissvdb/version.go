@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// version is the current or next release: the first one in CHANGELOG.md.
+// version is the current or next release, which is listed first in CHANGELOG.md.
 const version = "0.5.0"
 
 // versionCommand prints the version.
 type versionCommand struct{}
 
-// Run implements run.
+// Run prints the release, the commit, the Go version and the platform.
 func (*versionCommand) Run(_ context.Context, p *Program) error {
 	source := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -26,11 +26,12 @@ func (*versionCommand) Run(_ context.Context, p *Program) error {
 	return err
 }
 
-// pseudoVersion is how `go install` names a commit without a tag.
+// pseudoVersion matches the timestamp and commit hash in the version that "go install" gives an untagged
+// commit.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})$`)
 
-// describeSource returns the commit and its time, each after a space. A program that was
-// installed by the tag of a release has neither.
+// describeSource returns " COMMIT TIME" for the commit that the program was built from. It returns "" if
+// the commit is unknown, as after "go install" of a release tag.
 func describeSource(info *debug.BuildInfo) string {
 	settings := map[string]string{}
 	for _, setting := range info.Settings {

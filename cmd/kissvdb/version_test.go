@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestClientsHaveTheVersion: the client packages have the version of the program.
+// TestClientsHaveTheVersion checks that the client packages have the same version as the program.
 func TestClientsHaveTheVersion(t *testing.T) {
 	for file, line := range map[string]string{
 		"js/package.json":       `"version": "` + version + `"`,
