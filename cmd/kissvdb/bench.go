@@ -97,7 +97,7 @@ func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	case report.Done == 0 && c.Op != bench.OpStream:
 		return errors.New("no request succeeded")
 	case report.Missing+report.Doubled > 0:
-		return errors.New("events were lost or doubled")
+		return errors.New("events were lost or duplicated")
 	}
 	return nil
 }

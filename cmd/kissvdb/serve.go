@@ -222,7 +222,7 @@ func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} 
 		ctx, cancel := context.WithTimeout(context.Background(), resignTimeout)
 		defer cancel()
 		if err := n.Members.Resign(ctx); err != nil {
-			log.Warn("stopping as a voter: the others may need this node for a majority", "error", err)
+			log.Warn("stopping while still a voter: the cluster may need this node for a majority", "error", err)
 		}
 		<-drained
 	}()

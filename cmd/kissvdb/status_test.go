@@ -15,8 +15,8 @@ func TestStatusShowsWarnings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// This comparison compiles only as long as client.Member remains a comparable type.
 	if view.Members[0] == view.Members[1] {
-		// The comparison above also ensures that client.Member remains a comparable type.
 		t.Error("two members are the same")
 	}
 	var out strings.Builder

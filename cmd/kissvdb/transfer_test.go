@@ -26,7 +26,7 @@ func TestExportAndImport(t *testing.T) {
 		{"export doc/boks", exitOK, "", "note: the collection boks has no documents; kissvdb doc list shows the others\n"},
 		{"import books " + file, exitUsage, "", "kissvdb: books: is not state, doc/NAME, vector/NAME, sql or sql/TABLE\n"},
 		{"export doc/books -o " + dir + "/books.xlsx", exitUsage, "", "kissvdb: --format: is required, because the name " + dir + "/books.xlsx does not tell the format\n"},
-		{"import doc/books " + file + " --decimal ;", exitUsage, "", "kissvdb: --decimal: is . or ,\n"},
+		{"import doc/books " + file + " --decimal ;", exitUsage, "", "kissvdb: --decimal: must be a period or a comma\n"},
 	} {
 		stdout, stderr, code := runOnce(append(strings.Fields(tt.args), "--port", port)...)
 		if code != tt.code || stdout != tt.stdout || stderr != tt.stderr {

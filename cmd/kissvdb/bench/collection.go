@@ -84,7 +84,8 @@ func waitIndexed(
 		case info.Count >= loaded && (graphs || late):
 			return info, nil
 		case late:
-			return info, fmt.Errorf("collection %s on %s: %d vectors of %d", name, to.address, info.Count, loaded)
+			return info, fmt.Errorf("collection %s on %s has only %d of %d vectors",
+				name, to.address, info.Count, loaded)
 		}
 		sleep(ctx, pollInterval)
 	}

@@ -51,11 +51,11 @@ func readDataset(name string) (*dataset, error) {
 		return nil, err
 	}
 	if d.queries.columns != d.base.columns || d.truth.rows != d.queries.rows {
-		return nil, fmt.Errorf("the files of %s do not belong together", name)
+		return nil, fmt.Errorf("the base, query and truth files of %s have mismatched sizes", name)
 	}
 	for _, row := range d.truth.values {
 		if int(row) >= d.base.rows {
-			return nil, fmt.Errorf("%s.truth.vgt names row %d of %d", name, row, d.base.rows)
+			return nil, fmt.Errorf("%s.truth.vgt refers to row %d, but there are only %d rows", name, row, d.base.rows)
 		}
 	}
 	return &d, nil
@@ -84,12 +84,13 @@ func readMatrix[T any](path, magic string, value func(uint32) T) (m matrix[T], e
 func parseMatrix[T any](content []byte, magic string, value func(uint32) T) (m matrix[T], err error) {
 	if len(content) < setHeader || string(content[:4]) != magic ||
 		binary.LittleEndian.Uint32(content[4:]) != setVersion {
-		return m, fmt.Errorf("is not a file of %s version %d", magic, setVersion)
+		return m, fmt.Errorf("is not a %s file of version %d", magic, setVersion)
 	}
 	rows, columns := uint64(binary.LittleEndian.Uint32(content[8:])), uint64(binary.LittleEndian.Uint32(content[12:]))
 	body := content[setHeader:]
 	if rows == 0 || columns == 0 || rows > uint64(len(body))/4/columns {
-		return m, fmt.Errorf("is cut off: %d rows of %d in %d bytes", rows, columns, len(content))
+		return m, fmt.Errorf("is cut off: the header declares %d x %d values, the file has %d bytes",
+			rows, columns, len(content))
 	}
 	m = matrix[T]{rows: int(rows), columns: int(columns), values: make([]T, rows*columns)}
 	for i := range m.values {

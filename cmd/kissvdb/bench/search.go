@@ -32,7 +32,7 @@ func runSearch(ctx context.Context, cfg Config, to targets) (*Report, error) {
 		return nil, err
 	}
 	if d.truth.rows > 0 && cfg.Vectors.K > d.truth.columns {
-		return nil, fmt.Errorf("k is %d, the set has %d neighbours of each query", cfg.Vectors.K, d.truth.columns)
+		return nil, fmt.Errorf("k is %d, but the data set has %d neighbors per query", cfg.Vectors.K, d.truth.columns)
 	}
 	searched := &SearchReport{K: cfg.Vectors.K}
 	if err := prepareCollection(ctx, cfg, to, d, searched); err != nil {
@@ -82,7 +82,7 @@ func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, 
 			return err
 		}
 		if info.Count != uint64(d.base.rows) && (loaded > 0 || d.truth.rows > 0) {
-			return fmt.Errorf("collection %s has %d vectors, the set has %d: other vectors need another --collection",
+			return fmt.Errorf("collection %s has %d vectors, the set has %d: choose a different --collection",
 				v.Collection, info.Count, d.base.rows)
 		}
 		searched.Count, searched.Unindexed = info.Count, max(searched.Unindexed, info.Unindexed+info.Scanned)

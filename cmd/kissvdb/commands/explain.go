@@ -11,14 +11,14 @@ import (
 var hints = map[client.Code]string{
 	client.ErrUnauthorized:     "--api-key (RUSTKISS_API_KEY) takes the API key or a token",
 	client.ErrForbidden:        "kissvdb token creates a token with access to it",
-	client.ErrNotFound:         "kissvdb list, doc list, vector list and status show what there is",
+	client.ErrNotFound:         "kissvdb list, doc list, vector list and status show what exists",
 	client.ErrNotEnabled:       "start the nodes with SQLITE_ENABLED=1",
 	client.ErrMethodNotAllowed: "the node may be older than this program",
 	client.ErrNoLeader:         "kissvdb status shows which nodes are missing, and --local reads without them",
 	client.ErrStaleRead:        "try again, or read with --local",
 	client.ErrOverloaded:       "try again later",
 	client.ErrRevisionMismatch: "read it again; -o json prints the revision",
-	client.ErrInternal:         "the log of the node has more",
+	client.ErrInternal:         "see the node's log for details",
 	client.ErrPayloadTooLarge:  "kissvdb import sends large files in parts",
 }
 
@@ -35,7 +35,7 @@ func Explain(err error) string {
 		}
 	}
 	if errors.Is(err, client.ErrUnknownOutcome) {
-		text += "; it may have taken effect, so look before you repeat it"
+		text += "; it may have taken effect, so check before you retry"
 	}
 	return text
 }

@@ -45,7 +45,8 @@ func newCollector(cfg Config, log *slog.Logger) (*collector, error) {
 	if ms, err := strconv.ParseUint(os.Getenv(timeout), 10, 31); err == nil {
 		client.Timeout = time.Duration(ms) * time.Millisecond // zero means no timeout
 	} else if text := os.Getenv(timeout); text != "" {
-		log.Warn("a variable for traces is ignored", "variable", timeout, "value", text, "supported", "milliseconds")
+		log.Warn("ignoring an invalid tracing variable",
+			"variable", timeout, "value", text, "supported", "milliseconds")
 	}
 	var err error
 	transport.TLSClientConfig, err = collectorTLS()

@@ -46,7 +46,7 @@ func otelChoice(log *slog.Logger, name string, choices ...string) string {
 		return value
 	}
 	if value != "" {
-		log.Warn("a variable for traces is ignored",
+		log.Warn("ignoring an invalid tracing variable",
 			"variable", name, "value", value, "supported", strings.Join(choices, ", "))
 	}
 	return choices[0]
@@ -62,11 +62,11 @@ func Open(cfg Config, log *slog.Logger) (trace.Tracer, func()) {
 	}
 	to, err := newCollector(cfg, log)
 	if err != nil {
-		log.Error("no traces are sent", "error", err)
+		log.Error("tracing is disabled because the exporter cannot be configured", "error", err)
 		return nil, func() {}
 	}
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("problem with traces", "error", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("tracing error", "error", err) }))
 	about, err := resource.Merge(resource.NewSchemaless(
 		attribute.String("service.name", "kissvdb"),
 		attribute.String("service.version", cfg.Version),

@@ -104,6 +104,6 @@ func (n *Notifier) notify(state string) {
 		_, err = connection.Write([]byte(state))
 	}
 	if err != nil {
-		n.log.Warn("systemd can not be told about this process", "error", err)
+		n.log.Warn("cannot notify systemd", "error", err)
 	}
 }

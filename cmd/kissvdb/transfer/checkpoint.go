@@ -36,7 +36,7 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 	cp := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text()}
 	if src.origin == nil {
 		if im.Resume {
-			return nil, &OptionError{"--resume", "needs a file: the standard input is not there again"}
+			return nil, &OptionError{"--resume", "needs a file: standard input cannot be read again"}
 		}
 		return cp, nil
 	}

@@ -107,7 +107,7 @@ func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext
 		}
 	} else if len(inner[0]) > 1 {
 		fmt.Fprintln(notes, `warning: the file is read as a single row: `+
-			`if it is a table of pandas, save it with reset_index().to_json(orient="records")`)
+			`if it is a pandas DataFrame, save it with reset_index().to_json(orient="records")`)
 	}
 	return frame, index
 }

@@ -85,8 +85,9 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 		return
 	}
 	name := literal(quote(t.name))
+	// The rowids are preserved if a column is an alias of the rowid, or if they run from 1 without gaps.
 	t.positional = f.exists(ctx, "SELECT 1 FROM pragma_table_xinfo("+name+") WHERE name LIKE 'rowid'"+
-		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") || // an alias of rowid
+		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") ||
 		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
 			" HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
 	if !t.positional {

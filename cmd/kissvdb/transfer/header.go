@@ -26,7 +26,7 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	case named == `\t`, named == "tab":
 		return "\t", nil
 	case utf8.RuneCountInString(named) > 1, strings.ContainsAny(named, "\"\r\n\uFFFD"):
-		return "", &OptionError{"--delimiter", fmt.Sprintf("is one character or tab, not %q", named)}
+		return "", &OptionError{"--delimiter", fmt.Sprintf("must be one character or tab, not %q", named)}
 	case named != "":
 		return named, nil
 	}
@@ -44,7 +44,7 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 		}
 	}
 	if tie {
-		return "", errors.New("line 1: several characters can separate the cells: --delimiter says which")
+		return "", errors.New("line 1: the delimiter is ambiguous: specify it with --delimiter")
 	}
 	// No delimiter fits a majority of the lines. That can happen if the text above the table (the preamble)
 	// is as long as the table, so look for a preamble with each delimiter.

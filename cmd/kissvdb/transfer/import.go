@@ -194,10 +194,10 @@ func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	}
 	o.sql, _ = im.model.(*sqlTable)
 	if o.decimal != "" && o.decimal != "." && o.decimal != "," {
-		return nil, &OptionError{"--decimal", "is . or ,"}
+		return nil, &OptionError{"--decimal", "must be a period or a comma"}
 	}
 	if o.quotes != "" && o.quotes != quotesCSV && o.quotes != quotesNone {
-		return nil, &OptionError{"--quotes", fmt.Sprintf("is %s or %s, not %q", quotesCSV, quotesNone, o.quotes)}
+		return nil, &OptionError{"--quotes", fmt.Sprintf("must be %s or %s, not %q", quotesCSV, quotesNone, o.quotes)}
 	}
 	var err error
 	if o.types, err = parseTypes(im.Types); err != nil {

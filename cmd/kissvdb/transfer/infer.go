@@ -38,7 +38,7 @@ func parseTypes(list string) (columnTypes, error) {
 				parts[n+1] = part + "," + parts[n+1]
 				continue
 			}
-			return nil, &OptionError{"--types", fmt.Sprintf("has the kinds text, number and json, not %q", t)}
+			return nil, &OptionError{"--types", fmt.Sprintf("accepts text, number and json, not %q", t)}
 		}
 		types[name] = t
 	}

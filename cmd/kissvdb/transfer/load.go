@@ -75,7 +75,7 @@ func (im *importer) loadScript(ctx context.Context) error {
 	head, _ := im.src.text().Peek(headBytes)
 	for system, pattern := range foreignDumps {
 		if pattern.Match(head) {
-			return fmt.Errorf("the file is a dump of %s, whose SQL is not that of SQLite: %s", system, exportTables)
+			return fmt.Errorf("the file is a dump of %s, whose SQL dialect SQLite cannot run: %s", system, exportTables)
 		}
 	}
 	s, err := im.stage(ctx)

@@ -51,9 +51,10 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 		switch {
 		case existing == nil || existing.sameAs(obj):
 		case obj.kind == "table" || obj.kind == "view":
-			return nil, conflict("sql/%s is a %s, but the cluster has that name for a %s", obj.name, obj.kind, existing.kind)
+			return nil, conflict("sql/%s is a %s, but the cluster uses that name for a %s",
+				obj.name, obj.kind, existing.kind)
 		default:
-			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s has one of that name\n",
+			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s already uses that name\n",
 				obj.owner, obj.kind, obj.name, existing.owner)
 		}
 		if !obj.hasRows() {

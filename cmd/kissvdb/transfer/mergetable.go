@@ -74,7 +74,9 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 
 // newMergeTable returns the model for the table obj of the source file. existing is the cluster's table
 // with the same name, or nil. It is an error if the two tables are incompatible.
-func newMergeTable(ctx context.Context, m *merge, obj schemaObject, existing *schemaObject) (t *mergeTable, err error) {
+func newMergeTable(
+	ctx context.Context, m *merge, obj schemaObject, existing *schemaObject,
+) (t *mergeTable, err error) {
 	t = &mergeTable{merge: m, source: obj.nameInFile(), exists: existing != nil}
 	if t.tableShape, err = readShape(ctx, m.file, schemaObject{name: t.source, sql: obj.sql}); err != nil {
 		return nil, err

@@ -178,7 +178,7 @@ func documentMembers(doc []byte) []member {
 	for _, m := range members {
 		reserved := findColumn([]string{idMember, wholeMember, expiryMember}, m.name) >= 0
 		if reserved || m.name != strings.TrimSpace(m.name) || m.name == "" {
-			err = errors.New("the name has a meaning in files")
+			err = errors.New("the field name would not survive an import")
 		}
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func readNPYHeader(r io.Reader) (*npyShape, error) {
 		length |= uint32(binary.LittleEndian.Uint16(rest)) << 16
 	}
 	if length > maxNPYHeader {
-		return nil, fmt.Errorf("the header has %d bytes", length)
+		return nil, fmt.Errorf("the header is too large: %d bytes", length)
 	}
 	header := make([]byte, length)
 	if _, err := io.ReadFull(r, header); err != nil {

@@ -17,7 +17,7 @@ import (
 func renameTable(ctx context.Context, objects []schemaObject, name string) (renamed []schemaObject, err error) {
 	table := objects[0]
 	if !table.hasRows() {
-		return nil, &OptionError{"--as", "is for a table with rows of its own, and sql/" + table.name + " derives them"}
+		return nil, &OptionError{"--as", "is for a table with rows of its own, but sql/" + table.name + " stores none"}
 	}
 	f, err := openSQLite("schema", "memory")
 	if err != nil {

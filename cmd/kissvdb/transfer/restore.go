@@ -83,11 +83,11 @@ func (r *Restore) SetName(name string) error {
 	name = strings.TrimPrefix(name, p.kind+"/")
 	switch {
 	case name == "" || strings.Contains(name, "/"):
-		return &OptionError{"--as", fmt.Sprintf("is a name such as %s_old, not %q", p.name, name)}
+		return &OptionError{"--as", fmt.Sprintf("must be a name such as %s_old, not %q", p.name, name)}
 	case p.kind != "sql" && !collectionName.MatchString(name):
 		return &OptionError{"--as", fmt.Sprintf("allows only A-Z a-z 0-9 _ . - and no leading dot, not %q", name)}
 	case p.matches(name):
-		return &OptionError{"--as", "is the name that " + p.String() + " has already"}
+		return &OptionError{"--as", "must differ from the original name, " + p.String()}
 	}
 	r.As = name
 	return nil
@@ -175,7 +175,8 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 		if len(names) == 0 {
 			return nil, &client.Error{Code: client.ErrNotFound, Operation: -1, Message: fmt.Sprintf(
 				"the backup has no %s at offset %d: "+
-					"kissvdb backup log shows when it was deleted, and kissvdb inspect what there is", p, from.Offset)}
+					"kissvdb backup log shows when it was deleted, and kissvdb inspect lists the backup's contents",
+				p, from.Offset)}
 		}
 		for _, name := range names {
 			if !slices.Contains(selected[p.kind], name) {

@@ -177,7 +177,7 @@ func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.Vec
 		return nil, conflict("%s has %d dimensions in the cluster, but %d in the backup: %s",
 			set.name, has.Dim, v.Dim, renameHint)
 	case string(has.Metric) != v.Metric:
-		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; that of the backup is %s\n",
+		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; the backup uses %s\n",
 			set.name, has.Metric, v.Metric)
 	}
 	set.live = listPoints(ctx, c.Vectors(target))

@@ -94,7 +94,7 @@ func findFormat(named, path string, m model) (format, error) {
 // and warnings.
 func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	if !slices.Contains([]client.Metric{"", client.Cosine, client.Dot, client.Euclidean}, client.Metric(metric)) {
-		return nil, &OptionError{"--metric", "is cosine, dot or euclidean"}
+		return nil, &OptionError{"--metric", "must be cosine, dot or euclidean"}
 	}
 	kind, name, named := strings.Cut(where, "/")
 	switch {
@@ -118,9 +118,9 @@ func checkFormat(f format, m model) error {
 	_, isSQL := m.(statements)
 	switch {
 	case isSQL && !f.isDump():
-		return &OptionError{"--format", "of a whole SQL database is sql or sqlite; sql/TABLE has the others"}
+		return &OptionError{"--format", "must be sql or sqlite for a whole database; use sql/TABLE for other formats"}
 	case f.isDump() && !isSQL:
-		return &OptionError{"--format", string(f) + " is for a whole SQL database, which is named sql"}
+		return &OptionError{"--format", string(f) + " is for a whole SQL database: specify sql as the data to transfer"}
 	case f == formatNPY && !isVectors:
 		return &OptionError{"--format", "npy is for vectors"}
 	}
