@@ -1,14 +1,14 @@
-// Package cache limits the memory of what reads derive from the data: indexes of fields
-// and words, and sort orders. A node has one Cache, and sets its limit from the memory
-// that the data leaves. Nothing in it is state: a read that is refused an entry scans the
+// Package cache limits the memory used by the structures that reads derive from the data: field indexes,
+// word indexes and sort orders. A node has one Cache, and sets its limit according to the memory that the
+// data leaves free. Nothing in the cache is replicated state: a read that cannot get an entry scans the
 // data instead, with the same result.
 //
-// The owner of some data keeps its entries in a Map, and fills them by Entry.Build, which
-// counts their bytes as they grow. What it has to keep itself gets a Lease.
+// The owner of the data keeps its entries in a Map and fills them with Entry.Build, which counts their
+// bytes as they grow. For a structure that cannot be kept in a Map, the owner reserves memory with a Lease.
 //
-// Eviction is LRU. A build evicts only entries that have been idle for MinIdle, and is
-// refused otherwise. So a working set that exceeds the limit stays cached in part and
-// is scanned for the rest; plain LRU would rebuild every entry for each use.
+// Eviction is LRU. A build evicts only entries that have been idle for MinIdle, and is refused otherwise.
+// If the working set exceeds the limit, part of it therefore stays cached and the rest is scanned; plain
+// LRU would rebuild every entry on each use.
 package cache
 
 import (
@@ -21,43 +21,51 @@ import (
 )
 
 const (
-	// MinIdle is how long an entry must be unused before it is evicted for another.
+	// MinIdle is how long an entry must be unused before it can be evicted to make room for another entry.
 	MinIdle = 10 * time.Second
-	// resolution is the precision of the LRU order. Hits within it take no lock.
+	// resolution is the precision of the LRU order. An entry is moved to the front at most once in this
+	// interval, so frequent hits do not take Cache.mu.
 	resolution = 100 * time.Millisecond
 )
 
 // Cache accounts for the entries of any number of Maps. It is safe for concurrent use.
 type Cache struct {
 	start time.Time
-	// builds is a semaphore of running builds. It limits the memory that is not counted
-	// yet.
+	// builds is a semaphore that limits the number of concurrent builds, and with it the memory that they
+	// have allocated but not yet reported.
 	builds chan struct{}
 
-	mu        sync.Mutex // guards what follows; locked before the mutex of a table
-	lru       list.List  // of *account, the most recently used first
-	stats     Stats
-	target    int64         // of the last SetLimit
-	holdUntil time.Duration // the limit does not rise before
+	// mu guards the fields below. It must be locked before table.mu.
+	mu sync.Mutex
+	// lru lists the *account of every entry, most recently used first.
+	lru   list.List
+	stats Stats
+	// target is the limit that was last passed to SetLimit.
+	target int64
+	// holdUntil is the value of Cache.now before which the limit may not be raised.
+	holdUntil time.Duration
 }
 
 // Stats describes a Cache.
 type Stats struct {
 	Bytes, Limit int64
 	Evictions    uint64 // entries evicted for lack of memory
-	Refusals     uint64 // entries not built, or only in part, for lack of memory
+	Refusals     uint64 // builds and leases refused for lack of memory
 }
 
 // account is the part of an Entry that the Cache manages.
 type account struct {
 	cache  *Cache
-	unlink func()       // removes the entry from its Map
-	used   atomic.Int64 // Cache.now at the last hit
-	listed atomic.Int64 // Cache.now when it was last moved to the front
+	unlink func() // removes the entry from its Map
+	// used is the value of Cache.now at the last hit.
+	used atomic.Int64
+	// listed is the value of Cache.now when the entry was last moved to the front of the LRU list.
+	listed atomic.Int64
 
-	// Guarded by cache.mu.
-	bytes   int64
-	element *list.Element // nil = evicted
+	// The fields below are guarded by cache.mu.
+	bytes int64
+	// element is the entry's position in the LRU list, or nil once the entry has been removed.
+	element *list.Element
 }
 
 func (a *account) idle() time.Duration { return a.cache.now() - time.Duration(a.used.Load()) }
@@ -76,12 +84,14 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
-// MaxStep returns how much a step of a build may add, if it cannot keep to StepBytes. c may be nil.
+// MaxStep returns the maximum number of bytes that one step of a build may add, for builds whose steps
+// cannot be as small as StepBytes. If c is nil, there is no maximum.
 func (c *Cache) MaxStep() int64 {
 	if c == nil {
 		return math.MaxInt64
 	}
-	return max(StepBytes, c.Stats().Limit/8) // see makeRoom
+	// makeRoom keeps an eighth of the limit free for running steps.
+	return max(StepBytes, c.Stats().Limit/8)
 }
 
 // SetLimit sets the limit in bytes, and evicts entries until it is met. After such an
@@ -94,8 +104,8 @@ func (c *Cache) SetLimit(bytes int64) {
 	c.setLimit(bytes)
 }
 
-// Yield lowers the limit by bytes that the caller is about to allocate, until the next
-// SetLimit.
+// Yield lowers the limit until the next SetLimit, to make room for the given number of bytes, which the
+// caller is about to allocate.
 func (c *Cache) Yield(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +134,7 @@ func (c *Cache) Clear() {
 
 func (c *Cache) now() time.Duration { return time.Since(c.start) }
 
-// touch records a hit.
+// touch records a cache hit on the entry a and updates the LRU order.
 func (c *Cache) touch(a *account) {
 	now := int64(c.now())
 	a.used.Store(now)
@@ -139,7 +149,7 @@ func (c *Cache) touch(a *account) {
 	}
 }
 
-// charge adds to the size of an entry, unless it was evicted.
+// charge adds bytes to the size of the entry a, unless the entry has been evicted.
 func (c *Cache) charge(a *account, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,9 +169,8 @@ func (c *Cache) admit(a *account) bool {
 
 // The following methods are called with mu held.
 
-// makeRoom evicts idle entries until there is room for bytes and a step of a build, and reports
-// whether there is. The last eighth of the limit is left for steps that are running and
-// for fluctuations of the limit.
+// makeRoom evicts idle entries until the given number of bytes fits, and reports whether it succeeded. It
+// keeps an eighth of the limit free, for build steps that are running and for fluctuations of the limit.
 func (c *Cache) makeRoom(bytes int64) bool {
 	room := c.stats.Limit - c.stats.Limit/8 - bytes
 	if room < 0 {
@@ -176,7 +185,8 @@ func (c *Cache) makeRoom(bytes int64) bool {
 	return true
 }
 
-// evictIfIdle evicts a, or else counts a refusal. a may be nil.
+// evictIfIdle evicts the entry a and returns true if the entry has been idle for MinIdle. Otherwise, or if
+// a is nil, it counts a refusal.
 func (c *Cache) evictIfIdle(a *account) bool {
 	if a == nil || a.idle() < MinIdle {
 		c.stats.Refusals++
@@ -186,7 +196,7 @@ func (c *Cache) evictIfIdle(a *account) bool {
 	return true
 }
 
-// oldest returns the least recently used entry; nil = there is none.
+// oldest returns the least recently used entry, or nil if the cache is empty.
 func (c *Cache) oldest() *account {
 	if last := c.lru.Back(); last != nil {
 		return last.Value.(*account)

@@ -11,7 +11,8 @@ import (
 
 const unit = 1 << 20
 
-// use reads an entry of one unit. It reports whether that was there, and whether it built it.
+// use looks up key, and tries to build an entry of one unit if it is missing. It reports whether the entry
+// was cached, and whether it was built.
 func use(m *Map[bool], c *Cache, key int) (hit, built bool) {
 	e := m.Get(c, strconv.Itoa(key))
 	if e == nil || e.Value {
@@ -21,8 +22,8 @@ func use(m *Map[bool], c *Cache, key int) (hit, built bool) {
 	return false, e.Value
 }
 
-// TestLargeWorkingSet cycles through three times as many entries as fit, on which plain LRU
-// never hits. Then the working set changes.
+// TestLargeWorkingSet cycles through three times as many entries as fit, a pattern on which plain LRU never
+// hits. It then switches to another working set.
 func TestLargeWorkingSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, m := New(), &Map[bool]{}
@@ -55,7 +56,8 @@ func TestLargeWorkingSet(t *testing.T) {
 	})
 }
 
-// TestSetLimit: a lower limit evicts the least recently used entries of any Map, and holds.
+// TestSetLimit checks that lowering the limit evicts the least recently used entries across all Maps, and
+// that the limit cannot be raised again right away.
 func TestSetLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, maps := New(), make([]Map[bool], 4)
@@ -65,7 +67,7 @@ func TestSetLimit(t *testing.T) {
 		}
 		c.SetLimit(4*unit + unit/2)
 		c.Yield(2 * unit)
-		c.Yield(2 * unit) // not cumulative
+		c.Yield(2 * unit) // Repeated calls do not add up.
 		c.SetLimit(100 * unit)
 		for i, want := range []bool{true, false, false, true} {
 			if got := maps[i].Bytes() > 0; got != want {
@@ -103,7 +105,8 @@ func TestMaxEntries(t *testing.T) {
 	})
 }
 
-// TestEndlessBuilds: any number of builds stop at the limit, and at their eviction.
+// TestEndlessBuilds checks that builds that never finish are stopped when the cache is full or their
+// entries are evicted.
 func TestEndlessBuilds(t *testing.T) {
 	c, m := New(), &Map[bool]{}
 	limit := int64(8 * StepBytes * runtime.GOMAXPROCS(0))
@@ -127,7 +130,8 @@ func TestEndlessBuilds(t *testing.T) {
 	}
 }
 
-// TestUnreachableMap: the entries of deleted data do not wait for their eviction.
+// TestUnreachableMap checks that the entries of a garbage-collected Map leave the cache without having to
+// be evicted.
 func TestUnreachableMap(t *testing.T) {
 	c := New()
 	use(&Map[bool]{}, c, 0)

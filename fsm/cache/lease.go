@@ -2,12 +2,12 @@ package cache
 
 import "time"
 
-// Lease is memory of the Cache for something that its owner keeps, in place of a Map. It is safe for
-// concurrent use.
+// Lease reserves part of a Cache's memory for a structure that its owner stores outside any Map. It is safe
+// for concurrent use.
 type Lease struct{ account }
 
-// Lease reserves bytes, or returns nil if there is no room for them. When the Lease is evicted or
-// released, ended is called. It must neither block nor use the Cache.
+// Lease reserves the given number of bytes, or returns nil if there is no room for them. The callback ended
+// runs when the Lease is evicted or released, and must neither block nor use the Cache.
 func (c *Cache) Lease(bytes int64, ended func()) *Lease {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -19,16 +19,18 @@ func (c *Cache) Lease(bytes int64, ended func()) *Lease {
 	return l
 }
 
-// Use records a hit.
+// Use marks the Lease as recently used.
 func (l *Lease) Use() { l.cache.touch(&l.account) }
 
-// Idle returns the time since the last hit.
+// Idle returns the time since the Lease was last used.
 func (l *Lease) Idle() time.Duration { return l.idle() }
 
-// Grow adds to the reserved bytes. An excess over the limit is evicted by the next SetLimit.
+// Grow adds bytes to the reservation. If the Cache then exceeds its limit, the next SetLimit evicts
+// entries.
 func (l *Lease) Grow(bytes int64) { l.cache.charge(&l.account, bytes) }
 
-// Release ends the Lease, unless it has ended.
+// Release returns the reserved memory to the Cache. It does nothing if the Lease has already been evicted
+// or released.
 func (l *Lease) Release() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// MaxEntries is the maximum number of entries in a Map. Clients choose the keys, and
-	// should not fill a large node with indexes of fields that do not exist.
+	// MaxEntries is the maximum number of entries in a Map. The keys come from client requests, so without
+	// this limit a client could fill a large node with indexes of nonexistent fields.
 	MaxEntries = 256
-	// StepBytes is about how much a step of a build should add.
+	// StepBytes is roughly how many bytes one step of Entry.Build should add.
 	StepBytes = 64 << 10
 	// entryOverhead is the approximate memory for an entry in the LRU list and in its Map.
 	entryOverhead = 256
 )
 
-// Map holds the entries that are derived from one piece of data. They leave the Cache
-// when the Map is garbage collected, so they must not refer to it or to what contains
+// Map holds the cache entries that are derived from one piece of data. The entries are removed from the
+// Cache when the Map is garbage collected, so they must not refer to the Map or to the struct that contains
 // it. The zero value is empty. A Map is safe for concurrent use.
 type Map[V any] struct {
 	table atomic.Pointer[table[V]]
@@ -33,15 +33,15 @@ type table[V any] struct {
 
 // Entry is a cached value. It remains usable after its eviction, but cannot grow.
 type Entry[V any] struct {
-	// Value starts as the zero value. It must synchronize its readers with Build.
+	// Value starts as the zero value. V must provide its own synchronization between readers and Build.
 	Value V
 
 	account
 	building sync.Mutex
 }
 
-// Get returns the entry of a key, or a new one; nil if there is no room for that. c must
-// be the same in all calls; nil = a Cache without a limit.
+// Get returns the entry for key, creating it if necessary. It returns nil if there is no room for a new
+// entry. c must be the same in all calls; a nil c stands for a Cache without a limit.
 func (m *Map[V]) Get(c *Cache, key string) *Entry[V] {
 	t := m.table.Load()
 	if t == nil {
@@ -113,13 +113,14 @@ func (t *table[V]) oldest() (a *account) {
 	return a
 }
 
-// delete is called with cache.mu held.
+// delete removes key from the table. The caller must hold cache.mu.
 func (t *table[V]) delete(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.entries, key)
 	if len(t.entries) == 0 {
-		t.entries = nil // maps do not shrink
+		// Go maps never shrink, so drop the empty map to free its memory.
+		t.entries = nil
 	}
 }
 
@@ -131,10 +132,10 @@ func (t *table[V]) clear() {
 	}
 }
 
-// Build calls step until it is done. step extends Value and returns by how many bytes that
-// has grown or shrunk. Build first waits for other builds of the entry, so the first step
-// may find nothing to do. It returns early, perhaps without any step, if the Cache has no
-// room or all processors are building.
+// Build calls step repeatedly until step reports that it is done. Each step extends Value and returns the
+// change in its size in bytes. Build first waits for concurrent builds of the same entry, so the first step
+// may find nothing to do. Build returns early, possibly without calling step, if the Cache has no room or
+// if GOMAXPROCS builds are already running.
 func (e *Entry[V]) Build(step func() (bytes int64, done bool)) {
 	e.building.Lock()
 	defer e.building.Unlock()
