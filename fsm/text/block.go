@@ -11,25 +11,27 @@ import (
 	"unsafe"
 )
 
-// WindowRows is the number of rows in a window. Rows are divided into windows, and a block lies
-// within one.
+// WindowRows is the number of rows in a window. Rows are divided into windows of this fixed size, and a
+// Block never crosses a window boundary.
 const WindowRows = 4096
 
 // Set is a set of the rows in a window: row r is bit r%64 of word r/64.
 type Set [WindowRows / 64]uint64
 
-// Posting is a row of a window, and either up to maxFrequency occurrences of a term in its long
-// strings, or one occurrence in a short string. So a row may have several postings for a term.
+// Posting records that a term occurs in a row of a window. It represents either one occurrence in a short
+// string, or up to maxFrequency occurrences in the row's long strings. A row may therefore have several
+// postings for the same term.
 type Posting uint16
 
 const (
-	// MaxShortBytes is the length up to which a string is short, as titles and names are.
+	// MaxShortBytes is the maximum length of a short string, such as a title or a name.
 	MaxShortBytes = 256
 	// MaxShortWords is the highest result of Posting.ShortWords.
 	MaxShortWords = 8
 
 	maxFrequency = 8
-	// postingKinds is the number of different postings for a row.
+	// postingKinds is the number of Posting values reserved for each row: one per frequency and one per
+	// length of a short string.
 	postingKinds = maxFrequency + MaxShortWords
 )
 
@@ -44,37 +46,53 @@ func (p Posting) Frequency() uint32 {
 	return uint32(p)%postingKinds + 1
 }
 
-// ShortWords returns how many tokens of the short string are InQuery, up to MaxShortWords. It is 0
-// for long strings.
+// ShortWords returns the number of words in the short string in which the term occurs, capped at
+// MaxShortWords. Only tokens for which InQuery is true count. It returns 0 for long strings.
 func (p Posting) ShortWords() int { return max(0, int(p%postingKinds)+1-maxFrequency) }
 
 const (
-	// denseRows is the number of postings from which a term also has a Set, which is no larger.
+	// denseRows is the number of postings at which a term's rows are also stored as a Set. From this size
+	// on, the Set is no larger than the postings.
 	denseRows = len(Set{}) * 8 / 2
-	// sampleTerms is the distance of the terms in Block.samples.
+	// sampleTerms is the interval at which terms are sampled for Block.samples.
 	sampleTerms = 8
 )
 
 // Block is the inverted index of consecutive rows. It is immutable except for Tag, and has few
 // pointers.
 type Block struct {
-	First, End uint32 // it covers the rows from First to below End
-	Partial    bool   // it has only some of their terms
-	// Tag is for the owner of something that is derived from blocks, to mark those that it includes.
+	// First and End delimit the rows [First, End) that the block covers.
+	First, End uint32
+	// Partial is set if the block indexes only selected terms. See BuildPartial.
+	Partial bool
+	// Tag lets a structure derived from blocks, such as a search vocabulary, mark the blocks that it
+	// already includes.
 	Tag atomic.Value
 
-	text     string      // all terms, in order
-	starts   []start     // of each term, and of the end
-	samples  []uint64    // abbreviations of every sampleTerms-th term, which save cache misses
-	words    bloomFilter // of the terms, without their spellings
-	postings []Posting   // of all terms, by row
-	dense    []uint32    // the numbers of the dense terms
-	sets     []Set       // of each of those
-	lengths  []uint32    // of each row, in positions
-	joined   bool        // it has the term of a Joined token
+	// text is the concatenation of all terms in byte order.
+	text string
+	// starts holds the offsets of each term, followed by the end offsets of the last term.
+	starts []start
+	// samples holds the first eight bytes of every sampleTerms-th term. Searching it first saves CPU cache
+	// misses.
+	samples []uint64
+	// words contains the folded word of each term.
+	words bloomFilter
+	// postings holds all postings, ordered by term and then by row.
+	postings []Posting
+	// dense lists the numbers of the terms that have at least denseRows postings.
+	dense []uint32
+	// sets holds the rows of each term in dense.
+	sets []Set
+	// lengths holds the length of each row's text, in token positions.
+	lengths []uint32
+	// joined is set if any term comes from a Joined token.
+	joined bool
 
-	length, nonEmpty uint64 // the sum of lengths, and how many are not 0
-	cost             int    // Builder.size when it was complete
+	// length is the sum of lengths, and nonEmpty is the number of rows with a nonzero length.
+	length, nonEmpty uint64
+	// cost is the memory that the Builder needed to build the block.
+	cost int
 }
 
 // start is where a term begins in Block.text and Block.postings.
@@ -83,25 +101,26 @@ type start struct{ text, postings uint32 }
 // Terms returns the number of terms. They are numbered in byte order.
 func (b *Block) Terms() int { return len(b.starts) - 1 }
 
-// Term returns a term.
+// Term returns term number i.
 func (b *Block) Term(i int) string { return b.text[b.starts[i].text:b.starts[i+1].text] }
 
-// Postings returns the postings of a term, by row.
+// Postings returns the postings of term number i, sorted by row.
 func (b *Block) Postings(i int) []Posting {
 	return b.postings[b.starts[i].postings:b.starts[i+1].postings]
 }
 
-// Length returns the length of the text of a row in the window.
+// Length returns the length of a row's text in token positions. row is relative to the window.
 func (b *Block) Length(row uint32) uint32 { return b.lengths[row-b.First%WindowRows] }
 
-// Total returns the sum of the lengths of some rows, and how many of them have a word. rows is the
-// beginning of a Set.
+// Total returns the total text length of the given rows, and how many of them contain a word. rows is a
+// bitmap with the layout of a Set, but may be shorter.
 func (b *Block) Total(rows []uint64) (length, nonEmpty uint64) {
 	var present int
 	for _, word := range rows {
 		present += bits.OnesCount64(word)
 	}
-	flip := uint64(0) // visit the rows that are absent, if they are fewer
+	// If most rows are present, it is faster to sum the absent rows and subtract them from the totals.
+	flip := uint64(0)
 	if present > len(b.lengths)/2 {
 		flip = ^flip
 	}
@@ -144,15 +163,15 @@ func (b *Block) Find(term string) (i int, found bool) {
 	return i, i < b.Terms() && b.Term(i) == term
 }
 
-// abbreviate returns the first eight bytes of a term as a number that sorts like them.
+// abbreviate returns the first eight bytes of term as an integer that preserves their byte order.
 func abbreviate(term string) uint64 {
 	var first [8]byte
 	copy(first[:], term)
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// Word returns the range of the terms of a word, or of all words that begin with it. An empty range
-// may be anywhere, unless isPrefix is set.
+// Word returns the range [from, to) of the terms that are spellings of word or, if isPrefix is set, that
+// begin with word. The position of an empty range is meaningful only if isPrefix is set.
 func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 	if !isPrefix && !b.words.mayContain(word) {
 		return 0, 0
@@ -167,7 +186,7 @@ func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 	return from, to
 }
 
-// Joined is Word for the terms of Joined tokens.
+// Joined is like Word, but searches the terms of Joined tokens.
 func (b *Block) Joined(word string, isPrefix bool) (from, to int) {
 	if !b.joined {
 		return 0, 0
@@ -175,7 +194,7 @@ func (b *Block) Joined(word string, isPrefix bool) (from, to int) {
 	return b.Word(joinMark+word, isPrefix)
 }
 
-// AddTo adds the rows that have one of a range of terms to dst.
+// AddTo adds to dst the rows that contain any of the terms numbered [from, to).
 func (b *Block) AddTo(dst *Set, from, to int) {
 	for i := from; i < to; i++ {
 		postings := b.Postings(i)
@@ -196,7 +215,8 @@ func (s *Set) add(postings []Posting) {
 	}
 }
 
-// Rows yields the rows that have a term, in order. They count from the first row of the index.
+// Rows yields the rows that contain term number i, in ascending order. The row numbers are relative to the
+// whole index, not to the window.
 func (b *Block) Rows(i int) iter.Seq[uint32] {
 	return func(yield func(row uint32) bool) {
 		for _, p := range b.Postings(i) {

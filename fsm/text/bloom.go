@@ -2,8 +2,8 @@ package text
 
 import "hash/maphash"
 
-// bloomFilter is a set of words that may report about 4 % of the others as present. A word has
-// three bits of one element, so a test costs one cache miss, and a search for a term about ten.
+// bloomFilter is a set of words with a false positive rate of about 4%. Each word sets three bits in a
+// single uint64, so a test costs one CPU cache miss, whereas searching a block for a term costs about ten.
 type bloomFilter []uint64
 
 var bloomSeed = maphash.MakeSeed()

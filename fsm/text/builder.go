@@ -9,12 +9,14 @@ import (
 )
 
 const (
-	// maxBuilderBytes ends a block early. A window of 100 words in each row stays below it.
+	// maxBuilderBytes is the memory use at which a Builder ends a block early. A full window with 100 words
+	// per row stays below this limit.
 	maxBuilderBytes = 8 << 20
-	// termBytes and occurrenceBytes are the memory of a builder for each, with spare capacity.
+	// termBytes and occurrenceBytes are the memory that a Builder uses per term and per occurrence,
+	// including spare capacity.
 	termBytes       = 48
 	occurrenceBytes = 10
-	// slotsPerRow is the initial size of the hash table for each row, a power of two.
+	// slotsPerRow is the initial number of hash table slots per row. It must be a power of two.
 	slotsPerRow = 64
 )
 
@@ -22,31 +24,31 @@ const (
 type Builder struct {
 	splitter Splitter
 	keep     func(term string) bool
-	row      uint32 // the current one, within its window
+	row      uint32 // the current row, relative to its window
 	lengths  []uint32
 
-	// slots is a hash table of terms, with linear probing. Unlike a map it allocates nothing for
-	// a term, and nearly all the time of a build is spent in it.
+	// slots is a hash table of terms, with linear probing. Unlike a map, it needs no allocation per term,
+	// which matters because a build spends nearly all its time in this table.
 	slots       []slot
 	seed        maphash.Seed
-	text        []byte // of all terms
+	text        []byte // the concatenation of all terms
 	terms       []builderTerm
 	occurrences []occurrence
 
-	// Buffers of pack.
+	// order and spare are reusable buffers for sorting the terms.
 	order, spare []sortedTerm
 }
 
 type slot struct {
 	hash uint32
-	term uint32 // its index + 1; 0 = the slot is free
+	term uint32 // the index in Builder.terms plus 1, or 0 if the slot is free
 }
 
 type builderTerm struct {
-	from, to uint32 // in Builder.text
-	postings uint32 // their number
-	last     uint32 // index of its last occurrence
-	row      uint32 // of that
+	from, to uint32 // the term's byte range in Builder.text
+	postings uint32 // the number of postings of the term
+	last     uint32 // the index of the term's last entry in Builder.occurrences
+	row      uint32 // the row of the term's last occurrence
 }
 
 // occurrence is a posting of a term.
@@ -59,14 +61,14 @@ var builders = sync.Pool{New: func() any {
 	return &Builder{splitter: Splitter{Joins: true}, seed: maphash.MakeSeed()}
 }}
 
-// BuildPartial returns a block with only those terms that keep accepts. It has the rows from first
-// to end, or fewer. add adds the content of a row.
+// BuildPartial builds a block that indexes only the terms that keep accepts. The block covers the rows
+// [first, end), but may end earlier. The callback add supplies the content of each row.
 func BuildPartial(first, end uint32, add func(b *Builder, row uint32), keep func(term string) bool) *Block {
 	return build(first, end, maxBuilderBytes, add, keep)
 }
 
-// build returns a block of the rows from first on. It ends at end, at the end of the window, or
-// when the builder has maxBytes. keep may be nil.
+// build builds a block that starts at row first. The block stops at row end, at the end of the window, or
+// when the builder's memory reaches maxBytes, whichever comes first. If keep is nil, all terms are indexed.
 func build(first, end uint32, maxBytes int, add func(b *Builder, row uint32), keep func(term string) bool) *Block {
 	b := builders.Get().(*Builder)
 	b.keep, b.lengths = keep, b.lengths[:0]
@@ -84,7 +86,7 @@ func build(first, end uint32, maxBytes int, add func(b *Builder, row uint32), ke
 	return block
 }
 
-// windowEnd returns the first row after the window of a row.
+// windowEnd returns the first row after the window that contains row.
 func windowEnd(row uint32) uint32 { return row - row%WindowRows + WindowRows }
 
 func (b *Builder) size() int {
@@ -109,7 +111,8 @@ func (b *Builder) AddText(text string) {
 // AddTerm adds a term to the current row.
 func (b *Builder) AddTerm(term string) { b.add(term, true) }
 
-// add adds an occurrence of a term. With merge, it is counted in the last posting if that has room.
+// add adds an occurrence of term to the current row. If merge is set, it increments the frequency of the
+// term's last posting where possible, instead of adding a posting.
 func (b *Builder) add(term string, merge bool) {
 	hash := uint32(maphash.String(b.seed, term))
 	s := b.find(hash, term)
@@ -133,7 +136,7 @@ func (b *Builder) add(term string, merge bool) {
 	}
 }
 
-// find returns the slot of a term, or the free one where it belongs.
+// find returns the slot that holds term, or the free slot in which term should be inserted.
 func (b *Builder) find(hash uint32, term string) *slot {
 	for i, mask := hash, uint32(len(b.slots)-1); ; i++ {
 		if s := &b.slots[i&mask]; s.term == 0 || s.hash == hash && b.term(s.term-1) == term {
@@ -153,7 +156,7 @@ func (b *Builder) resize(n int) {
 	}
 }
 
-// pack returns the block.
+// pack converts the collected terms to a Block that starts at row first.
 func (b *Builder) pack(first uint32) *Block {
 	block := &Block{
 		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil,
@@ -175,7 +178,8 @@ func (b *Builder) pack(first uint32) *Block {
 		word, _ := SplitTerm(term)
 		block.words.add(word)
 		t := &b.terms[sorted.term]
-		t.last = block.starts[i].postings // from here on, where its next posting goes
+		// From here on, t.last is reused as the index at which to store the term's next posting.
+		t.last = block.starts[i].postings
 		block.starts = append(block.starts, start{uint32(text.Len()), t.last + t.postings})
 	}
 	block.text = text.String()
@@ -202,8 +206,8 @@ type sortedTerm struct {
 	term uint32
 }
 
-// sorted returns the terms in byte order. It sorts their abbreviations by radix, and compares
-// terms only where those are equal.
+// sorted returns the terms in byte order. It radix-sorts them by their first eight bytes, and compares
+// whole terms only to break ties.
 func (b *Builder) sorted() []sortedTerm {
 	b.order = b.order[:0]
 	for i := range uint32(len(b.terms)) {

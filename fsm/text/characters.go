@@ -10,9 +10,9 @@ import (
 	"golang.org/x/text/unicode/rangetable"
 )
 
-// unicodeVersion fixes the set of characters in every release, because apply depends on
-// how text is split. Characters of later versions are separators. TestWordsNeverChange
-// pins the result.
+// unicodeVersion is the Unicode version that all releases use, because the result of applying a log entry
+// can depend on how text is split. Characters added in later versions are treated as separators.
+// TestWordsNeverChange pins the result.
 const unicodeVersion = "15.0.0"
 
 var assigned = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
@@ -22,15 +22,15 @@ type role uint8
 
 const (
 	separator   role = iota // spaces, punctuation and symbols
-	ignorable               // skipped
+	ignorable               // a character that is skipped without ending the word
 	diacritic               // a mark that is dropped after normalization
 	mark                    // a mark that is part of the spelling
-	letter                  // of a script with spaces
+	letter                  // a letter of a script with spaces
 	unspaced                // a letter of a script without spaces
-	digit                   // decimal
+	digit                   // a decimal digit
 	smallDigit              // a superscript, subscript, fraction or enclosed number
 	smallLetter             // a superscript or subscript
-	partBreak               // ends a part of a compound
+	partBreak               // a boundary between the parts of a compound word
 )
 
 func (c role) isSmall() bool { return c == smallDigit || c == smallLetter }
@@ -66,10 +66,11 @@ func (t *characterTable) lookup(r rune) character {
 
 // Characters whose role does not follow from their general category.
 const (
-	// Apostrophes that are letters, the emoji ℹ, the Hangul fillers and the zero-width space.
+	// otherSeparators holds the apostrophes that Unicode classifies as letters, the emoji ℹ, the Hangul
+	// fillers and the zero-width space.
 	otherSeparators = "ʹʺʻʼʽʾʿˈˮՙꞋꞌℹ\u115f\u1160\u3164\uffa0\u200b"
-	// Arabic and N'Ko stretching, Armenian punctuation within words, the combining grapheme
-	// joiner and the inherent vowels of Khmer.
+	// otherIgnorables holds the Arabic and N'Ko elongation characters, Armenian punctuation within words,
+	// the combining grapheme joiner and the inherent vowels of Khmer.
 	otherIgnorables = "\u0640\u07fa\u055b\u055c\u055e\u034f\u17b4\u17b5"
 )
 
@@ -77,7 +78,8 @@ var unspacedScripts = []*unicode.RangeTable{
 	unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Bopomofo, unicode.Yi,
 	unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
 	unicode.Tai_Le, unicode.Tai_Tham, unicode.Tai_Viet, unicode.New_Tai_Lue, unicode.Javanese, unicode.Balinese,
-	// 〆, ー: of no script
+	// These ranges cover Japanese characters such as 〆 and ー, which Unicode assigns to no particular
+	// script.
 	{R16: []unicode.Range16{{Lo: 0x3005, Hi: 0x30ff, Stride: 1}, {Lo: 0xff66, Hi: 0xff9f, Stride: 1}}},
 }
 
@@ -95,7 +97,8 @@ func classify(r rune) character {
 		return character{r, mark}
 	case unicode.IsDigit(r):
 		return character{foldDigit(r), digit}
-	case !unicode.In(r, unicode.L, unicode.Nl, unicode.No, unicode.Radical): // PDF files have radicals for ideographs
+	// Radicals count as letters, because text from PDF files may use them in place of ideographs.
+	case !unicode.In(r, unicode.L, unicode.Nl, unicode.No, unicode.Radical):
 		return character{r, separator}
 	}
 	switch decomposes := !norm.NFKC.IsNormalString(string(r)); {
@@ -118,7 +121,7 @@ func isDiacritic(r rune) bool {
 		unicode.In(r, unicode.Inherited, unicode.Cyrillic, unicode.Hebrew, unicode.Arabic, unicode.Syriac)
 }
 
-// IsUnspaced reports whether a word is of a script without spaces.
+// IsUnspaced reports whether word is in a script that is written without spaces, such as Chinese or Thai.
 func IsUnspaced(word string) bool {
 	first, _ := utf8.DecodeRuneInString(word)
 	return characters().lookup(first).role == unspaced
@@ -145,7 +148,7 @@ func foldKana(r rune) rune {
 
 // foldLetter returns a letter in lower case and without diacritics.
 func foldLetter(r rune) rune {
-	// The round trip through upper case also joins the forms of sigma, and i without a dot.
+	// The round trip through upper case also unifies the two forms of sigma, and turns dotless i into i.
 	r = unicode.ToLower(unicode.ToUpper(withoutDiacritics(r)))
 	switch r {
 	case 'ی', 'ى': // Persian yeh, and the Arabic letter that looks like it
@@ -172,8 +175,8 @@ func withoutDiacritics(r rune) rune {
 	return base
 }
 
-// appendFolded appends a folded letter. Latin letters without a decomposition are spelled as
-// people type them on other keyboards. The legacy words depend on this list, too.
+// appendFolded appends the folded letter r to word. Latin letters that have no Unicode decomposition are
+// replaced with their usual ASCII spelling. SplitLegacy also depends on this list.
 func appendFolded(word []byte, r rune) []byte {
 	if r < utf8.RuneSelf {
 		return append(word, byte(r))

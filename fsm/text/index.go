@@ -7,16 +7,17 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// Index holds inverted indexes of immutable rows, each a list of blocks and an entry of a cache.
-// It is safe for concurrent use.
+// Index holds named inverted indexes over immutable rows. Each index is a list of blocks, stored as one
+// cache entry. Index is safe for concurrent use.
 //
-// New rows become a block when a read needs them. It absorbs the preceding blocks of its window
-// that are not much larger, so a window has few blocks and a row is split only a few times.
+// New rows are indexed as a block when a read needs them. The new block absorbs the preceding blocks of its
+// window unless they are much larger, so a window has few blocks and each row is tokenized only a few
+// times.
 type Index struct {
 	lists cache.Map[atomic.Pointer[Blocks]]
 }
 
-// Blocks is consecutive blocks from row 0 on.
+// Blocks is a list of blocks that cover consecutive rows, starting at row 0.
 type Blocks []*Block
 
 // End returns the first row that is in no block.
@@ -27,8 +28,8 @@ func (bs Blocks) End() uint32 {
 	return bs[len(bs)-1].End
 }
 
-// Blocks returns the blocks of the index with a name. They cover at least the rows below n, if
-// the cache has room for them. add adds the content of a row.
+// Blocks returns the blocks of the index with the given name. It first extends them to cover the rows below
+// n, as far as the cache has room. The callback add supplies the content of each new row.
 func (x *Index) Blocks(c *cache.Cache, name string, n uint32, add func(b *Builder, row uint32)) Blocks {
 	e := x.lists.Get(c, name)
 	if e == nil {
@@ -53,10 +54,12 @@ func (x *Index) Blocks(c *cache.Cache, name string, n uint32, add func(b *Builde
 	return load()
 }
 
-// mergeFactor is how many times the rows of a new block another may have, to be absorbed by it.
+// mergeFactor controls merging: a new block absorbs the preceding block if the preceding block has at most
+// mergeFactor times as many rows.
 const mergeFactor = 2
 
-// grown returns a list that covers more of the rows below n, and how many more bytes it has.
+// grown builds one more block of rows below n, which may absorb the last blocks of bs. It returns the new
+// list and the change in its size in bytes.
 func (bs Blocks) grown(n uint32, maxBytes int, add func(b *Builder, row uint32)) (_ Blocks, bytes int64) {
 	end, cost := min(n, windowEnd(bs.End())), 0
 	for bs.End()%WindowRows != 0 {

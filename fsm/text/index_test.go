@@ -10,7 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// TestGrowth reads after every new row, which must cause neither many blocks nor much work.
+// TestGrowth reads the index after every new row, and checks that this causes neither many blocks nor much
+// repeated indexing.
 func TestGrowth(t *testing.T) {
 	t.Parallel()
 	const rows = WindowRows + 500
@@ -40,7 +41,8 @@ func TestSmallBlocks(t *testing.T) {
 	c := cache.New()
 	c.SetLimit(limit)
 	var x Index
-	defer runtime.KeepAlive(&x) // or its entry leaves the cache
+	// If x were garbage collected, its entry would leave the cache.
+	defer runtime.KeepAlive(&x)
 	blocks := x.Blocks(c, "", rows, func(b *Builder, row uint32) {
 		b.AddText(fmt.Sprint("sameprefix", row, strings.Repeat(" often", int(row%40))))
 	})

@@ -3,12 +3,14 @@ package text
 import "strings"
 
 const (
-	// maxNameBytes is the length up to which words are also joined across spaces.
+	// maxNameBytes is the maximum length of a text in which words separated by spaces also form Joined
+	// tokens.
 	maxNameBytes = 64
-	// maxJoinedBytes is the length above which a word is not joined.
+	// maxJoinedBytes is the maximum length of each of the two words in a Joined token.
 	maxJoinedBytes = 32
 
-	// joinMark begins the term of a Joined token, which so equals no word and begins with none.
+	// joinMark is the prefix of the term of a Joined token. It keeps such terms from matching a search for
+	// an ordinary word or prefix.
 	joinMark = "\x01"
 	digits   = "0123456789"
 )
@@ -22,16 +24,18 @@ func SplitJoined(term string) (word, first string, ok bool) {
 	return word, first, ok
 }
 
-// joiner makes Joined tokens of a word of letters and the word of letters or the number after it.
+// joiner produces Joined tokens. It joins a word that consists of letters with the next word, if the next
+// word consists only of letters or only of digits.
 type joiner struct {
-	previous []byte // the word before the current one; empty = none
-	from     int    // its Token.From
+	previous []byte // the previous word, or empty if there is none to join
+	from     int    // Token.From of the previous word
 	term     []byte
 }
 
 func (j *joiner) reset() { j.previous = j.previous[:0] }
 
-// join consumes a token. If a Joined token ends with it, join puts that in its place.
+// join consumes the token t. If t can be joined with the previous word, join overwrites *t with the Joined
+// token and returns true.
 func (j *joiner) join(t *Token) (joined bool) {
 	if t.Kind != Whole || len(t.Word) > maxJoinedBytes {
 		j.reset()

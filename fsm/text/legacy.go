@@ -7,8 +7,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// SplitLegacy calls visit for the words of a text as record format 5 defines them. Each is valid
-// during the call. It decides the deletes of that format and must not change, mistakes included.
+// SplitLegacy calls visit for each word of text, by the rules of record format 5. Each word is valid only
+// during the call. Deletes stored in that format depend on this function, so its behavior must not change,
+// even where it is wrong.
 func SplitLegacy(text string, visit func(word string)) {
 	word := make([]byte, 0, 64)
 	end := func() {
@@ -17,7 +18,9 @@ func SplitLegacy(text string, visit func(word string)) {
 		}
 		word = word[:0]
 	}
-	previous := legacySeparator // if it is of a script without spaces
+	// previous is the previous character if it belongs to a script without spaces, and legacySeparator
+	// otherwise.
+	previous := legacySeparator
 	table := legacyTable()
 	for _, r := range norm.NFKC.String(text) {
 		if int(r) < len(table) {
@@ -53,7 +56,7 @@ func isLegacyUnspaced(r rune) bool {
 		r >= 0x3005 && r < 0xA000 || r >= 0x20000)
 }
 
-// What legacyFold returns for other characters than letters and digits.
+// legacyFold returns these values for characters that are neither letters nor digits.
 const (
 	legacySeparator rune = -1
 	legacyAccent    rune = -2
@@ -68,8 +71,8 @@ var legacyTable = sync.OnceValue(func() []rune {
 	return all
 })
 
-// legacyFold returns a letter or digit in lower case and without accents, which it takes to be
-// all marks above this combining class.
+// legacyFold returns a letter or digit in lower case and without accents. It treats every mark whose
+// combining class is above lastLetterMark as an accent.
 func legacyFold(r rune) rune {
 	const lastLetterMark = 9
 	form := norm.NFKD.PropertiesString(string(r))

@@ -6,36 +6,40 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// normalized is the NFKC form of a text, after what that form would hide was handled: ™ would
-// become letters, and a superscript part of the word before it. The parts of a compound end with
-// zeroWidthNonJoiner.
+// normalized holds the NFKC form of a text. Distinctions that NFKC would erase are handled first: otherwise
+// ™ would become letters, and a superscript would merge with the preceding word. The parts of a compound
+// are separated by zeroWidthNonJoiner.
 type normalized struct {
-	text    string
-	origins []span // of each byte of text, if they were requested
+	text string
+	// origins maps each byte of text to its byte range in the input. It is filled only on request.
+	origins []span
 	buffer  []byte
 }
 
 // span is a range of bytes.
 type span struct{ from, to int }
 
-// set normalizes a text, whose first byte has an offset.
+// set normalizes text. If withOrigins is set, it also fills n.origins, counting input positions from
+// offset.
 func (n *normalized) set(text string, offset int, withOrigins bool) {
 	var (
 		table    = characters()
 		previous = separator // the role of base
-		base     rune        // the last character that is no mark
+		base     rune        // the last character that is not a combining mark
 	)
 	n.buffer, n.origins = n.buffer[:0], n.origins[:0]
 	for i, r := range text {
 		origin := span{offset + i, offset + i + utf8.RuneLen(r)}
 		role := table.lookup(r).role
 		switch {
-		case role == ignorable, role == partBreak && !isArabic(base): // only Persian and Urdu join words by it
+		// The zero-width non-joiner marks the parts of a compound only in Arabic script (Persian and Urdu).
+		case role == ignorable, role == partBreak && !isArabic(base):
 			continue
 		case role == mark || role == diacritic:
 		case role == separator && r != zeroWidthSpace:
 			r = ' '
-		case role == digit && previous == smallDigit, role == smallDigit && previous == digit: // 10² is not 102
+		case role == digit && previous == smallDigit, role == smallDigit && previous == digit:
+			// Insert a space, so that "10²" does not become "102".
 			n.buffer = append(n.buffer, ' ')
 		case role.isSmall() != previous.isSmall():
 			n.buffer = utf8.AppendRune(n.buffer, zeroWidthNonJoiner)
@@ -53,7 +57,8 @@ func (n *normalized) set(text string, offset int, withOrigins bool) {
 	}
 }
 
-// mapOrigins turns the origins of the buffer into those of the text, segment by segment.
+// mapOrigins converts n.origins, which is indexed by the bytes of n.buffer, to be indexed by the bytes of
+// n.text. It works on one normalization segment at a time.
 func (n *normalized) mapOrigins() {
 	var (
 		origins []span
@@ -67,7 +72,7 @@ func (n *normalized) mapOrigins() {
 	n.origins = padded(origins, len(n.text), last)
 }
 
-// padded appends origin to origins until there are n.
+// padded appends copies of origin until origins has length n.
 func padded(origins []span, n int, origin span) []span {
 	for len(origins) < n {
 		origins = append(origins, origin)

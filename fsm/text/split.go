@@ -6,16 +6,17 @@ import (
 	"unsafe"
 )
 
-// Splitter splits texts into tokens. It holds buffers, and its zero value is ready for use.
+// Splitter splits texts into tokens. It holds reusable buffers, and its zero value is ready for use.
 //
-// A word is a run of letters, marks and digits, folded as classify defines. A compound, such as
-// CO₂, yields its parts as well as the whole. In scripts without spaces, each cluster is a word,
-// and so is each pair of adjacent clusters. So any part of a sentence has only words that the
-// sentence has.
+// A word is a run of letters, marks and digits, folded as classify defines. A compound, such as CO₂, yields
+// its parts as well as the whole word. In scripts without spaces, each cluster (a letter with its marks) is
+// a word, and so is each pair of adjacent clusters. A search for any part of such a sentence therefore
+// finds the sentence.
 type Splitter struct {
-	Offsets bool // set Token.From and Token.To
-	// Joins adds a Joined token after two words that no space separates, as in Spider-Man, and after
-	// any two adjacent words of a text that is as short as a name.
+	// Offsets makes Split set Token.From and Token.To.
+	Offsets bool
+	// Joins makes Split emit a Joined token after two words that are not separated by a space, as in
+	// Spider-Man. In a text of up to maxNameBytes, words are also joined across spaces.
 	Joins bool
 
 	visit    func(*Token)
@@ -24,19 +25,19 @@ type Splitter struct {
 	term     []byte
 	joiner   joiner
 
-	// The state within a chunk.
+	// The remaining fields hold the state of splitChunk.
 	chunk    normalized
 	word     []byte // the current word so far, or the last two clusters
-	part     int    // where its last part or cluster begins
-	unspaced bool   // it consists of clusters
-	first    int    // its position
-	from     int    // its start in chunk.text
-	partFrom int    // the start of its last part
-	to       int    // its end
+	part     int    // the index in word at which its last part or cluster begins
+	unspaced bool   // whether word is in a script without spaces
+	first    int    // the token position at which word begins
+	from     int    // the start of word in chunk.text
+	partFrom int    // the start of word's last part in chunk.text
+	to       int    // the end of word in chunk.text
 }
 
-// Split calls visit for the tokens of a text, each of which is valid during the call. It returns
-// the length of the text in positions.
+// Split calls visit for each token of text. The token is valid only during the call. Split returns the
+// number of token positions in the text.
 func (s *Splitter) Split(text string, visit func(*Token)) (length int) {
 	s.visit, s.position = visit, 0
 	s.joiner.reset()
@@ -59,9 +60,10 @@ func (s *Splitter) Split(text string, visit func(*Token)) (length int) {
 	return s.position
 }
 
-// The classes of bytes. A chunk is a run of bytes that have one; the others are ASCII separators.
+// These flags classify the bytes of a text. ASCII separators have no flag, and a run of bytes between them
+// is called a chunk.
 const (
-	lowerCase = 1 << iota // or a digit
+	lowerCase = 1 << iota // a lowercase letter or a digit
 	upperCase
 	nonASCII
 )
@@ -80,12 +82,13 @@ var byteClasses = func() (classes [256]byte) {
 	return classes
 }()
 
-// emitASCII is splitChunk for ASCII letters and digits.
+// emitASCII is the fast path of splitChunk, for a chunk that has only ASCII letters and digits.
 func (s *Splitter) emitASCII(word string, offset int, hasUpper bool) {
 	if hasUpper {
 		s.term = append(s.term[:0], word...)
 		for i := range s.term {
-			s.term[i] |= 'a' - 'A' // digits have this bit
+			// Setting this bit lowercases a letter. Digits already have it set.
+			s.term[i] |= 'a' - 'A'
 		}
 		word = view(s.term)
 	}
@@ -96,7 +99,8 @@ func (s *Splitter) emitASCII(word string, offset int, hasUpper bool) {
 	s.deliver()
 }
 
-// deliver passes the token to the caller, and then the Joined one that ends with it.
+// deliver passes the current token to the visit callback, followed by a Joined token if the current token
+// completes one.
 func (s *Splitter) deliver() {
 	s.visit(&s.token)
 	if s.Joins && s.joiner.join(&s.token) {
@@ -104,7 +108,7 @@ func (s *Splitter) deliver() {
 	}
 }
 
-// splitChunk emits the tokens of the chunk at an offset of the text.
+// splitChunk emits the tokens of chunk, which starts at the given byte offset in the text.
 func (s *Splitter) splitChunk(chunk string, offset int) {
 	table := characters()
 	s.chunk.set(chunk, offset, s.Offsets)
@@ -129,7 +133,8 @@ func (s *Splitter) splitChunk(chunk string, offset int) {
 			if !s.unspaced {
 				s.endPart(Part)
 			}
-		case r == zeroWidthSpace && s.unspaced: // a query need not have it
+		// Ignore a zero-width space between clusters, because a query may omit it.
+		case r == zeroWidthSpace && s.unspaced:
 		default:
 			s.endWord()
 		}
@@ -148,7 +153,7 @@ func (s *Splitter) extend(i int, r rune) {
 	s.to = i + utf8.RuneLen(r)
 }
 
-// endPart ends a part of a compound, or a cluster.
+// endPart emits the current part of a compound, or the current cluster, as a token of the given kind.
 func (s *Splitter) endPart(kind Kind) {
 	if s.part < len(s.word) {
 		s.position++
@@ -157,7 +162,8 @@ func (s *Splitter) endPart(kind Kind) {
 	s.part = len(s.word)
 }
 
-// endCluster is called before each cluster. It keeps the previous one for the next pair.
+// endCluster is called when a new cluster begins. It emits the pending tokens, and keeps the previous
+// cluster in s.word to form the next Pair.
 func (s *Splitter) endCluster() {
 	if !s.unspaced {
 		s.endWord()
@@ -188,7 +194,7 @@ func (s *Splitter) endWord() {
 	s.word, s.part, s.unspaced = s.word[:0], 0, false
 }
 
-// emit emits a word that begins at a position and at an index of the chunk, and ends here.
+// emit emits a token for word, which begins at the given token position and spans s.chunk.text[from:s.to].
 func (s *Splitter) emit(word []byte, kind Kind, position, from int) {
 	t := &s.token
 	*t = Token{Word: view(word), Term: view(word), Kind: kind, Position: position, Next: s.position}

@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// TestWordsNeverChange covers all characters. Deletes by a filter are decided by words, on
-// nodes of different releases: if a sum is another one after an update of Go, the code has
-// to be corrected, not the sum.
+// TestWordsNeverChange pins checksums of how all characters are split and folded. Nodes of different
+// releases must agree on which items a delete by filter matches. If a checksum changes after an update of
+// Go, fix the code, not the checksum.
 func TestWordsNeverChange(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -37,7 +37,7 @@ func TestWordsNeverChange(t *testing.T) {
 	}
 }
 
-// TestTokens shows each token as its text, its term, and its positions.
+// TestTokens checks the source text, the term and the positions of each token.
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -56,7 +56,8 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// FuzzSplit checks that offsets change no token, and lie between the characters of the text.
+// FuzzSplit checks that Splitter.Offsets does not change the tokens, and that the offsets fall on character
+// boundaries.
 func FuzzSplit(f *testing.F) {
 	f.Add("Straße 10² ﷺ ㍿ می\u200cروم ข้าว \u1100\u1161다 a" + strings.Repeat("\u0301", 40))
 	f.Fuzz(func(t *testing.T, text string) {

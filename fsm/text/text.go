@@ -1,52 +1,55 @@
 // Package text splits texts into words and keeps an inverted index of them. The filter $text and
-// ranked search share both. Records contain filters, so the words of a text must not change.
+// ranked search both use it. Log records contain filters, so the way in which a text is split
+// must not change.
 //
 //	split.go, characters.go, normalize.go  word splitting
 //	join.go                                adjacent words that may be typed as one
 //	legacy.go                              word splitting up to record format 5
 //	index.go, builder.go, block.go         the inverted index
-//	bloom.go                               the words that a block certainly lacks
+//	bloom.go                               the Bloom filter of the words in a block
 package text
 
 import "strings"
 
 // Token is an occurrence of a word in a text.
 type Token struct {
-	// Word is folded: in lower case, and without the marks that writers often omit.
+	// Word is the folded form of the word: in lower case, and without the accents and other marks that
+	// writers often omit.
 	Word string
-	// Term is what the index stores: Word, followed by a zero byte and the spelling in lower
-	// case if folding has changed more than the case. Stemmers need the accents.
+	// Term is the form that the index stores. It equals Word unless folding changed more than the case;
+	// then Word is followed by a zero byte and the original spelling in lower case, because stemmers need
+	// the accents.
 	Term string
 	Kind Kind
 
-	// Position is the number of the token in its text, and Next that of the token after it. A
-	// compound spans the positions of its parts; a pair spans none.
+	// Position is the token's position in the text, counted in words, and Next is the position of the
+	// following word. A compound spans the positions of all its parts. For a Pair, Position equals Next.
 	Position, Next int
 	// From and To are byte offsets in the text. They are valid only with Splitter.Offsets.
 	From, To int
 }
 
-// Kind is the way in which a token overlaps with others.
+// Kind distinguishes whole words from the additional tokens that overlap with them.
 type Kind uint8
 
 // The kinds of tokens.
 const (
 	Whole   Kind = iota // a word, or a cluster that stands alone
-	Part                // of a compound, such as CO in CO₂
+	Part                // a part of a compound, such as CO in CO₂
 	Cluster             // a letter with its marks, in a script without spaces
-	Pair                // of adjacent clusters
+	Pair                // two adjacent clusters
 	Joined              // two adjacent words; see Splitter.Joins
 )
 
-// InQuery reports whether a search for a text looks for this token of it. The other tokens
-// overlap with these.
+// InQuery reports whether t, as a token of a search text, must be looked up. Tokens of the other kinds only
+// repeat text that these tokens cover.
 func (t *Token) InQuery() bool { return t.Kind == Whole || t.Kind == Pair }
 
 // spellingMark separates the word and the spelling in a term. It sorts before all letters, so the
 // terms of a word are adjacent.
 const spellingMark = "\x00"
 
-// SplitTerm returns the word of a term, and its spelling, which may be the same.
+// SplitTerm splits a Token.Term into the folded word and its original spelling, which may be equal.
 func SplitTerm(term string) (word, spelling string) {
 	word, spelling, found := strings.Cut(term, spellingMark)
 	if !found {
