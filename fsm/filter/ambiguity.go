@@ -2,8 +2,9 @@ package filter
 
 import "strings"
 
-// AmbiguousPath returns a path of the filter that has two readings in a document: an object on its
-// way has several members whose names it begins with, as "a.b" in {"a.b":1,"a":{"b":2}}.
+// AmbiguousPath returns a path of the filter that could refer to more than one value in doc. That happens
+// when several members of one object match the beginning of the path, as for "a.b" in
+// {"a.b":1,"a":{"b":2}}.
 func (f *Filter) AmbiguousPath(doc string) (path string, ok bool) {
 	if f == nil {
 		return "", false
@@ -16,7 +17,8 @@ func (f *Filter) AmbiguousPath(doc string) (path string, ok bool) {
 	return f.ambiguousInElements(&f.root, doc)
 }
 
-// ambiguousInElements is AmbiguousPath for the paths of the $elemMatch conditions in a node.
+// ambiguousInElements is like AmbiguousPath, but checks the paths inside the $elemMatch conditions at or
+// below nd.
 func (f *Filter) ambiguousInElements(nd *node, doc string) (path string, ok bool) {
 	for i := range nd.children {
 		if path, ok := f.ambiguousInElements(&nd.children[i], doc); ok {

@@ -28,7 +28,7 @@ func (b Bitmap) Contains(row uint32) bool {
 	return word < len(b) && b[word]&(1<<(row%64)) != 0
 }
 
-// And keeps the rows that are set in o, too.
+// And removes from b the rows that are not set in o.
 func (b Bitmap) And(o Bitmap) {
 	n := min(len(b), len(o))
 	for i, word := range o[:n] {
@@ -66,13 +66,13 @@ func (b Bitmap) All(yield func(row uint32) bool) {
 	}
 }
 
-// Set sets a row below b's length.
+// Set adds row, which must be within the length of b.
 func (b Bitmap) Set(row uint32) { b[row/64] |= 1 << (row % 64) }
 
-// Unset removes a row below b's length.
+// Unset removes row, which must be within the length of b.
 func (b Bitmap) Unset(row uint32) { b[row/64] &^= 1 << (row % 64) }
 
-// trim removes the rows from n on from a bitmap sized for n.
+// trim removes row n and all later rows. b must be sized for n rows.
 func (b Bitmap) trim(n uint32) {
 	if n%64 != 0 {
 		b[n/64] &= 1<<(n%64) - 1
@@ -90,7 +90,7 @@ func (b Bitmap) sized(n uint32) Bitmap {
 	return b
 }
 
-// fill sets the rows from first to below n, for which the bitmap is sized.
+// fill sets the rows in [first, n). b must be sized for n rows.
 func (b Bitmap) fill(first, n uint32) {
 	for i, mask := int(first/64), ^uint64(0)<<(first%64); i < len(b); i, mask = i+1, ^uint64(0) {
 		b[i] |= mask

@@ -24,24 +24,31 @@ type columnKey struct {
 	path  string
 }
 
-// column indexes one facet of a growing prefix of the rows. Queries that it covers share
-// it; growing it excludes them.
+// column is an inverted index of one facet. It covers the first rows of the data and is extended on demand.
+// Queries hold mu for reading, and grow holds it for writing.
 type column struct {
-	mu       sync.RWMutex
-	rows     atomic.Uint32     // rows below it are in the column; changed with mu held
-	present  Bitmap            // rows that are an object, or have a value
-	ids      map[string]uint32 // canonical value -> its index in postings
-	postings []posting         // one per distinct value
-	bytes    int64             // of postings and ids
+	mu sync.RWMutex
+	// rows is the number of rows indexed so far. It is changed with mu held.
+	rows atomic.Uint32
+	// present holds the rows that are objects (facetObject) or have a value at the path (facetValue).
+	present Bitmap
+	// ids maps each canonical value to its index in postings.
+	ids map[string]uint32
+	// postings has one entry per distinct value.
+	postings []posting
+	// bytes is the approximate memory used by postings and ids.
+	bytes int64
 }
 
-// size returns about how many bytes the column refers to.
+// size returns the approximate memory used by the column, in bytes.
 func (c *column) size() int64 { return c.bytes + int64(cap(c.present))*8 }
 
-// stepRows is the most rows that a step adds, during which queries wait.
+// stepRows is the maximum number of rows that one call of grow adds. Queries on the column are blocked
+// during the call.
 const stepRows = 4096
 
-// grow is a step of cache.Entry.Build that adds rows below n.
+// grow indexes the next batch of rows, and is done when the column covers n rows. It is a step function for
+// cache.Entry.Build.
 func (c *column) grow(key columnKey, n uint32, source Source) (bytes int64, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +90,7 @@ func (c *column) setPresent(row uint32) {
 // and its map entry, with their spare capacity.
 const postingBytes = int64(unsafe.Sizeof(posting{})) + 64
 
-// add adds a row that has a value, in its canonical form.
+// add records that row has the value whose canonical form is form.
 func (c *column) add(row uint32, form string) {
 	if id, known := c.ids[form]; known {
 		c.bytes += c.postings[id].add(row)
@@ -91,9 +98,10 @@ func (c *column) add(row uint32, form string) {
 	}
 	if c.ids == nil {
 		c.ids = make(map[string]uint32)
-		c.bytes += 2 * postingBytes // the smallest map
+		c.bytes += 2 * postingBytes // the initial size of the map
 	}
-	form = strings.Clone(form) // the index keeps no document alive
+	// Copy the value, so that the index does not keep the whole document in memory.
+	form = strings.Clone(form)
 	c.ids[form] = uint32(len(c.postings))
 	c.postings = append(c.postings, posting{value: form, rank: rankOf(form), first: row, last: row})
 	c.bytes += postingBytes + int64(len(form)+len(form)/16)

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// scope is where $and, $or or $not occurs. Among the conditions of a filter it combines
-// filters, and among the operators of a field it combines operators.
+// scope describes where an $and, $or or $not occurs. Among the conditions of a filter, these operators
+// combine filters; below a field name, they combine that field's operators.
 type scope struct {
 	path  string
 	field bool
@@ -22,7 +22,8 @@ func (sc scope) String() string {
 	return " at " + quote(sc.path)
 }
 
-// combination reads $and, $or and $not; any other name is an error.
+// combination parses the operator $and, $or or $not, or a $text on the whole document. Any other name is an
+// error.
 func (p *parser) combination(sc scope, name, value string, depth int) (node, error) {
 	switch name {
 	case "$not":
@@ -37,7 +38,7 @@ func (p *parser) combination(sc scope, name, value string, depth int) (node, err
 	return node{}, invalid("unknown operator %s%s", quoteOperator(name), sc)
 }
 
-// list reads what $and and $or combine.
+// list parses the array of operands of $and or $or.
 func (p *parser) list(sc scope, name, value string, depth int) (node, error) {
 	nd := node{op: opAnd}
 	if name == "$or" {
@@ -59,7 +60,7 @@ func (p *parser) list(sc scope, name, value string, depth int) (node, error) {
 	return nd, nil
 }
 
-// part reads an operand of the combination name.
+// part parses one operand of the operator name, which is $and, $or or $not.
 func (p *parser) part(sc scope, name, value string, depth int) (node, error) {
 	if !sc.field {
 		if kindOf(value) != kindObject {
@@ -84,7 +85,7 @@ func invalid(format string, args ...any) error {
 // quote quotes a name from the client for an error message.
 func quote(name string) string { return strconv.Quote(clip(name)) }
 
-// quoteOperator is quote without the quotes, for the name of an operator.
+// quoteOperator truncates and escapes an operator name like quote, but omits the quotation marks.
 func quoteOperator(name string) string {
 	quoted := quote(name)
 	return quoted[1 : len(quoted)-1]

@@ -1,12 +1,12 @@
 package filter
 
-// HasEmpty reports whether the filter has an empty object where a condition belongs: as a
-// whole, in $and or $or at any depth, or under a double negation. It is what remains of a
-// condition whose fields a program has left out, and matches every object.
+// HasEmpty reports whether the filter has an empty object where a condition belongs: as the whole filter,
+// in $and or $or at any depth, or under a double negation. An empty condition matches every object, and
+// typically results from a program omitting the condition's fields.
 func (f *Filter) HasEmpty() bool { return f != nil && f.root.hasEmpty(true) }
 
-// hasEmpty is HasEmpty for a node. counts is false where an empty object narrows the
-// selection.
+// hasEmpty implements HasEmpty for the subtree at nd. counts is false in positions where an empty object
+// narrows the selection and so is harmless, such as under a single $not.
 func (nd *node) hasEmpty(counts bool) bool {
 	switch nd.op {
 	case opObject:

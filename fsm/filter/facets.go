@@ -2,12 +2,12 @@ package filter
 
 import "slices"
 
-// maxScannedRows is the number of rows up to which CountValues reads their documents, rather than
-// all values of a column.
+// maxScannedRows is the largest number of rows for which CountValues reads the documents. For more rows, it
+// iterates over the values of a column.
 const maxScannedRows = 64
 
-// CountValues adds, to the count of each canonical value, how many of some rows below n have it
-// at a path, or in the array at that path.
+// CountValues counts how many of the given rows have each value at path, and adds the results to counts,
+// keyed by canonical value. For an array, each distinct element is counted. n and source are as in Rows.
 func (x *Index) CountValues(counts map[string]int, path string, rows Bitmap, n uint32, source Source) {
 	covered := uint32(0)
 	if rows.Count() > maxScannedRows {
@@ -32,7 +32,8 @@ func (x *Index) CountValues(counts map[string]int, path string, rows Bitmap, n u
 	}
 }
 
-// countValue adds n to the count of a canonical value, or of each distinct element of it.
+// countValue adds n to the count of the canonical value form. If form is an array, n is added to the count
+// of each distinct element instead.
 func countValue(counts map[string]int, form string, n int) {
 	switch {
 	case n == 0 || form == "":

@@ -3,7 +3,7 @@ package filter
 // Fields is a projection: it selects members of documents by their paths.
 type Fields struct{ queries []pathQuery }
 
-// ParseFields returns the Fields with these paths.
+// ParseFields returns the projection that selects the given paths.
 func ParseFields(paths []string) (*Fields, error) {
 	if len(paths) == 0 || len(paths) > maxPaths {
 		return nil, invalid("fields must name 1 to %d fields, not %d", maxPaths, len(paths))

@@ -1,6 +1,6 @@
 // Package filter implements the filter language for documents and vectors, and an
 // inverted index for it. It also sorts documents (Sort), projects them (Fields) and
-// changes them (Merge, Update). Records contain filters and changes, so their meaning
+// changes them (Merge, Update). The log stores filters and changes, so their meaning
 // must not change; an operator that is added or corrected needs a new record.Format.
 //
 // A filter is a JSON object. Each of its members is a condition, and all of
@@ -17,7 +17,7 @@
 // The operators of a field:
 //
 //	$eq $ne                       equal to the value, or not
-//	$gt $gte $lt $lte             both are numbers, or both are strings, and in that order
+//	$gt $gte $lt $lte             both are numbers, or both are strings, and the comparison holds
 //	$in $nin                      equal to an element of the array, or to none
 //	$exists                       true: the field exists (it may be null); false: it does not
 //	$contains                     the field is an array with an element equal to the value
@@ -29,20 +29,20 @@
 // $ne, $nin and $not are complements: they also match a document without the field,
 // whether it is an object or not.
 //
-// Equality is that of JSON values: numbers are equal when they are the same
-// decimal number (1, 1.0 and 10e-1), whatever their size, strings when they
-// have the same bytes after unescaping, objects whatever the order of
-// their members. Order is that of decimal numbers, and that of the bytes of
-// strings. What equality compares with is always a plain value: $eq, $ne, $in,
-// $nin and $contains take objects with names that start with $, too.
+// Equality compares JSON values. Numbers are equal if they are the same decimal number
+// (1, 1.0 and 10e-1), whatever their size. Strings are equal if they have the same bytes
+// after unescaping. The order of an object's members does not matter. Numbers are ordered
+// numerically, and strings by their bytes. The operands of $eq, $ne, $in, $nin and $contains
+// are always literal values, even if they are objects with names that start with $.
 //
-// An object value is a set of operators if one of its names starts with $; then all of
-// them must.
+// An object that is given for a field is a set of operators if any of its names starts
+// with $. In that case, all its names must start with $.
 //
 // A name is a path: field names joined by dots. If an object has a field whose name is
 // the entire rest of the path, dots included, that field is used; otherwise the path
 // descends by its first name. Paths do not descend into arrays, and cannot begin with $.
-// The exception is $id, the id of the document as a string, which an element does not have.
+// The exception is $id, the id of the document as a string. It is not available inside
+// $elemMatch.
 //
 // The files:
 //
@@ -50,17 +50,17 @@
 //	scope.go                                 the filters that limit a reader
 //	empty.go, key.go, ambiguity.go           properties of a filter
 //	keyindex.go                              finds the filters that an item may match
-//	work.go                                  the work of a match, and its limit
-//	scan.go, path.go, text.go                reading JSON without decoding it
+//	work.go                                  the cost of evaluating a filter, and its limit
+//	scan.go, path.go, quote.go               reading JSON without decoding it
 //	value.go, number.go, order.go            canonical forms, exact numbers, comparison
 //	words.go                                 $text
 //	index.go, query.go, column.go            the inverted index of values
-//	posting.go, bitmap.go                    its sets of rows
-//	wordindex.go, terms.go, facets.go        its words, terms and counts of values
-//	selection.go, idorder.go                 pages of its matches in the order of their ids
+//	posting.go, bitmap.go                    sets of rows
+//	wordindex.go, terms.go, facets.go        indexes of words and terms; counts of values
+//	selection.go, idorder.go                 pages of matches, ordered by id
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
 //	update.go, now.go                        Update and its $now
-//	span.go, orderkey.go                     the range of an ordered index that has a filter's matches; its keys
+//	span.go, orderkey.go                     ranges and keys of ordered indexes
 package filter
 
 import (
@@ -71,57 +71,73 @@ import (
 // Filter is a parsed filter. It is immutable: any number of goroutines may use
 // it. A nil Filter matches every document, the zero Filter none.
 type Filter struct {
-	root   node
-	paths  []pathQuery // a value per path that root names
-	texts  []*node     // $text conditions, without those below $not and $elemMatch
+	root node
+	// paths lists the distinct paths that the conditions in root refer to.
+	paths []pathQuery
+	// texts lists the $text conditions that are not inside $not or $elemMatch.
+	texts  []*node
 	hasNow bool
-	whole  bool // the conditions are about the document itself, as that of an array's element
+	// whole is set if the conditions apply to the whole value instead of its fields, as they do to each
+	// array element in {"$elemMatch":{"$gt":1}}.
+	whole bool
 
-	fixedWork, workPerByte int64 // see Work
+	// fixedWork and workPerByte are the coefficients of the cost bound that Work returns.
+	fixedWork, workPerByte int64
 }
 
-// op is the operator of a node. Complements are an opNot around another node.
+// op is the operator of a node. Negated operators such as $ne are represented as an opNot around another
+// node.
 type op uint8
 
 const (
-	opNothing op = iota // matches no document: the node of a zero Filter
+	// opNothing matches no document. It is the root of the zero Filter.
+	opNothing op = iota
 
-	// Of nodes below.
+	// These operators combine child nodes.
 	opAnd
 	opOr
-	opNot // of one node
+	opNot // has exactly one child
 
-	// Of the document.
-	opObject // it is an object
+	// opObject holds if the document is an object.
+	opObject
 
-	// Of the value at a path. None holds where there is no value.
+	// The remaining operators test the value at a path. They are all false if the value is missing.
 	opExists
 	opEqual
 	opIn
 	opContains
 	opElement // an element of the array matches
-	opText    // all of its words occur; it has a child for each
-	opWord    // a word occurs
+	opText    // all search words occur; each word is an opWord child
+	opWord    // a single search word occurs
 	opGreater
 	opGreaterEqual
 	opLess
 	opLessEqual
-	opRange // all of its children hold, which compare this value
+	opRange // all children hold; each is a comparison on the same path
 )
 
 // node is one condition, or a combination of nodes.
 type node struct {
-	op       op
-	children []node // of opAnd, opOr, opNot and opRange
+	op op
+	// children holds the operands of opAnd, opOr, opNot, opRange and opText.
+	children []node
 
-	path string // of conditions on a value
-	slot int    // index of path in Filter.paths
+	// path locates the value that the condition tests.
+	path string
+	// slot is the index of path in Filter.paths.
+	slot int
 
-	values  []string            // canonical: one for opEqual, opContains and comparisons, any number for opIn; or words
-	set     map[string]struct{} // the values of opIn
-	operand operand             // of the operators that compare
-	element *Filter             // of opElement
-	legacy  bool                // opText uses text.SplitLegacy
+	// values holds the operands in canonical form: one for opEqual, opContains and comparisons, and any
+	// number for opIn. For opText and opWord it holds the search words.
+	values []string
+	// set holds the values of an opIn, for fast lookup.
+	set map[string]struct{}
+	// operand is the right-hand side of a comparison.
+	operand operand
+	// element is the filter that an opElement applies to each array element.
+	element *Filter
+	// legacy makes an opText split words with text.SplitLegacy.
+	legacy bool
 }
 
 // HasID reports whether $id occurs in the filter.
@@ -129,7 +145,7 @@ func (f *Filter) HasID() bool {
 	return f != nil && slices.ContainsFunc(f.paths, func(q pathQuery) bool { return q.path == IDPath })
 }
 
-// ID returns the id of the only item that the filter can match, if it names one.
+// ID returns the id that the filter requires $id to equal. ok is false if the filter has no such condition.
 func (f *Filter) ID() (id string, ok bool) {
 	if f == nil {
 		return "", false
@@ -142,7 +158,7 @@ func (f *Filter) ID() (id string, ok bool) {
 	return "", false
 }
 
-// Match reports whether the document with an id matches. It is valid JSON, or empty for null.
+// Match reports whether the document with the given id matches. doc must be valid JSON, or empty for null.
 func (f *Filter) Match(id, doc string) bool { return f.match(id, doc, &meter{limit: math.MaxInt64}) }
 
 func (f *Filter) match(id, doc string, m *meter) bool {
@@ -160,8 +176,8 @@ func (f *Filter) match(id, doc string, m *meter) bool {
 	return f.root.match(values, object, m)
 }
 
-// match evaluates a node on a document: the value of each slot, empty where
-// there is none, and whether the document is an object.
+// match evaluates nd on a document. values holds the document's value for each of the filter's paths, or ""
+// if the value is missing. object says whether the document is an object.
 func (nd *node) match(values []string, object bool, m *meter) bool {
 	m.spend(workPerNode)
 	switch nd.op {
@@ -182,8 +198,8 @@ func (nd *node) match(values []string, object bool, m *meter) bool {
 	return nd.holds(values[nd.slot], m)
 }
 
-// holds evaluates a condition on a value; empty = there is none. It alone defines the operators:
-// the index calls it, too.
+// holds evaluates the condition nd on value, which is empty if the field is missing. It defines the meaning
+// of the operators, for Match as well as for the index.
 func (nd *node) holds(value string, m *meter) bool {
 	if !m.spend(nd.work(value)) || value == "" {
 		return false

@@ -15,7 +15,7 @@ func mustParse(t testing.TB, raw string) *Filter {
 	return f
 }
 
-// matchCases are filters with documents that they match and that they do not.
+// matchCases lists filters, each with documents that must match (yes) and must not match (no).
 var matchCases = []struct {
 	filter string
 	yes    []string
@@ -48,7 +48,7 @@ var matchCases = []struct {
 	{`{"a":{"b":{"$gt":1}}}`, []string{`{"a":{"b":{"$gt":1}}}`}, []string{`{"a":{"b":2}}`}},
 	{`{"":1}`, []string{`{"":1}`}, []string{`{"a":1}`, `{}`}},
 
-	// Operators of equality.
+	// Equality operators.
 	{`{"a":{"$eq":1}}`, []string{`{"a":1.0}`}, []string{`{"a":2}`, `{}`}},
 	{`{"a":{"$eq":null}}`, []string{`{"a":null}`}, []string{`{}`, `null`}},
 	{`{"a":{"$eq":{"$gt":1}}}`, []string{`{"a":{"$gt":1}}`}, []string{`{"a":2}`}},
@@ -58,20 +58,21 @@ var matchCases = []struct {
 	{`{"a":{"$nin":[1,2]}}`, []string{`{"a":3}`, `{}`, `null`, `{"a":[1]}`}, []string{`{"a":1}`, `{"a":2.0}`}},
 	{`{"a":{"$nin":[]}}`, []string{`{}`, `{"a":1}`, `null`}, nil},
 
-	// Order.
+	// Comparison operators.
 	{`{"a":{"$gt":1}}`, []string{`{"a":1.0000000000000000000001}`, `{"a":2}`, `{"a":1e400}`}, []string{`{"a":1}`, `{"a":1.0}`, `{"a":0}`, `{"a":-2}`, `{"a":"2"}`, `{"a":null}`, `{"a":true}`, `{"a":[2]}`, `{}`, `null`}},
 	{`{"a":{"$gte":9007199254740993}}`, []string{`{"a":9007199254740993}`, `{"a":9007199254740994}`}, []string{`{"a":9007199254740992}`, `{"a":9007199254740992.999}`}},
 	{`{"a":{"$lt":-1}}`, []string{`{"a":-2}`, `{"a":-1.5}`, `{"a":-1e99999999999999999999}`}, []string{`{"a":-1}`, `{"a":0}`, `{"a":-0.5}`, `{"a":-1e-99999999999999999999}`}},
 	{`{"a":{"$lte":0}}`, []string{`{"a":-0}`, `{"a":0.0}`, `{"a":-1e-400}`}, []string{`{"a":1e-400}`, `{"a":""}`}},
 	{`{"a":{"$gt":"b"}}`, []string{`{"a":"ba"}`, `{"a":"c"}`, `{"a":"\u0063"}`, `{"a":"é"}`}, []string{`{"a":"b"}`, `{"a":"a"}`, `{"a":"B"}`, `{"a":""}`, `{"a":9}`, `{}`}},
 	{`{"a":{"$lte":"\u0062"}}`, []string{`{"a":"b"}`, `{"a":"a\uffff"}`, `{"a":""}`}, []string{`{"a":"b\u0000"}`, `{"a":1}`}},
-	{`{"a":{"$gte":"\uffff"}}`, []string{`{"a":"\uffff"}`, `{"a":"\ud83d\ude00"}`}, []string{`{"a":"\ufffe"}`}}, // bytes, not UTF-16
+	// Strings are ordered by their UTF-8 bytes, not by UTF-16 code units.
+	{`{"a":{"$gte":"\uffff"}}`, []string{`{"a":"\uffff"}`, `{"a":"\ud83d\ude00"}`}, []string{`{"a":"\ufffe"}`}},
 	{`{"a":{"$gte":1,"$lt":3}}`, []string{`{"a":1}`, `{"a":2.9}`}, []string{`{"a":3}`, `{"a":0}`, `{"a":"2"}`}},
 	{`{"a":{"$gte":null}}`, nil, []string{`{"a":null}`, `{}`}},
 	{`{"a":{"$gte":true}}`, nil, []string{`{"a":true}`}},
 	{`{"a":{"$lte":[1]}}`, nil, []string{`{"a":[1]}`, `{"a":[0]}`}},
 
-	// Being there.
+	// Existence of fields.
 	{`{"a":{"$exists":true}}`, []string{`{"a":1}`, `{"a":null}`}, []string{`{}`, `{"b":1}`, `null`, `["a"]`}},
 	{`{"a":{"$exists":false}}`, []string{`{}`, `{"b":1}`, `null`, ``, `["a"]`}, []string{`{"a":1}`, `{"a":null}`}},
 
@@ -152,7 +153,7 @@ func TestNilAndZero(t *testing.T) {
 	}
 }
 
-// TestDeep has values and documents as deep as they may be.
+// TestDeep matches values and documents at the maximum nesting depth.
 func TestDeep(t *testing.T) {
 	t.Parallel()
 	const depth = 128

@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// checked reports whether text is what Parse and Match may expect: one value of
-// valid JSON in valid UTF-8, without a name twice in an object.
+// checked reports whether text meets the preconditions of Parse and Match: a single JSON value in valid
+// UTF-8, without duplicate member names.
 func checked(text []byte) bool {
 	d := jsontext.NewDecoder(bytes.NewReader(text))
 	if _, err := d.ReadValue(); err != nil {
@@ -22,8 +22,8 @@ func checked(text []byte) bool {
 	return err == io.EOF
 }
 
-// FuzzParse reads any bytes as filter and documents: nothing panics. If they
-// are valid, Match, the index and the naive evaluator agree.
+// FuzzParse checks that arbitrary bytes cause no panic as a filter or as documents. For valid input, Match,
+// the index and the naive evaluator must agree.
 func FuzzParse(f *testing.F) {
 	for _, c := range matchCases {
 		for _, doc := range append(c.yes[:len(c.yes):len(c.yes)], c.no...) {

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// maxUnsorted is the number of new candidates that pages scan before an order is extended.
+	// maxUnsorted is the number of candidate rows that Page scans without an idOrder. When more rows are
+	// unsorted, the idOrder is extended to cover them.
 	maxUnsorted = 512
-	// rangeRows is the number of rows whose candidates are read or sorted in one step.
+	// rangeRows is the size of the row ranges in which a Selection reads and sorts its candidates.
 	rangeRows = 1 << 16
 )
 
@@ -34,7 +35,8 @@ func (o *idOrder) load() sortedRows {
 	return sortedRows{}
 }
 
-// sorted returns the candidates by id, as far as sorting them is worthwhile and the cache has room.
+// sorted returns the candidate rows sorted by id. The result may cover only the first rows, or none, if the
+// rest are too few to be worth sorting or the cache has no room.
 func (s *Selection) sorted(ctx context.Context) sortedRows {
 	var e *cache.Entry[idOrder]
 	switch {
@@ -54,7 +56,8 @@ func (s *Selection) sorted(ctx context.Context) sortedRows {
 		})
 	}
 	sorted := e.Value.load()
-	if sorted.end > s.rows { // A later reader has added rows that the source does not have.
+	// A newer reader has extended the order with rows that s.source does not have. Leave them out.
+	if sorted.end > s.rows {
 		isLater := func(row uint32) bool { return row >= s.rows }
 		return sortedRows{slices.DeleteFunc(slices.Clone(sorted.rows), isLater), s.rows}
 	}

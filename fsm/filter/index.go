@@ -8,36 +8,39 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// Index evaluates filters over rows whose documents are immutable. It is safe for
-// concurrent use, and takes no memory until the first query.
+// Index evaluates filters over rows whose documents are immutable. It is safe for concurrent use, and takes
+// no memory until the first query.
 //
-// It has a column per path that filters have used: the distinct values at that path, each
-// with its rows. The first filter on a path costs one pass over the documents, later ones
-// only over new rows. Equality is a lookup; every other operator is evaluated as in
-// Match, on each distinct value. So an index always agrees with Match.
+// It has one column for each path that filters have used. A column lists the distinct values at the path,
+// each with its rows. The first filter on a path costs one pass over the documents; later filters read only
+// the new rows. Equality is a lookup, and every other operator is evaluated on each distinct value as in
+// Match, so an index always agrees with Match.
 //
-// Columns are entries of a cache. Rows for which it has no room are scanned.
+// Columns are cache entries. If the cache has no room to index some rows, those rows are scanned.
 type Index struct {
-	Cache   *cache.Cache // nil = no limit
+	// Cache limits the memory of the index. Nil means no limit.
+	Cache   *cache.Cache
 	columns cache.Map[column]
-	words   text.Index             // by path, and the terms under termsName
-	largest atomic.Pointer[extent] // nil = no row was measured
+	// words holds a word index for each path, and the index of terms under the key termsName.
+	words text.Index
+	// largest caches the result of largestBelow. It is nil until a row has been measured.
+	largest atomic.Pointer[extent]
 
-	// Pages read these orders. The order of all rows is exempt from the limit of the cache: it takes
-	// four bytes per row, and without it every page would read all rows.
+	// allByID and postingsByID hold rows sorted by id, for Selection.Page. allByID is exempt from the cache
+	// limit: it takes four bytes per row, and without it every page would read all rows.
 	allByID, postingsByID cache.Map[idOrder]
 }
 
-// Source returns the id and the document of a row, which is valid JSON or empty for null. It
-// must not use the index.
+// Source returns the id and the document of a row. The document is valid JSON, or empty for null. A Source
+// must not call the index.
 type Source func(row uint32) (id, doc string)
 
-// queryPool reuses queries because of their bitmaps.
+// queryPool recycles query objects, so that their scratch bitmaps are reused.
 var queryPool = sync.Pool{New: func() any { return new(query) }}
 
-// Rows returns the rows below n whose documents match f, in dst's memory if it
-// fits. A row's document, once the row was below an n, must never change.
-// source is called for the rows that a column does not cover.
+// Rows returns the rows below n whose documents match f, in dst's memory if it fits. Once a row has been
+// included in a call, its document must never change. source is called for the rows that are not indexed
+// yet.
 func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	if f == nil {
 		return FullBitmap(dst, n)
@@ -51,8 +54,8 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	return dst
 }
 
-// superset is like Rows, but uses only the columns. From the row exact on, the result may contain
-// rows that do not match.
+// superset is like Rows, but uses only the columns. The result is precise for rows below exact, and may
+// contain false positives among the later rows.
 func (x *Index) superset(dst Bitmap, f *Filter, n uint32, source Source) (rows Bitmap, exact uint32) {
 	dst = dst.sized(n)
 	q := queryPool.Get().(*query)
@@ -64,14 +67,15 @@ func (x *Index) superset(dst Bitmap, f *Filter, n uint32, source Source) (rows B
 	return dst, exact
 }
 
-// extent is the size of the largest document among the first rows.
+// extent records the size of the largest document in the row range [0, rows).
 type extent struct {
 	rows  uint32
 	bytes int
 }
 
-// CheckWork returns the error of Filter.Check for any of the rows below n that a reader sees. So a
-// request is refused whether or not its filter has columns.
+// CheckWork returns the error of Filter.Check if f is too expensive for any row below n for which sees
+// returns true. This way, a request is refused regardless of whether its filter could be answered from the
+// index.
 func (x *Index) CheckWork(f *Filter, n uint32, source Source, sees func(row uint32) bool) error {
 	if f == nil || f.Work(x.largestBelow(n, source)) <= MaxWork {
 		return nil
@@ -88,7 +92,7 @@ func (x *Index) CheckWork(f *Filter, n uint32, source Source, sees func(row uint
 	return nil
 }
 
-// largestBelow returns at least the size of the largest document among the rows below n.
+// largestBelow returns an upper bound on the size of the documents in the rows below n.
 func (x *Index) largestBelow(n uint32, source Source) int {
 	var e extent
 	if known := x.largest.Load(); known != nil {

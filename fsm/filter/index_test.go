@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// sample returns a document of about 100 bytes: "id" is unique, "group" has
-// 100 values, "flag" two.
+// sample returns a document of about 100 bytes. Across rows, "id" is unique, "group" has 100 distinct
+// values, and "flag" has two.
 func sample(row uint32) string {
 	return fmt.Sprintf(`{"id":%d,"group":"g%02d","flag":%v,"score":%d.25,"tags":["t%d","t%d"],"author":{"name":"n%d"},"lang":"en"}`,
 		row, row%100, row%2 == 0, row*7919%100000, row%50, row%7, row%1000)
@@ -30,13 +30,13 @@ func samples(n int) []string {
 // NewIndex returns an index without a memory limit.
 func NewIndex() *Index { return &Index{} }
 
-// from returns a Source without ids.
+// from returns a Source over docs in which all ids are empty.
 func from(docs []string) Source {
 	return func(row uint32) (_, _ string) { return "", docs[row] }
 }
 
-// TestIndexReadsOnce counts the documents a column asks for: each row once and
-// in order, whatever n the filters come with.
+// TestIndexReadsOnce checks that a column reads each row once and in order, whatever row counts the queries
+// pass.
 func TestIndexReadsOnce(t *testing.T) {
 	t.Parallel()
 	docs := samples(1000)
@@ -63,10 +63,11 @@ func TestIndexReadsOnce(t *testing.T) {
 	}
 }
 
-// TestIndexManyRows has postings of every shape, asked below what they hold.
+// TestIndexManyRows covers every representation of a posting, and queries fewer rows than have been
+// indexed.
 func TestIndexManyRows(t *testing.T) {
 	t.Parallel()
-	rows := uint32(70_000) // more than a container of a roaring bitmap
+	rows := uint32(70_000) // more rows than fit in one container of a roaring bitmap
 	if testing.Short() {
 		rows = 10_000
 	}
@@ -98,7 +99,7 @@ func TestIndexManyRows(t *testing.T) {
 	}
 }
 
-// TestIndexConcurrent asks from many goroutines while rows are added.
+// TestIndexConcurrent queries an index from many goroutines while rows are added.
 func TestIndexConcurrent(t *testing.T) {
 	t.Parallel()
 	docs := samples(3000)
@@ -129,8 +130,8 @@ func TestIndexConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestIndexWithinLimit asks for more columns than fit, and for one that alone does not. The
-// rest is scanned, nothing is rebuilt, and complete columns still narrow the scan.
+// TestIndexWithinLimit uses more columns than fit in the cache, including one that is too large by itself.
+// Unindexed rows must be scanned, nothing may be rebuilt, and complete columns must still narrow the scan.
 func TestIndexWithinLimit(t *testing.T) {
 	t.Parallel()
 	const rows, limit = 10_000, 600 << 10
@@ -164,7 +165,7 @@ func TestIndexWithinLimit(t *testing.T) {
 	}
 }
 
-// TestIndexPanic repeats a query after its doc function has panicked.
+// TestIndexPanic repeats a query after its Source has panicked.
 func TestIndexPanic(t *testing.T) {
 	t.Parallel()
 	docs := samples(100)
@@ -190,7 +191,8 @@ func TestIndexPanic(t *testing.T) {
 	}
 }
 
-// TestIndexBytes compares with the heap, and asks for values in the midst of large documents.
+// TestIndexBytes compares Index.Bytes with the growth of the heap. It also indexes values inside large
+// documents, which the index must not keep in memory.
 func TestIndexBytes(t *testing.T) {
 	x := NewIndex()
 	if x.Bytes() != 0 {
@@ -201,7 +203,7 @@ func TestIndexBytes(t *testing.T) {
 	heap := func() int64 {
 		var stats runtime.MemStats
 		runtime.GC()
-		runtime.GC() // what pools held
+		runtime.GC() // The second collection frees the contents of sync.Pools.
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
@@ -262,7 +264,7 @@ func BenchmarkColumn(b *testing.B) {
 	}
 }
 
-// BenchmarkRows asks an index that has seen all rows.
+// BenchmarkRows queries an index that already covers all rows.
 func BenchmarkRows(b *testing.B) {
 	docs := samples(benchRows)
 	x := NewIndex()

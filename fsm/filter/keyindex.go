@@ -2,14 +2,17 @@ package filter
 
 import "strings"
 
-// KeyIndex maps a path and a canonical scalar value, as Filter.Key returns them, to a T. It finds the
-// entries of a document in one pass, however many paths it has. The zero value is empty.
+// KeyIndex maps a path and a canonical scalar value, as returned by Filter.Key, to a T. It finds all
+// entries that match a document in one pass over the document, regardless of the number of indexed paths.
+// The zero value is empty.
 type KeyIndex[T any] struct {
-	values   map[string]T            // at the path that leads here
-	children map[string]*KeyIndex[T] // by the next name of a path
+	// values holds the entries whose path ends at this node of the tree, keyed by canonical value.
+	values map[string]T
+	// children holds the subtrees, keyed by the next component of the path.
+	children map[string]*KeyIndex[T]
 }
 
-// Get returns the entry of a path and a value.
+// Get returns the entry for the given path and canonical value.
 func (x *KeyIndex[T]) Get(path, value string) (entry T, ok bool) {
 	if at := x.descend(path); at != nil {
 		entry, ok = at.values[value]
@@ -51,8 +54,8 @@ func (x *KeyIndex[T]) Delete(path, value string) {
 // Empty reports whether there are no entries.
 func (x *KeyIndex[T]) Empty() bool { return len(x.values) == 0 && len(x.children) == 0 }
 
-// Each visits the entries whose value the document with an id has at their path. Where names with
-// dots make a path ambiguous, it visits those of every reading.
+// Each calls visit for every entry whose value equals the document's value at the entry's path. If member
+// names with dots make a path ambiguous, every interpretation of the path counts.
 func (x *KeyIndex[T]) Each(id, doc string, visit func(T)) {
 	if at := x.children[IDPath]; at != nil {
 		at.visitValue(valueAt(id, doc, IDPath), visit)
@@ -85,7 +88,7 @@ func (x *KeyIndex[T]) visitValue(value string, visit func(T)) {
 	}
 }
 
-// descend returns the part of the index below a path; nil = it is empty.
+// descend returns the subtree at path, or nil if there are no entries at or below path.
 func (x *KeyIndex[T]) descend(path string) *KeyIndex[T] {
 	for name := range strings.SplitSeq(path, ".") {
 		if x = x.children[name]; x == nil {
@@ -97,13 +100,14 @@ func (x *KeyIndex[T]) descend(path string) *KeyIndex[T] {
 
 func isScalar(value string) bool { return kindOf(value) != kindArray && kindOf(value) != kindObject }
 
-// Limits of a key, which bound the memory of one filter in a KeyIndex.
+// These limits bound the memory that one filter can occupy in a KeyIndex.
 const (
 	maxKeyValues = 1024
 	maxKeyDepth  = 16
 )
 
-// FitsKeyIndex reports whether a KeyIndex takes a path with these values.
+// FitsKeyIndex reports whether path and values may be stored in a KeyIndex: all values must be scalars, and
+// their number and the depth of the path are limited.
 func FitsKeyIndex(path string, values []string) bool {
 	for _, value := range values {
 		if !isScalar(value) {

@@ -1,8 +1,8 @@
 package filter
 
-// Merge appends doc with a JSON merge patch (RFC 7396) applied. Both are compact. Members
-// that the patch does not name keep their position and their bytes; those that it adds
-// follow, in its order.
+// Merge applies a JSON merge patch (RFC 7396) to doc and appends the result to dst. doc and patch must be
+// compact JSON. Members that the patch does not name keep their position and their bytes. New members are
+// added at the end, in the order of the patch.
 func Merge(dst []byte, doc, patch string) []byte {
 	if kindOf(patch) != kindObject {
 		return append(dst, patch...)
@@ -18,7 +18,8 @@ func Merge(dst []byte, doc, patch string) []byte {
 			old := s.value()
 			var change string
 			if changed {
-				change, changes[i].value = changes[i].value, "null" // it is done
+				// Replace the change with null, so that it is not added again as a new member below.
+				change, changes[i].value = changes[i].value, "null"
 			}
 			if change == "null" {
 				continue
@@ -41,11 +42,11 @@ func Merge(dst []byte, doc, patch string) []byte {
 
 // patchMember is a member of a patch.
 type patchMember struct {
-	name  string // as it is written, with the colon
+	name  string // the quoted name as written, including the colon
 	value string
 }
 
-// membersOf returns the members of an object, and the index of each by its name.
+// membersOf returns the members of a JSON object, and a map from each name to its index in members.
 func membersOf(object string) (members []patchMember, indexes map[string]int) {
 	indexes = map[string]int{}
 	for s := (scanner{text: object}); s.next(); {
@@ -56,8 +57,8 @@ func membersOf(object string) (members []patchMember, indexes map[string]int) {
 	return members, indexes
 }
 
-// appendComma appends a comma unless the object in dst, which begins at empty, has no
-// members yet.
+// appendComma appends a comma unless the object being written has no members yet. empty is the length that
+// dst had right after the opening brace.
 func appendComma(dst []byte, empty int) []byte {
 	if len(dst) == empty {
 		return dst

@@ -72,8 +72,8 @@ func naiveMerge(t testing.TB, doc, patch string) string {
 	return naiveObject(members)
 }
 
-// naiveFields keeps the members whose names, joined with dots, are one of paths. Names
-// with a dot lead to no others.
+// naiveFields is the reference implementation of Fields. It keeps the members whose dotted path is in
+// paths, and does not descend into members whose name contains a dot.
 func naiveFields(t testing.TB, doc string, paths []string) string {
 	t.Helper()
 	if !strings.HasPrefix(doc, "{") {
@@ -97,7 +97,7 @@ func naiveFields(t testing.TB, doc string, paths []string) string {
 	return naiveObject(kept)
 }
 
-// compact returns a document of m without insignificant white space.
+// compact returns a random document without insignificant white space.
 func (m generator) compact(t testing.TB) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -107,8 +107,8 @@ func (m generator) compact(t testing.TB) string {
 	return b.String()
 }
 
-// TestMergeAndFieldsTwins compares random changes and parts of documents with what is
-// simple, byte for byte.
+// TestMergeAndFieldsTwins compares Merge and Fields with their naive implementations, byte for byte, on
+// random input.
 func TestMergeAndFieldsTwins(t *testing.T) {
 	t.Parallel()
 	m := newGenerator(11)
@@ -140,8 +140,8 @@ func TestMergeAndFieldsTwins(t *testing.T) {
 	}
 }
 
-// TestMergeKeepsBytes has examples, among them those of the RFC's appendix that are
-// about more than one thing.
+// TestMergeKeepsBytes checks the exact output of Merge on examples, including the more complex examples
+// from the appendix of RFC 7396.
 func TestMergeKeepsBytes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ doc, patch, want string }{

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// The naive evaluator says the same as Match with other means: it decodes
-// filter and document, walks over maps and slices, and compares fractions.
+// The naive evaluator is an independent reference implementation of Match. It decodes the filter and the
+// document into maps and slices, and compares numbers exactly.
 
-// decode decodes a valid JSON text; empty is null.
+// decode decodes a valid JSON text. An empty text stands for null.
 func decode(t testing.TB, text string) any {
 	t.Helper()
 	if text == "" {
@@ -29,7 +29,7 @@ func decode(t testing.TB, text string) any {
 	return v
 }
 
-// naiveFilter evaluates a filter that Parse takes.
+// naiveFilter evaluates a valid, decoded filter on a decoded document.
 func naiveFilter(filter, doc any) bool {
 	conditions, ok := filter.(map[string]any)
 	if !ok {
@@ -177,7 +177,7 @@ func naiveText(text, value any) bool {
 	return true
 }
 
-// naiveWords does not support scripts without spaces.
+// naiveWords returns the words in the strings of value. It does not support scripts without spaces.
 func naiveWords(value any) (all []string) {
 	switch value := value.(type) {
 	case map[string]any:
@@ -256,8 +256,8 @@ func naiveEqual(a, b any) bool {
 	return a == b // null, booleans and strings
 }
 
-// naiveNumbers compares two numbers, each a whole number times a power of ten,
-// as fractions, once the powers are made small.
+// naiveNumbers compares two JSON numbers exactly. It writes each as an integer times a power of ten, and
+// works with the difference of the exponents, which keeps the powers small.
 func naiveNumbers(a, b string) int {
 	m, e := naiveParts(a)
 	n, f := naiveParts(b)
@@ -266,7 +266,8 @@ func naiveNumbers(a, b string) int {
 	}
 	e.Sub(e, f)
 	enough := big.NewInt(int64(len(a) + len(b)))
-	if e.CmpAbs(enough) > 0 { // more than the digits can make up for
+	// The exponents differ by so much that the digits cannot affect the result.
+	if e.CmpAbs(enough) > 0 {
 		return e.Sign() * m.Sign()
 	}
 	power := new(big.Int).Exp(big.NewInt(10), new(big.Int).Abs(e), nil)

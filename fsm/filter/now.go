@@ -6,19 +6,21 @@ const (
 	nowOperator     = "$now"
 	literalOperator = "$literal"
 
-	// maxNowOffset keeps the sum with the store's time within 64 bits.
+	// maxNowOffset limits the operand of $now, so that adding the store's time to it cannot overflow.
 	maxNowOffset = 1 << 53
 )
 
-// resolver replaces {"$now": MS} in compact JSON by a time plus MS.
+// resolver replaces each {"$now": MS} in compact JSON with the number now + MS.
 type resolver struct {
-	now      int64
-	literals bool // replace {"$literal": V} by V, in which nothing is resolved
-	resolved int  // how many $now it has replaced
+	now int64
+	// literals enables replacing {"$literal": V} with V. Nothing inside V is resolved.
+	literals bool
+	// resolved counts the $now objects replaced so far.
+	resolved int
 	err      error
 }
 
-// resolve returns value with its replacements.
+// resolve returns value with its $now and, if enabled, its $literal objects replaced.
 func (r *resolver) resolve(value string) string {
 	if kind := kindOf(value); kind != kindObject && kind != kindArray {
 		return value
@@ -26,7 +28,7 @@ func (r *resolver) resolve(value string) string {
 	return string(r.append(make([]byte, 0, len(value)+16), &scanner{text: value}))
 }
 
-// append consumes the next value of s.
+// append consumes the next value of s and appends its resolved form to dst.
 func (r *resolver) append(dst []byte, s *scanner) []byte {
 	open := s.peek()
 	if open != '{' && open != '[' {
@@ -58,8 +60,9 @@ func (r *resolver) append(dst []byte, s *scanner) []byte {
 		r.resolved++
 		return strconv.AppendInt(dst[:empty-1], r.now+ms, 10)
 	}
-	return append(dst, open+2) // } or ]
+	// In ASCII, both '}' and ']' come two places after their opening bracket.
+	return append(dst, open+2)
 }
 
-// HasNow reports whether the filter compares with $now, which only an update resolves.
+// HasNow reports whether the filter has a comparison with $now. Only updates replace $now with a time.
 func (f *Filter) HasNow() bool { return f != nil && f.hasNow }

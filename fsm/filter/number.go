@@ -9,13 +9,17 @@ import (
 // decimal is a JSON number, exactly: 0.digits * 10^point. Nothing is rounded,
 // and no number is too large.
 type decimal struct {
-	negative  bool
-	digits    string // from the first to the last that is not 0, perhaps with the dot between; empty for zero
-	point     int64  // if hugePoint is empty
-	hugePoint string // in decimal, the point of a number with an exponent of more than maxExponentDigits digits
+	negative bool
+	// digits runs from the first to the last nonzero digit, and may contain the dot. It is empty for zero.
+	digits string
+	// point is the decimal exponent. It is valid only if hugePoint is empty.
+	point int64
+	// hugePoint replaces point, as a decimal string, if the number's exponent has more than
+	// maxExponentDigits digits.
+	hugePoint string
 }
 
-// maxExponentDigits is the length of an exponent up to which the point safely fits an
+// maxExponentDigits is the maximum number of exponent digits for which decimal.point is sure to fit in an
 // int64.
 const maxExponentDigits = 17
 
@@ -35,15 +39,15 @@ func parseDecimal(text string) decimal {
 			last = i
 		case c == '.':
 			dot = i
-		case c != '0': // e or E
+		case c != '0': // 'e' or 'E' starts the exponent.
 			return newDecimal(negative, text[:i], first, last, dot).shift(text[i+1:])
 		}
 	}
 	return newDecimal(negative, text, first, last, dot)
 }
 
-// newDecimal returns the decimal of a mantissa, given the indexes of its first and last
-// nonzero digit and of the dot; -1 for none.
+// newDecimal converts a mantissa to a decimal. first, last and dot are the indexes of its first nonzero
+// digit, its last nonzero digit and its dot, or -1 if there is none.
 func newDecimal(negative bool, mantissa string, first, last, dot int) decimal {
 	if first < 0 {
 		return decimal{} // zero has no sign
@@ -58,7 +62,7 @@ func newDecimal(negative bool, mantissa string, first, last, dot int) decimal {
 	return decimal{negative: negative, digits: mantissa[first : last+1], point: int64(point)}
 }
 
-// shift moves the point by an exponent as it is written.
+// shift returns d multiplied by 10^exponent, where exponent is the text after the "e" of a JSON number.
 func (d decimal) shift(exponent string) decimal {
 	digits := strings.TrimLeft(strings.TrimLeft(exponent, "+-"), "0")
 	if digits == "" || d.digits == "" {
@@ -66,7 +70,8 @@ func (d decimal) shift(exponent string) decimal {
 	}
 	negative := exponent[0] == '-'
 	if len(digits) <= maxExponentDigits {
-		n, _ := strconv.ParseInt(digits, 10, 64) // at most maxExponentDigits digits
+		// ParseInt cannot fail on at most maxExponentDigits digits.
+		n, _ := strconv.ParseInt(digits, 10, 64)
 		if negative {
 			n = -n
 		}
@@ -80,7 +85,7 @@ func (d decimal) shift(exponent string) decimal {
 	return d
 }
 
-// addSmall returns the sum of an integer in decimal and one of a smaller magnitude. It takes linear
+// addSmall returns huge + n, where huge is a decimal integer of larger magnitude than n. It takes linear
 // time, whereas math/big takes seconds to parse a million digits.
 func addSmall(huge string, n int64) string {
 	magnitude, negative := strings.CutPrefix(huge, "-")
@@ -97,8 +102,7 @@ func addSmall(huge string, n int64) string {
 	return sign + strings.TrimLeft(string(digits), "0")
 }
 
-// compare returns a negative number if d < e, 0 if they are equal, and else a positive
-// one.
+// compare returns a negative number if d < e, zero if d == e, and a positive number if d > e.
 func (d decimal) compare(e decimal) int {
 	switch {
 	case d.sign() != e.sign():
@@ -134,7 +138,7 @@ func (d decimal) compareAbs(e decimal) int {
 	return compareDigits(d.digits, e.digits)
 }
 
-// pointText returns the point in decimal.
+// pointText returns the exponent of d as a decimal string.
 func (d decimal) pointText() string {
 	if d.hugePoint != "" {
 		return d.hugePoint
@@ -245,6 +249,6 @@ func appendNumber(dst []byte, d decimal) []byte {
 }
 
 func appendZeros(dst []byte, n int64) []byte {
-	const zeros = "000000000000000000000" // maxPlainDigits of them
+	const zeros = "000000000000000000000" // maxPlainDigits zeros
 	return append(dst, zeros[:n]...)
 }

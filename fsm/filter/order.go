@@ -25,8 +25,8 @@ func newOperand(value string) operand {
 	return o
 }
 
-// compare compares value with the operand, negative for less; ok is false if they are not
-// comparable.
+// compare compares value with the operand. order is negative if value is less, and ok is false if the two
+// are not comparable.
 func (o *operand) compare(value string) (order int, ok bool) {
 	if kindOf(value) != o.kind {
 		return 0, false
@@ -40,13 +40,13 @@ func (o *operand) compare(value string) (order int, ok bool) {
 	return 0, false
 }
 
-// rank is an order-preserving 64-bit abbreviation of a value: of two comparable values,
-// the one of lower rank is less, and those of equal rank must be compared in full. The
-// two highest bits are the type.
+// rank is an order-preserving 64-bit abbreviation of a value. If two comparable values have different
+// ranks, the ranks give their order; otherwise the values must be compared in full. The two highest bits
+// encode the type.
 type rank uint64
 
 const (
-	rankNone   rank = 0 // no order
+	rankNone   rank = 0 // neither a number nor a string
 	rankNumber rank = 1 << rankShift
 	rankText   rank = 2 << rankShift
 
@@ -57,7 +57,8 @@ const (
 func rankOf(form string) rank {
 	switch kindOf(form) {
 	case kindNumber:
-		// Rounding keeps the order. What is out of range is infinite, or zero.
+		// Rounding to float64 preserves the order. Numbers that are out of range become infinite or zero,
+		// so the error can be ignored.
 		f, _ := strconv.ParseFloat(form, 64)
 		bits := math.Float64bits(f)
 		if bits>>63 != 0 {

@@ -5,14 +5,16 @@ import (
 	"strings"
 )
 
-// An order key encodes the Place of a document in bytes that compare like it. No field's encoding
-// is a prefix of another, so the keys that begin with some values are adjacent.
+// An order key encodes a document's Place (its sort key) as bytes, such that byte order equals sort order.
+// The encoding of one field value is never a prefix of another, so documents that agree in their leading
+// fields have adjacent keys.
 
-// MaxOrderKey is the length at which order keys are cut. Documents whose keys are equal and of this
-// length may have different places.
+// MaxOrderKey is the length in bytes to which order keys are truncated. Two documents whose truncated keys
+// are equal may still sort differently.
 const MaxOrderKey = 128
 
-// The first byte of a field. A descending field is inverted, unless it is missing.
+// These type tags begin each field of an order key. The bytes of a descending field are inverted, unless
+// the field is missing.
 const (
 	keyNull byte = iota + 1
 	keyFalse
@@ -25,7 +27,7 @@ const (
 	keyMissing = 0xff
 )
 
-// AppendOrderKey appends the order key of a document. s must not be by score.
+// AppendOrderKey appends the order key of a document to dst. s must not sort by score.
 func (s *Sort) AppendOrderKey(dst []byte, id, doc string) []byte {
 	var buffer [maxEqualities + maxSort]string
 	values := append(buffer[:0], make([]string, len(s.fields))...)
@@ -33,7 +35,7 @@ func (s *Sort) AppendOrderKey(dst []byte, id, doc string) []byte {
 	return s.appendOrderKey(dst, values)
 }
 
-// appendOrderKey appends the key of the values of the first fields.
+// appendOrderKey appends the order key for values, which belong to the first len(values) fields of s.
 func (s *Sort) appendOrderKey(dst []byte, values []string) []byte {
 	end := len(dst) + MaxOrderKey
 	for i, value := range values {
@@ -49,7 +51,8 @@ func (s *Sort) appendOrderKey(dst []byte, values []string) []byte {
 	return dst
 }
 
-// appendValueKey appends the key of a value. Beyond MaxOrderKey bytes, it may be incomplete.
+// appendValueKey appends the order key encoding of one JSON value. Only its first MaxOrderKey bytes are
+// sure to be correct.
 func appendValueKey(dst []byte, value string) []byte {
 	switch kindOf(value) {
 	case kindNone:
@@ -69,7 +72,7 @@ func appendValueKey(dst []byte, value string) []byte {
 	return append(dst, keyComposite)
 }
 
-// appendTextKey appends text and a zero. The bytes 0 and 1 in it are escaped.
+// appendTextKey appends text and a terminating zero byte. The bytes 0 and 1 in text are escaped.
 func appendTextKey(dst []byte, text string) []byte {
 	for i := range min(len(text), MaxOrderKey) {
 		if c := text[i]; c > 1 {
@@ -81,7 +84,8 @@ func appendTextKey(dst []byte, text string) []byte {
 	return append(dst, 0)
 }
 
-// appendNumberKey appends the sign, the position of the point, each pair of digits plus 1, and a zero.
+// appendNumberKey appends the order key encoding of d: a sign tag, the exponent, one byte for each pair of
+// digits (its value plus 1), and a terminating zero byte.
 func appendNumberKey(dst []byte, d decimal) []byte {
 	switch {
 	case d.digits == "":
@@ -108,7 +112,8 @@ func appendNumberKey(dst []byte, d decimal) []byte {
 	return dst
 }
 
-// appendPointKey appends the position of a number's point: in one byte, or else with its length.
+// appendPointKey appends the exponent of d. A small exponent takes one byte, and a large exponent is
+// written as length-prefixed digits.
 func appendPointKey(dst []byte, d decimal) []byte {
 	const small = 100
 	if d.hugePoint == "" && -small <= d.point && d.point <= small {

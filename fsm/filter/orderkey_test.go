@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestOrderKeyTwin: keys compare like places, unless both are cut.
+// TestOrderKeyTwin checks that comparing order keys gives the same result as Sort.Compare, unless both keys
+// are truncated.
 func TestOrderKeyTwin(t *testing.T) {
 	t.Parallel()
 	g := newGenerator(34)
@@ -35,7 +36,8 @@ func TestOrderKeyTwin(t *testing.T) {
 	}
 }
 
-// TestSortsHaveDistinctNames: caches are keyed by them.
+// TestSortsHaveDistinctNames checks that different sort orders have different names, because the names are
+// used as cache keys.
 func TestSortsHaveDistinctNames(t *testing.T) {
 	t.Parallel()
 	seen := map[string][]string{}

@@ -8,17 +8,16 @@ import (
 
 // Limits of a filter. The cost of matching is proportional to its size.
 const (
-	maxDepth      = 32   // filters and operators inside one another
-	maxConditions = 1024 // conditions, and values of $in and $nin
-	maxPaths      = 64   // different ones
+	maxDepth      = 32   // nesting depth of filters and operators
+	maxConditions = 1024 // number of conditions, plus the values of $in and $nin
+	maxPaths      = 64   // number of distinct paths
 )
 
-// ParseOptional is Parse for a filter that may be missing: an empty text is nil, which
-// matches everything.
+// ParseOptional is like Parse, but if raw is empty it returns a nil Filter, which matches everything.
 func ParseOptional(raw []byte) (*Filter, error) { return ParseStored(raw, false) }
 
-// ParseStored is ParseOptional for the filter of a record. If legacy is set, $text splits words
-// as it does up to record format 5. Such a filter must not be passed to an Index.
+// ParseStored is like ParseOptional, for a filter that is stored in a log record. If legacy is set, $text
+// splits words by the rules of record formats up to 5, and the filter must not be passed to an Index.
 func ParseStored(raw []byte, legacy bool) (*Filter, error) {
 	if len(raw) == 0 {
 		return nil, nil
@@ -26,9 +25,9 @@ func ParseStored(raw []byte, legacy bool) (*Filter, error) {
 	return parse(raw, legacy)
 }
 
-// Parse reads a filter from a JSON value that was checked: valid syntax and
-// UTF-8, no name twice in an object. Anything but an object yields a Filter that
-// matches nothing. The error is a *fault.Error with code InvalidArgument.
+// Parse parses a filter. The caller must have checked that raw is valid JSON and UTF-8, without duplicate
+// member names. Anything but an object yields a Filter that matches nothing. The error is a *fault.Error
+// with code InvalidArgument.
 func Parse(raw []byte) (*Filter, error) { return parse(raw, false) }
 
 func parse(raw []byte, legacy bool) (*Filter, error) {
@@ -50,11 +49,11 @@ func parse(raw []byte, legacy bool) (*Filter, error) {
 }
 
 type parser struct {
-	paths      []pathQuery // a slot per path
+	paths      []pathQuery // the distinct paths seen so far
 	conditions int
 	hasNow     bool
-	legacy     bool // see ParseStored
-	element    bool // the filter is about an element of an array
+	legacy     bool // whether $text uses text.SplitLegacy
+	element    bool // whether the parser is inside $elemMatch
 }
 
 // filter reads an object whose names are paths, $and, $or and $not.
@@ -101,14 +100,15 @@ func (p *parser) field(path, value string, depth int) (node, error) {
 	return p.equal(path, value)
 }
 
-// hasOperators reports whether a value is an object of operators. One that mixes
-// them with other names is an error.
+// hasOperators reports whether value is an object of operators. It returns an error if the object mixes
+// operators with other names.
 func hasOperators(path, value string) (bool, error) {
 	if kindOf(value) != kindObject {
 		return false, nil
 	}
 	var operator, other string
-	plain := false // other is set, perhaps to the empty name
+	// plain records that other has been set, because the empty string is a valid name.
+	plain := false
 	for s := (scanner{text: value}); s.next(); s.value() {
 		if name := s.name(); isOperator(name) {
 			operator = name
@@ -201,7 +201,7 @@ func (p *parser) condition(op op, path string) (node, error) {
 	return node{op: op, path: path, slot: slot}, nil
 }
 
-// count counts one more condition or value.
+// count counts one more condition or $in value, and returns an error if the total exceeds maxConditions.
 func (p *parser) count() error {
 	p.conditions++
 	if p.conditions > maxConditions {
@@ -216,8 +216,8 @@ func (p *parser) equal(path, value string) (node, error) {
 	return nd, cmp.Or(err, checkOperand(path, value))
 }
 
-// checkOperand refuses to compare the id with a value that no id can be. With $ne, such a
-// mistake would match everything.
+// checkOperand returns an error if $id is compared with anything but a string. With $ne, such a mistake
+// would match everything.
 func checkOperand(path, value string) error {
 	if path == IDPath && kindOf(value) != kindString {
 		return invalid("%s is a string and cannot be compared with %s", IDPath, clip(value))
@@ -263,8 +263,8 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	return nd, err
 }
 
-// isOperatorObject reports whether an object is a set of operators rather than a filter.
-// $and, $or, $not and $text occur in both: if there is nothing else, known is false.
+// isOperatorObject reports whether object is a set of operators rather than a filter. $and, $or, $not and
+// $text can occur in both, so known is false if the object contains nothing else.
 func isOperatorObject(object string) (yes, known bool) {
 	if kindOf(object) != kindObject {
 		return false, false

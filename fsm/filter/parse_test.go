@@ -73,7 +73,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// TestParseLimits has filters that are as large as they may be.
+// TestParseLimits checks that filters right at the size limits are accepted.
 func TestParseLimits(t *testing.T) {
 	t.Parallel()
 	if mustParse(t, nested(32)).Match("", `{"a":1}`) {
@@ -93,7 +93,7 @@ func TestParseLimits(t *testing.T) {
 	}
 }
 
-// TestParseKeepsNothing changes the bytes that were parsed.
+// TestParseKeepsNothing checks that a filter still works after the input of Parse has been overwritten.
 func TestParseKeepsNothing(t *testing.T) {
 	t.Parallel()
 	raw := []byte(`{"a":"x","b":{"$in":["y"]},"c":{"$gt":"z"}}`)

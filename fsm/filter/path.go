@@ -2,7 +2,7 @@ package filter
 
 import "strings"
 
-// The paths that name no field.
+// These special paths do not refer to a field.
 const (
 	// WholeDocument is the path of the document itself.
 	WholeDocument = "$"
@@ -10,7 +10,8 @@ const (
 	IDPath = "$id"
 )
 
-// valueAt returns the value at a path of the document with an id; empty if there is none.
+// valueAt returns the JSON value at path in doc, or "" if there is none. For IDPath it returns id as a JSON
+// string.
 func valueAt(id, doc, path string) string {
 	switch path {
 	case WholeDocument:
@@ -26,21 +27,22 @@ func valueAt(id, doc, path string) string {
 
 // pathQuery requests the value at a path, relative to some object.
 type pathQuery struct {
-	path string // the remaining part
-	slot int    // where the value goes
+	path string // the part of the path that remains to be followed
+	slot int    // the index at which to store the value
 }
 
 // fewPaths is the number of paths whose values fit on the stack.
 const fewPaths = 4
 
-// findAll is valueAt for many paths, in one pass. It sets values by slot, and reports whether the
-// document is an object.
+// findAll is like valueAt for several paths, in one pass over doc. It stores each result in values at the
+// query's slot, and reports whether doc is an object.
 func findAll(values []string, queries []pathQuery, id, doc string) (object bool) {
 	var buffer [fewPaths]int
 	w := walk{values: values, levels: append(buffer[:0], make([]int, len(queries))...)}
 	for i := range queries {
 		if path := queries[i].path; isOperator(path) {
-			values[i] = valueAt(id, doc, path) // at level 0, so no member replaces it
+			// The slot stays at level 0, so a member with the same name cannot overwrite this value.
+			values[i] = valueAt(id, doc, path)
 		} else {
 			w.open++
 		}
@@ -55,15 +57,19 @@ func findAll(values []string, queries []pathQuery, id, doc string) (object bool)
 
 // walk finds the values of any number of paths in one pass over a document.
 type walk struct {
-	values []string // by slot; empty = not found
-	levels []int    // by slot: how many objects deep the value's field is
-	open   int      // slots whose value may still be found, or found less deep
+	// values holds the value found for each slot, or "" if none has been found.
+	values []string
+	// levels holds the nesting depth at which each value was found.
+	levels []int
+	// open counts the slots whose value is not final, because it has not been found at the top level.
+	open int
 }
 
-// object consumes the object that starts at s, at depth level, and searches it for the
-// queries. It stops early once no slot is open.
+// object consumes the object that starts at s, at depth level, and searches it for the queries. It stops
+// early once all values are final.
 func (w *walk) object(s *scanner, queries []pathQuery, level int) {
-	var few [4]pathQuery // outside the loop, so that it stays on the stack
+	// few is declared outside the loop so that it stays on the stack.
+	var few [4]pathQuery
 	for s.next() {
 		name := s.name()
 		inner := appendNested(few[:0], queries, name)
@@ -85,7 +91,8 @@ func (w *walk) object(s *scanner, queries []pathQuery, level int) {
 	}
 }
 
-// appendNested appends the queries whose path descends into the field name.
+// appendNested appends to inner the queries whose path continues inside the field called name, with that
+// name removed from the path.
 func appendNested(inner, queries []pathQuery, name string) []pathQuery {
 	for i := range queries {
 		path := queries[i].path
@@ -105,8 +112,8 @@ func hasDot(name string) bool {
 	return false
 }
 
-// found stores the value of a slot, unless it has one from a lower depth, where a field's
-// name is the entire rest of the path.
+// found stores the value of a slot, unless a value has already been found at the same or a shallower level.
+// Thus a member named "a.b" takes precedence over a member b inside a.
 func (w *walk) found(slot int, value string, level int) {
 	if w.values[slot] != "" && w.levels[slot] <= level {
 		return
@@ -132,9 +139,9 @@ func find(doc, path string) string {
 	return value[0]
 }
 
-// Lookup returns the canonical form of the value at a dotted path of doc,
-// which is valid JSON or empty for null; ok is false if there is none. Equal
-// values, and only those, have the same canonical form. It is JSON itself.
+// Lookup returns the canonical form of the value at a dotted path in doc, which is valid JSON or empty for
+// null. ok is false if there is no such value. The canonical form is JSON, and two values have the same
+// form if and only if they are equal.
 func Lookup(doc, path string) (form string, ok bool) {
 	value := find(doc, path)
 	return canonical(value), value != ""

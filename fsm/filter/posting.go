@@ -9,35 +9,36 @@ import (
 // maxSliceRows is how many rows a posting keeps in a slice.
 const maxSliceRows = 16
 
-// posting is the rows that have one value: at least one.
+// posting is the non-empty set of rows that have a particular value.
 type posting struct {
-	value string // canonical
+	value string // the value in canonical form
 	rank  rank
 	first uint32
 	last  uint32
-	more  *rows // those after the first; nil if there are none
+	more  *rows // the rows after first, or nil if there are none
 }
 
-// rows are in a slice while they are few, then in a bitmap.
+// rows is a set of rows. It uses a slice for up to maxSliceRows rows, and a bitmap for more.
 type rows struct {
-	few  []uint32 // ascending
+	few  []uint32 // rows in ascending order
 	many *roaring.Bitmap
 }
 
-// Estimates of the memory of a roaring bitmap, whose own method takes linear time and omits
-// the overhead. Dense bitmaps take less.
+// These constants estimate the memory of a roaring bitmap. The library's own estimate takes linear time and
+// omits the overhead. Dense bitmaps use less than estimated.
 const (
 	bitmapBytes    = 192
-	containerBytes = 64 // for each 65,536 rows
+	containerBytes = 64 // one container covers 65,536 rows
 	bitmapRowBytes = 3
 )
 
-// add adds a row that is not below the last one. It returns by about how many bytes the
+// add adds row, which must not be less than p.last. It returns the approximate number of bytes by which the
 // posting grew.
 func (p *posting) add(row uint32) (bytes int64) {
 	last := p.last
 	if row == last {
-		return 0 // an array has this element twice
+		// The row is already present, because its array contains this element twice.
+		return 0
 	}
 	p.last = row
 	if p.more == nil {
@@ -133,7 +134,8 @@ func (p *posting) addTo(dst Bitmap, n uint32, scratch *Bitmap) {
 }
 
 func (r *rows) addMany(dst Bitmap, n uint32, scratch *Bitmap) {
-	// Whole words are faster where there is more than a row in every four of them.
+	// Merging whole 64-bit words is faster than setting single bits if there is more than one row per four
+	// words.
 	if words := r.many.DenseSize(); r.many.GetCardinality() > words/4 {
 		*scratch = scratch.sized(uint32(words * 64))
 		r.many.WriteDenseTo(*scratch)

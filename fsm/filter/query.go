@@ -9,21 +9,22 @@ import (
 
 // query is one evaluation of a filter on an index, with its scratch memory.
 //
-// Where a column does not cover a row, its condition is assumed to have the value that
-// favors a match. So from exact on, the answer is a superset of the matching rows.
+// For a row that a column does not cover, the condition is assumed to have whichever outcome favors a
+// match. The result can therefore contain false positives, but only at or after the row in the field exact.
 type query struct {
 	index  *Index
-	rows   uint32 // the answer has rows below it
+	rows   uint32 // the number of rows to evaluate
 	source Source
 
-	exact   uint32 // all columns so far cover the rows below it
-	negated bool   // the current node is below an odd number of opNot
+	// exact is the number of leading rows that are covered by every column used so far.
+	exact   uint32
+	negated bool // the current node is below an odd number of opNot
 
 	free    []Bitmap
-	scratch Bitmap // of posting.addTo
+	scratch Bitmap // buffer for posting.addTo
 }
 
-// add adds the rows that a node matches to dst.
+// add adds the rows that match nd to dst.
 func (q *query) add(dst Bitmap, nd *node) {
 	switch nd.op {
 	case opNothing:
@@ -51,7 +52,7 @@ func (q *query) add(dst Bitmap, nd *node) {
 	}
 }
 
-// narrow removes the rows that a node does not match from dst.
+// narrow removes from dst the rows that do not match nd.
 func (q *query) narrow(dst Bitmap, nd *node) {
 	if nd.op == opNot {
 		q.negated = !q.negated
@@ -66,8 +67,7 @@ func (q *query) narrow(dst Bitmap, nd *node) {
 	q.free = append(q.free, only)
 }
 
-// eval returns the rows that a node matches, in a bitmap that goes back to
-// q.free after use.
+// eval returns the rows that match nd. The caller returns the bitmap to q.free after use.
 func (q *query) eval(nd *node) Bitmap {
 	b := q.newBitmap()
 	q.add(b, nd)
@@ -83,7 +83,8 @@ func (q *query) newBitmap() Bitmap {
 	return b.sized(q.rows)
 }
 
-// assume favors a match for the rows that an index does not cover.
+// assume handles the unindexed rows, which start at row covered. To avoid losing a match, it treats the
+// current condition as true for them, or as false under a negation.
 func (q *query) assume(dst Bitmap, covered uint32) {
 	if covered < q.rows {
 		q.exact = min(q.exact, covered)
@@ -110,7 +111,7 @@ func (q *query) addWord(dst Bitmap, nd *node) {
 	q.assume(dst, blocks.End())
 }
 
-// addCondition adds the rows whose value a condition holds for.
+// addCondition adds to dst the rows that satisfy the condition nd.
 func (q *query) addCondition(dst Bitmap, nd *node) {
 	c := q.index.column(columnOf(nd), q.rows, q.source)
 	defer c.mu.RUnlock()

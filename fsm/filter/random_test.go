@@ -19,7 +19,7 @@ func (m generator) pick(of ...string) string { return of[m.IntN(len(of))] }
 
 func (m generator) space() string { return m.pick("", "", "", "", " ", "\n\t") }
 
-// name returns a name and the same name as it may be written.
+// name returns a random member name, and one of the ways to write it in JSON.
 func (m generator) name() (name, written string) {
 	name = m.pick("a", "a", "b", "b", "c", "a.b", "b.a", "a.b.c", "", "é")
 	if m.IntN(8) == 0 && strings.HasPrefix(name, "a") {
@@ -177,7 +177,8 @@ func TestTwins(t *testing.T) {
 		}
 		index, rows := &Index{Cache: cache.New()}, Bitmap(nil)
 		for n := uint32(0); n <= 200; n += uint32(1 + m.IntN(40)) {
-			if seed%2 == 1 { // columns are evicted, refused, and left incomplete
+			// A tight limit causes columns to be evicted, refused or left incomplete.
+			if seed%2 == 1 {
 				index.Cache.SetLimit(index.Bytes() + int64(m.IntN(6000)) - 500)
 			}
 			filter := m.filter(3)
@@ -214,8 +215,8 @@ func (b Bitmap) count(n uint32) int {
 	return rows
 }
 
-// TestForms checks that canonical forms are equal exactly when values are, and
-// mean what the value means.
+// TestForms checks that two values have the same canonical form if and only if they are equal, and that a
+// canonical form equals its original value.
 func TestForms(t *testing.T) {
 	t.Parallel()
 	m := newGenerator(7)

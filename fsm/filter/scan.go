@@ -12,8 +12,8 @@ type scanner struct {
 	at   int
 }
 
-// peek moves to the next byte that is not white space and returns it; 0 at the
-// end. Between values no valid text has other bytes up to the space.
+// peek skips white space and returns the next byte, or 0 at the end of the text. It treats all bytes up to
+// ' ' as white space, since valid JSON has no other such bytes between values.
 func (s *scanner) peek() byte {
 	for ; s.at < len(s.text); s.at++ {
 		if c := s.text[s.at]; c > ' ' {
@@ -23,8 +23,8 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
-// next moves into the array or object that starts here, or past the comma
-// before its next element; it returns false, after the end, when there is none.
+// next advances to the next element of an array or object by consuming the opening bracket or a comma. If
+// there are no more elements, it consumes the closing bracket and returns false.
 func (s *scanner) next() bool {
 	switch s.peek() {
 	case '{', '[', ',':
@@ -47,7 +47,7 @@ func (s *scanner) name() string {
 		name = textOf(s.value())
 	}
 	s.peek()
-	s.at = min(s.at+1, len(s.text)) // the colon
+	s.at = min(s.at+1, len(s.text)) // Skip the colon.
 	return name
 }
 
@@ -69,7 +69,7 @@ func (s *scanner) plainName() (name string, ok bool) {
 	return "", false
 }
 
-// value consumes the next value, from its first to its last byte.
+// value consumes the next value and returns its JSON text.
 func (s *scanner) value() string {
 	c := s.peek()
 	start := s.at
@@ -90,7 +90,8 @@ func endsScalar(c byte) bool { return c <= ' ' || c == ',' || c == ']' || c == '
 
 // stringEnd returns the index after the string that starts at text[at].
 func stringEnd(text string, at int) int {
-	const short = 16 // bytes up to which a loop is faster than IndexByte
+	// For strings of up to this many bytes, a loop is faster than IndexByte.
+	const short = 16
 	i := at + 1
 	for end := min(i+short, len(text)); i < end; i++ {
 		switch text[i] {
@@ -139,7 +140,7 @@ func compositeEnd(text string, at int) int {
 	return at
 }
 
-// elements yields the elements of an array, and nothing of any other value.
+// elements yields the elements of a JSON array. It yields nothing if value is not an array.
 func elements(value string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if kindOf(value) != kindArray {

@@ -2,15 +2,17 @@ package filter
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// Scope limits a read to some items of each collection. For the reader, the others do not exist.
-// A nil Scope has all items.
+// Scope limits a read to a subset of each collection. To the reader, items outside the scope do not exist.
+// A nil Scope includes all items.
 type Scope struct {
-	ID string // the same for scopes that have the same items
-	// Filter returns the filter of a collection's items; nil = all.
+	// ID identifies the scope. Scopes with the same ID include the same items.
+	ID string
+	// Filter returns the filter that selects the visible items of a collection, or nil if all items are
+	// visible.
 	Filter func(model record.Model, collection string) *Filter
 }
 
-// Of is Filter for a Scope that may be nil.
+// Of calls s.Filter. If s is nil, it returns a nil Filter, which matches everything.
 func (s *Scope) Of(model record.Model, collection string) *Filter {
 	if s == nil {
 		return nil
@@ -18,7 +20,8 @@ func (s *Scope) Of(model record.Model, collection string) *Filter {
 	return s.Filter(model, collection)
 }
 
-// HasKey reports whether the scope has a key with its value. Only documents are limited.
+// HasKey reports whether the scope includes the given key-value pair. Keys that do not store a document are
+// always included.
 func (s *Scope) HasKey(key, value string) bool {
 	if s == nil {
 		return true
@@ -30,10 +33,11 @@ func (s *Scope) HasKey(key, value string) bool {
 // IsZero reports whether f is the zero Filter, which matches nothing.
 func (f *Filter) IsZero() bool { return f != nil && f.root.op == opNothing }
 
-// Restrict removes the rows that do not match f from rows, which Rows has returned for n.
+// Restrict removes from rows the rows that do not match f. n and source are as in Rows.
 func (x *Index) Restrict(rows Bitmap, f *Filter, n uint32, source Source) {
 	if f != nil {
-		var buffer [64]uint64 // suffices for a segment of documents
+		// The buffer is large enough for one segment of a document collection.
+		var buffer [64]uint64
 		rows.And(x.Rows(buffer[:], f, n, source))
 	}
 }

@@ -10,23 +10,29 @@ import (
 // cheaper to evaluate the filters on the columns.
 const maxProbes = 512
 
-// Selection pages through and counts the live rows that match some filters. It examines only
-// candidates: the rows of the rarest value that a filter requires, or else all rows. It is not
-// safe for concurrent use.
+// Selection pages through and counts the live rows that match a set of filters. It examines only candidate
+// rows: if the filters require particular values, the candidates are the rows with the rarest of these
+// values, and otherwise all rows are candidates. It is not safe for concurrent use.
 type Selection struct {
-	index   *Index
-	rows    uint32
-	source  Source
-	alive   func(row uint32) bool
-	filters []*Filter // A candidate must still match these filters.
+	index  *Index
+	rows   uint32
+	source Source
+	alive  func(row uint32) bool
+	// filters holds the filters that each candidate must still be checked against.
+	filters []*Filter
 
-	column  *column // It is nil if all rows are candidates.
-	posting uint32  // This posting of the column has the candidates.
-	name    string  // The name identifies the posting in the cache.
-	size    int     // There are at most this many candidates.
+	// column is the column that supplies the candidates, or nil if all rows are candidates.
+	column *column
+	// posting is the index in column.postings of the posting that lists the candidates.
+	posting uint32
+	// name is the posting's key in Index.postingsByID.
+	name string
+	// size is an upper bound on the number of candidates.
+	size int
 
-	probes  int
-	matches Bitmap // It is nil until maxProbes is reached.
+	probes int
+	// matches holds all rows that match filters. It is nil until probes reaches maxProbes.
+	matches Bitmap
 }
 
 // Select returns the rows below n that are alive and match all filters, which may be nil. The ids
@@ -52,7 +58,8 @@ func (x *Index) Select(n uint32, source Source, alive func(row uint32) bool, fil
 	return s
 }
 
-// followsFrom reports whether every document that satisfies a condition, which may be nil, matches f.
+// followsFrom reports whether f requires nothing but condition, so that every document that satisfies
+// condition matches f. condition may be nil.
 func (f *Filter) followsFrom(condition *node) bool {
 	for nd := range f.root.conjuncts {
 		if nd != condition {
@@ -62,8 +69,8 @@ func (f *Filter) followsFrom(condition *node) bool {
 	return true
 }
 
-// narrow makes the rows that satisfy a condition the candidates, and returns true, if they are a
-// single posting and fewer than the current candidates.
+// narrow replaces the candidates with the rows that satisfy nd, provided that these rows form a single
+// posting and are fewer than the current candidates. It reports whether it did so.
 func (s *Selection) narrow(nd *node) bool {
 	if nd.op != opEqual && nd.op != opIn && nd.op != opContains || len(nd.values) != 1 || s.size == 0 {
 		return false
@@ -88,7 +95,8 @@ func (s *Selection) narrow(nd *node) bool {
 	return true
 }
 
-// candidates appends the candidates in [from, end) to dst, where end is at most rangeRows further.
+// candidates appends the candidate rows in [from, end) to dst. It chooses end so that the range has at most
+// rangeRows rows.
 func (s *Selection) candidates(dst []uint32, from uint32) (rows []uint32, end uint32) {
 	end = from + min(s.rows-from, rangeRows)
 	if s.column == nil {
@@ -103,7 +111,7 @@ func (s *Selection) candidates(dst []uint32, from uint32) (rows []uint32, end ui
 	return s.column.postings[s.posting].appendRange(dst, from, end), end
 }
 
-// scan visits the candidates from a row on, until ctx ends.
+// scan calls visit for each candidate, starting at row from. It stops early if ctx is done.
 func (s *Selection) scan(ctx context.Context, from uint32, visit func(row uint32)) {
 	var rows []uint32
 	for from < s.rows && ctx.Err() == nil {
@@ -131,8 +139,8 @@ func (s *Selection) contains(ctx context.Context, row uint32) bool {
 	return !slices.ContainsFunc(s.filters, func(f *Filter) bool { return !f.Match(id, doc) })
 }
 
-// evaluate sets s.matches if the columns cover all rows. If the cache has no room for them, the
-// candidates are still matched one by one, so that a page does not read all documents.
+// evaluate sets s.matches if the columns cover all rows. If the cache has no room for the columns, the
+// candidates continue to be matched one by one, so that fetching a page does not read all documents.
 func (s *Selection) evaluate() {
 	matches := FullBitmap(nil, s.rows)
 	for _, f := range s.filters {
@@ -155,8 +163,8 @@ func (s *Selection) Count(ctx context.Context) (n int, err error) {
 	return n, ctx.Err()
 }
 
-// Page returns the first selected rows whose ids are greater than after, in byte order of their
-// ids, or the error of ctx. limit must be at least 1.
+// Page returns up to limit selected rows whose ids are greater than after, in byte order of their ids.
+// limit must be at least 1. The only possible error is ctx.Err().
 func (s *Selection) Page(ctx context.Context, after string, limit int) ([]uint32, error) {
 	var page []uint32
 	sorted := s.sorted(ctx)

@@ -11,11 +11,13 @@ import (
 // last in both directions. Otherwise null is the lowest value, followed by false, true,
 // numbers, strings, and then arrays and objects, which are not compared.
 type Sort struct {
-	fields  []sortField
-	queries []pathQuery // of the fields
+	fields []sortField
+	// queries holds the path of each sort field, in the form that findAll takes.
+	queries []pathQuery
 	name    string
 	paths   *Fields
-	text    *Filter // sort by its relevance, and nothing else
+	// text is set by SortByScore. Documents are then sorted only by their relevance to this filter.
+	text *Filter
 }
 
 type sortField struct {
@@ -26,12 +28,12 @@ type sortField struct {
 // maxSort is the maximum number of fields in a Sort.
 const maxSort = 8
 
-// ParseSort returns the order by these paths, the first one first. A minus before a
-// path reverses it.
+// ParseSort returns the Sort for the given paths, most significant first. A path with a leading minus sign
+// sorts in descending order.
 func ParseSort(paths []string) (*Sort, error) { return parseSort(paths, false) }
 
-// ParseSearchSort is ParseSort for a ranked search, where ByScore may be among the paths. Its places
-// are complete after SetScore.
+// ParseSearchSort is like ParseSort, but for a ranked search, where paths may include ByScore. The caller
+// must complete each Place with SetScore.
 func ParseSearchSort(paths []string) (*Sort, error) { return parseSort(paths, true) }
 
 func parseSort(paths []string, scored bool) (*Sort, error) {
@@ -67,7 +69,7 @@ func (s *Sort) add(field sortField) {
 	s.name += strconv.Quote(field.String())
 }
 
-// String returns the path after a plus, or after a minus if the field is descending.
+// String returns the path prefixed with "+" for ascending or "-" for descending order.
 func (f sortField) String() string {
 	if f.descending {
 		return "-" + f.path
@@ -92,7 +94,7 @@ func SortByScore(f *Filter) (*Sort, error) {
 // too, and not on String alone.
 func (s *Sort) IsByScore() bool { return s != nil && s.text != nil }
 
-// String returns the same text for the same order, and only for that. It is empty for nil.
+// String returns a name that uniquely identifies the sort order, or "" if s is nil.
 func (s *Sort) String() string {
 	if s == nil {
 		return ""
@@ -118,8 +120,8 @@ func (s *Sort) PlaceOf(id, key string) Place {
 	return Place{placeOfScore(score)}
 }
 
-// placeOfScore returns the place of a score, which is not negative. The bits of such
-// numbers sort like the numbers.
+// placeOfScore converts a score to a sort value. Scores are never negative, so their bit patterns sort in
+// numeric order.
 func placeOfScore(score float64) placeValue {
 	return placeValue{class: classNumber, rank: rank(math.Float64bits(score))}
 }
@@ -130,10 +132,10 @@ type Place []placeValue
 type placeValue struct {
 	class class
 	rank  rank
-	text  string // of a number or a string
+	text  string // the JSON text, if the value is a number or a string
 }
 
-// class is the order of values of different types.
+// class determines the order between values of different types.
 type class uint8
 
 const (
@@ -146,7 +148,7 @@ const (
 	classMissing
 )
 
-// AppendPlace appends the place of a document to dst. A nil Sort has no places.
+// AppendPlace appends the sort key of a document to dst. A nil Sort appends nothing.
 func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 	switch {
 	case s == nil:
@@ -160,7 +162,8 @@ func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 	return dst
 }
 
-// SetScore puts the score of a ranked search into a place, if s is of ParseSearchSort and sorts by it.
+// SetScore stores the score of a ranked search in place. It does nothing unless s comes from
+// ParseSearchSort and includes ByScore.
 func (s *Sort) SetScore(place Place, score float64) {
 	for i := range place {
 		if s.fields[i].path == scoreField && s.text == nil {
@@ -169,7 +172,7 @@ func (s *Sort) SetScore(place Place, score float64) {
 	}
 }
 
-// Place returns the place of a document in memory of its own.
+// Place returns the sort key of a document in a newly allocated slice.
 func (s *Sort) Place(id, doc string) Place {
 	return s.AppendPlace(make(Place, 0, len(s.fields)), id, doc)
 }
@@ -193,8 +196,8 @@ func newPlaceValue(value string) placeValue {
 	return placeValue{class: classMissing}
 }
 
-// Compare returns a negative number if a sorts before b, 0 if they tie, and else a
-// positive one. If one has fewer values, only so many are compared.
+// Compare returns a negative number if a sorts before b, zero if they tie, and a positive number otherwise.
+// If their lengths differ, the extra values are ignored.
 func (s *Sort) Compare(a, b Place) int {
 	for i := range min(len(a), len(b)) {
 		order := a[i].compare(&b[i])

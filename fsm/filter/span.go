@@ -5,17 +5,21 @@ import (
 	"strings"
 )
 
-// maxEqualities is how many of a filter's equalities an index covers.
+// maxEqualities is the maximum number of a filter's equality conditions that become fields of an ordered
+// index.
 const maxEqualities = 4
 
-// Span is a range of an ordered index that contains all matches of a filter, in the order of a
-// sort. The index is ordered by the fields that the filter requires to equal a value, and then by
-// the sort, whose first field the filter may bound.
+// Span is a range of an ordered index that contains all matches of a filter, in the requested sort order.
+// The index is ordered first by the fields that the filter tests for equality, and then by the sort fields.
+// Comparisons on the first sort field narrow the range.
 type Span struct {
-	Order    *Sort  // of the index
-	From, To string // prefixes of order keys, both included
+	// Order is the order of the index.
+	Order *Sort
+	// From and To are the inclusive bounds of the range, as prefixes of order keys.
+	From, To string
 
-	equal []string // the values of the first fields of Order
+	// equal holds the values that the filter requires for the leading fields of Order.
+	equal []string
 }
 
 // Beyond reports whether an order key sorts after the span.
@@ -29,7 +33,8 @@ func (s *Span) KeyOf(id, sortKey string) string {
 	return string(s.Order.appendOrderKey(nil, values))
 }
 
-// Span returns the span of an update. It has no Order if no index would help.
+// Span returns the index range that contains the documents to update. Its Order is nil if no index would
+// help.
 func (u *Update) Span() Span {
 	if _, ok := u.Filter.ID(); ok {
 		return Span{}
@@ -37,8 +42,8 @@ func (u *Update) Span() Span {
 	return SpanOf(u.Sort, u.Filter)
 }
 
-// SpanOf returns the span of the documents that match all filters, which may be nil. It has no Order if
-// there is neither a sort nor an equality. by must not be by score.
+// SpanOf returns the span of the documents that match all filters; nil filters are ignored. The span's
+// Order is nil if there is neither a sort nor an equality condition. The Sort by must not sort by score.
 func SpanOf(by *Sort, filters ...*Filter) Span {
 	var conditions, equal []*node
 	for _, f := range filters {
@@ -72,7 +77,8 @@ func SpanOf(by *Sort, filters ...*Filter) Span {
 	return s
 }
 
-// bounds returns the first and the last value in the order of a field that conditions allow: one or none.
+// bounds returns the limits that conditions place on field, in the field's sort direction. Each result
+// holds one value, or is empty if that end is unbounded.
 func bounds(conditions []*node, field sortField) (first, last []string) {
 	for _, nd := range conditions {
 		switch {
@@ -86,7 +92,7 @@ func bounds(conditions []*node, field sortField) (first, last []string) {
 	return first, last
 }
 
-// Fields returns the fields of the order of a Span, for OrderOf.
+// Fields returns the sort fields, each prefixed with "+" or "-". OrderOf turns them back into a Sort.
 func (s *Sort) Fields() []string {
 	fields := make([]string, len(s.fields))
 	for i, field := range s.fields {
@@ -95,7 +101,7 @@ func (s *Sort) Fields() []string {
 	return fields
 }
 
-// OrderOf returns the order of a Span that has these Fields.
+// OrderOf reconstructs a Span's Order from the result of Sort.Fields.
 func OrderOf(fields []string) *Sort {
 	order := &Sort{}
 	for _, field := range fields {

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// spreadMark begins a path that Spread has returned. No user can name such a path.
+// spreadMark is the prefix with which Spread marks a path. Paths from users cannot have this prefix.
 const spreadMark = "$*"
 
-// Spread returns a path that passes through arrays of objects: with it, the value at authors.name is
-// an array of the names of all authors.
+// Spread returns a variant of path that also descends into arrays of objects. For example, the value at
+// Spread("authors.name") is an array of the names of all authors.
 func Spread(path string) string {
 	if !hasDot(path) {
 		return path
@@ -17,8 +17,8 @@ func Spread(path string) string {
 	return spreadMark + path
 }
 
-// spreadValues returns an array of the values that spread finds, with the elements of those that are
-// arrays. It is empty if there are none.
+// spreadValues returns a JSON array of the values that spread finds, or "" if there are none. Values that
+// are themselves arrays are flattened by one level.
 func spreadValues(doc, path string) string {
 	var all []string
 	spread(doc, path, nil, func(_ []byte, value string) {
@@ -35,8 +35,9 @@ func spreadValues(doc, path string) string {
 	return "[" + strings.Join(all, ",") + "]"
 }
 
-// spread calls visit for the values at a path of an object. name is the path of the object, with a
-// dot before each name or index; visit gets that of the value.
+// spread calls visit for each value at path in object, descending into arrays on the way. name is the
+// location of object in the document, such as ".authors.0", and visit receives the location of the value in
+// the same form.
 func spread(object, path string, name []byte, visit func(name []byte, value string)) {
 	if value := find(object, path); value != "" {
 		visit(appendName(name, path), value)

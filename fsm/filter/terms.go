@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// Strings yields the fields of a document that are strings, with their text.
-// It does not look into objects. doc is valid JSON.
+// Strings yields the name and the unquoted text of each top-level string field of doc, which must be valid
+// JSON.
 func Strings(doc string) iter.Seq2[string, string] {
 	return func(yield func(name, text string) bool) {
 		s := scanner{text: doc}
@@ -26,10 +26,11 @@ func Strings(doc string) iter.Seq2[string, string] {
 	}
 }
 
-// MaxTermLen is the maximum length of a term.
+// MaxTermLen is the maximum length in bytes of a "name:text" term. Longer terms are not indexed.
 const MaxTermLen = 512
 
-// terms yields the terms of a document. Each is valid until the next one.
+// terms yields a "name:text" term for each top-level string field of doc. Each term is valid only until the
+// next is yielded.
 func terms(doc string) iter.Seq[string] {
 	return func(yield func(term string) bool) {
 		var term []byte
@@ -45,13 +46,13 @@ func terms(doc string) iter.Seq[string] {
 	}
 }
 
-// termsName is the name of the index of terms, which is no path.
+// termsName is the key of the term index in Index.words. It cannot collide with a path.
 const termsName = "$terms"
 
-// Terms calls visit for the terms of the rows below n that start with prefix and are not
-// lower than from. A term is "name:text" of a top-level field that is a string. They come in
-// no particular order, perhaps more than once, and are only valid during the call. visit
-// returns false if it needs neither this term nor any higher one.
+// Terms calls visit for each term in the rows below n that starts with prefix and is not less than from. A
+// term is the string "name:text" for a top-level string field. Terms are visited in no particular order,
+// possibly more than once, and are valid only during the call. visit returns false if it needs neither this
+// term nor any greater term.
 func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(term string, row uint32) bool) {
 	from = max(from, prefix)
 	blocks := x.termBlocks(n, source)
@@ -75,9 +76,9 @@ func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(t
 	}
 }
 
-// FindTerms calls visit for each of the first n rows that has one of the wanted terms, which must be sorted and
-// distinct. It passes the index of the term, and stops if visit returns false. A row without an index is read
-// once for all terms.
+// FindTerms calls visit for each of the first n rows that has one of the wanted terms, which must be sorted
+// and distinct. It passes the term's position in wanted, and stops if visit returns false. A row that is
+// not indexed is read only once for all terms.
 func (x *Index) FindTerms(wanted []string, n uint32, source Source, visit func(term int, row uint32) bool) {
 	blocks := x.termBlocks(n, source)
 	for _, b := range blocks {

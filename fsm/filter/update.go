@@ -16,16 +16,18 @@ const (
 	maxEdits = 1024
 	// MaxNesting is how deep the arrays and objects of a stored value may be nested.
 	MaxNesting = 128
-	// maxDigits limits the digits of the numbers that are added, and their exponents.
+	// maxDigits limits the number of digits and the exponent of the operands of an update's "add".
 	maxDigits = 64
 )
 
 // Update is a parsed record.DocUpdate.
 type Update struct {
 	Filter *Filter
-	Sort   *Sort // nil = by id
+	// Sort orders the matching documents. Nil means that they are ordered by id.
+	Sort *Sort
 
-	FiltersByTime bool // the filter has $now
+	// FiltersByTime is set if the filter contains $now.
+	FiltersByTime bool
 
 	edits []edit
 }
@@ -33,16 +35,17 @@ type Update struct {
 // edit changes the value at a path.
 type edit struct {
 	path  string
-	rest  string // of path, below the current object
-	value string // empty = remove the member
-	add   bool   // value is a number to add
-	timed bool   // value has a $now
-	// strict refuses a removal whose path passes through an array, where it cannot remove anything.
+	rest  string // the part of path below the object being edited
+	value string // the JSON operand, or "" to remove the member
+	add   bool   // whether value is added to the current number
+	timed bool   // whether value contained $now
+	// strict makes it an error to remove a path that passes through an array. Without strict, such a
+	// removal does nothing.
 	strict bool
 }
 
-// ParseUpdate parses an update by the rules of a record format, with now for $now. Whether it fails
-// depends on neither. The error is a *fault.Error with code InvalidArgument.
+// ParseUpdate parses r by the rules of the given record format, and resolves $now relative to now. Whether
+// it fails does not depend on format or now. The error is a *fault.Error with code InvalidArgument.
 func ParseUpdate(r *record.DocUpdate, format uint64, now int64) (u *Update, err error) {
 	u = &Update{edits: make([]edit, 0, 4)}
 	times := resolver{now: now}
@@ -95,7 +98,8 @@ func countMembers(object []byte) (n int) {
 	return n
 }
 
-// checkEdits refuses invalid paths and those that overlap, and sets their rest.
+// checkEdits returns an error if an edit is invalid or the paths of two edits overlap. It also initializes
+// edit.rest.
 func (u *Update) checkEdits() error {
 	if len(u.edits) == 0 {
 		return invalid("the update changes nothing: it needs set, unset or add")
@@ -144,7 +148,8 @@ func (u *Update) HasNow() bool {
 	return u.FiltersByTime || slices.ContainsFunc(u.edits, func(e edit) bool { return e.timed })
 }
 
-// SetsTimeIn reports whether the update sets a value with $now where a filter or a sort may look.
+// SetsTimeIn reports whether the update writes a $now value into a top-level member that the filter f or
+// the sort order by reads.
 func (u *Update) SetsTimeIn(f *Filter, by *Sort) bool {
 	var read []pathQuery
 	if f != nil {
@@ -163,8 +168,8 @@ func (u *Update) SetsTimeIn(f *Filter, by *Sort) bool {
 	return false
 }
 
-// Apply returns a compact document with the changes. Members keep their position and their bytes.
-// Objects on the way to a path are created.
+// Apply applies the update to doc and returns the result as compact JSON. Existing members keep their
+// position, and unchanged members keep their bytes. Missing parent objects are created.
 func (u *Update) Apply(doc string) ([]byte, *fault.Error) {
 	return appendEdited(make([]byte, 0, len(doc)+32), doc, u.edits)
 }
@@ -182,7 +187,8 @@ func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error
 		}
 	}
 	members, indexes := membersOf(object)
-	nested := map[int][]edit{} // by the index of a member
+	// nested maps the index of a member to the edits inside that member.
+	nested := map[int][]edit{}
 	for _, e := range edits {
 		name, rest := e.rest, ""
 		if _, whole := indexes[name]; !whole {
@@ -220,7 +226,7 @@ func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error
 	return append(dst, '}'), nil
 }
 
-// apply returns what becomes of a value; empty = there is none. Sums are exact.
+// apply returns the value that replaces old. In both, "" stands for an absent member. Sums are exact.
 func (e *edit) apply(old string) (string, *fault.Error) {
 	if !e.add {
 		return e.value, nil
@@ -249,7 +255,7 @@ func isAddend(value string) bool {
 		d.hugePoint == "" && max(d.point, -d.point) <= maxDigits
 }
 
-// add returns the sum of two addends, unless its integer part exceeds 64 bits.
+// add returns the exact sum of two JSON numbers, and false if its integer part does not fit in an int64.
 func add(a, b string) (string, bool) {
 	x, errX := strconv.ParseInt(a, 10, 63)
 	y, errY := strconv.ParseInt(b, 10, 63)
@@ -258,7 +264,8 @@ func add(a, b string) (string, bool) {
 	}
 	sum := new(big.Rat)
 	for _, addend := range []string{a, b} {
-		if parseDecimal(addend).digits == "" { // a zero may have any exponent
+		// Skip zeros, because isAddend does not limit their exponent.
+		if parseDecimal(addend).digits == "" {
 			continue
 		}
 		n, ok := new(big.Rat).SetString(addend)

@@ -71,7 +71,7 @@ func TestUnsetInArrayOfOlderFormat(t *testing.T) {
 	}
 }
 
-// FuzzUpdate: what an update stores is valid JSON within the limit of nesting.
+// FuzzUpdate checks that the result of an update is valid JSON within the nesting limit.
 func FuzzUpdate(f *testing.F) {
 	for _, c := range updateCases {
 		f.Add(c.doc, c.set, c.unset, c.add)

@@ -38,10 +38,9 @@ func kindOf(value string) kind {
 	return kindNumber
 }
 
-// canonical returns the one form that all values equal to this one share:
-// without white space, members sorted by name, strings with no escapes but the
-// necessary ones, numbers as appendNumber writes them. It is part of value
-// where value is canonical already, as most numbers and strings are.
+// canonical returns the canonical form of a JSON value, which all equal values share: no white space,
+// members sorted by name, strings with only the necessary escapes, and numbers as appendNumber writes them.
+// Most scalars are already canonical and are returned without copying.
 func canonical(value string) string {
 	switch kindOf(value) {
 	case kindNumber:
@@ -59,7 +58,7 @@ func canonical(value string) string {
 	return string(appendCanonical(make([]byte, 0, len(value)), &s))
 }
 
-// equals reports whether a value has this canonical form.
+// equals reports whether the canonical form of value is form.
 func equals(value, form string) bool {
 	return value == form || kindOf(value) == kindOf(form) && canonical(value) == form
 }
@@ -122,8 +121,8 @@ func appendObject(dst []byte, s *scanner) []byte {
 	return append(dst, '}')
 }
 
-// sortMembers sorts the members of body by name. Their positions are relative to base
-// bytes before it.
+// sortMembers sorts the object members in body by name, in place. The positions in members refer to a
+// larger buffer, in which body starts at offset base.
 func sortMembers(body []byte, base int, members []member) {
 	old := bytes.Clone(body)
 	for i := range members {

@@ -58,7 +58,7 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-// TestNumberOrder compares every two of a list of numbers.
+// TestNumberOrder compares all pairs from a sorted list of numbers.
 func TestNumberOrder(t *testing.T) {
 	t.Parallel()
 	ascending := [][]string{

@@ -14,7 +14,7 @@ func (x *Index) Words(path string, n uint32, source Source) text.Blocks {
 	return x.words.Blocks(x.Cache, path, n, source.Words(path))
 }
 
-// Words returns the function by which a text.Builder gets the words at a path.
+// Words returns a callback that adds the words at path in a given row to a text.Builder.
 func (source Source) Words(path string) func(b *text.Builder, row uint32) {
 	return func(b *text.Builder, row uint32) {
 		for s := range source.Texts(row, path) {
@@ -23,14 +23,14 @@ func (source Source) Words(path string) func(b *text.Builder, row uint32) {
 	}
 }
 
-// Texts yields the strings at a path of a row, and those inside the value there.
+// Texts yields all strings in the row's value at path, including strings nested in arrays and objects.
 func (source Source) Texts(row uint32, path string) iter.Seq[string] {
 	id, doc := source(row)
 	return texts(valueAt(id, doc, path))
 }
 
-// NamedTexts calls visit for the strings of Source.Texts, each with its own path. In that, an
-// element of an array is named by its index, and the document itself by the empty path.
+// NamedTexts calls visit for each string that Source.Texts would yield, along with the string's full path.
+// Array elements appear in the path as their index, and the document itself has the empty path.
 func NamedTexts(id, doc, path string, visit func(path []byte, text string)) {
 	visitValue := func(name []byte, value string) { namedTexts(&scanner{text: value}, name, visit) }
 	switch inner, isSpread := strings.CutPrefix(path, spreadMark); {
@@ -43,7 +43,8 @@ func NamedTexts(id, doc, path string, visit func(path []byte, text string)) {
 	}
 }
 
-// namedTexts consumes the value at a path that has a dot before each name.
+// namedTexts consumes the next value of s and calls visit for each string in it. path is the location of
+// the value, with a leading dot.
 func namedTexts(s *scanner, path []byte, visit func(path []byte, text string)) {
 	switch s.peek() {
 	case '{':
@@ -61,7 +62,8 @@ func namedTexts(s *scanner, path []byte, visit func(path []byte, text string)) {
 	}
 }
 
-// CheckPath returns an error unless path is that of a field or of the id. what names it.
+// CheckPath returns an error unless path refers to a field or is $id. what is the name of the request
+// parameter, for the error message.
 func CheckPath(what, path string) error {
 	if path == "" || isOperator(path) && path != IDPath {
 		return invalid("%s has %s, which is not the path of a field", what, quote(path))

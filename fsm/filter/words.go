@@ -10,18 +10,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// maxWords is how many different words a $text may have. In scripts without spaces, where
-// each character adds a word, it may have more: they count as conditions.
+// maxWords is the maximum number of distinct words in a $text. Words in scripts without spaces, where each
+// character adds a word, may exceed this limit; the excess counts toward maxConditions.
 const maxWords = 64
 
-// prefixMark follows a word that stands for all words that begin with it.
+// prefixMark at the end of a search word makes it a prefix search.
 const prefixMark = "*"
 
 // splitters reuses the buffers of text.Splitter.
 var splitters = sync.Pool{New: func() any { return new(text.Splitter) }}
 
-// words calls visit for the words in all strings of a value, or for those that a search for them
-// needs. Each is valid during the call.
+// words calls visit for each word in the strings of value. If query is set, value is a search text, and
+// only the words that must be looked up are visited. Each word is valid only during the call.
 func (nd *node) words(value string, query bool, visit func(word string)) {
 	splitter := splitters.Get().(*text.Splitter)
 	defer splitters.Put(splitter)
@@ -51,8 +51,8 @@ func texts(value string) iter.Seq[string] {
 	}
 }
 
-// text reads the words that must be in the value at path. The last one is a prefix if a star
-// follows it.
+// text parses a $text condition on path. If the search text ends with a star, its last word is matched as a
+// prefix.
 func (p *parser) text(path, value string) (node, error) {
 	if kindOf(value) != kindString {
 		return node{}, invalid("a text to search for must be a string")
@@ -73,7 +73,9 @@ func (p *parser) text(path, value string) (node, error) {
 	slices.Sort(all)
 	nd.values = slices.Compact(all)
 	if err := p.countWords(nd.values); err != nil || nd.legacy {
-		return nd, err // without children, so that no index can answer it
+		// A legacy node gets no children, because the index splits words differently and must not evaluate
+		// it.
+		return nd, err
 	}
 	for _, word := range nd.values {
 		nd.children = append(nd.children, node{op: opWord, path: path, slot: nd.slot, values: []string{word}})
@@ -108,9 +110,9 @@ func (nd *node) hasText() bool {
 		slices.ContainsFunc(nd.children, func(child node) bool { return child.hasText() })
 }
 
-// score returns the relevance of a value to the words of an opText: 0 if one of them does
-// not occur. It rises with their frequency and falls with the length of the text. It
-// depends on nothing else, so it is the same on every node and on every page.
+// score returns the relevance of value to the search words of an opText, or 0 if any of the words is
+// missing. The score rises with the frequency of the words and falls with the length of the text. It
+// depends on nothing else, so it is the same on every node and on every page of results.
 func (nd *node) score(value string) float64 {
 	var (
 		counts = append(make([]float64, 0, maxWords), make([]float64, len(nd.values))...)
@@ -131,13 +133,14 @@ func (nd *node) score(value string) float64 {
 		if n == 0 {
 			return 0
 		}
-		score += n / (n + math.Sqrt(length)/8) // dividing by 8 is exact, so the rounding is the same everywhere
+		// Division by 8 is exact, so the result is rounded the same way on all processors.
+		score += n / (n + math.Sqrt(length)/8)
 	}
 	return score
 }
 
-// relevance returns the relevance of a document to the texts in the filter, except those
-// below $not and $elemMatch.
+// relevance returns the sum of a document's scores for the filter's $text conditions, ignoring conditions
+// inside $not and $elemMatch.
 func (f *Filter) relevance(id, doc string) float64 {
 	score := 0.0
 	for _, nd := range f.texts {
@@ -146,7 +149,7 @@ func (f *Filter) relevance(id, doc string) float64 {
 	return score
 }
 
-// appendTexts appends the conditions that relevance uses.
+// appendTexts appends the $text conditions that contribute to Filter.relevance.
 func (nd *node) appendTexts(all []*node) []*node {
 	switch nd.op {
 	case opText:

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestWords has texts, what finds them and what does not.
+// TestWords lists sample texts, each with searches that must find it and searches that must not.
 func TestWords(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -72,7 +72,8 @@ func unspacedText(n int) string {
 	return string(text)
 }
 
-// TestTextFindsItself tries random mixtures of all roles of characters.
+// TestTextFindsItself checks that a search for a text finds that text, for random mixtures of all kinds of
+// characters.
 func TestTextFindsItself(t *testing.T) {
 	t.Parallel()
 	alphabet := []rune("aZ1٢²ᵃ ™'ʼ\u0301\u200b\u200c\ufe0fـبข้าカﾞ東й")
@@ -112,7 +113,7 @@ func TestBadTexts(t *testing.T) {
 	}
 }
 
-// TestScore has texts from the best one to the worst.
+// TestScore checks the relevance order of texts that are listed from best to worst.
 func TestScore(t *testing.T) {
 	t.Parallel()
 	s, err := SortByScore(mustParse(t, `{"$text":"go raft"}`))

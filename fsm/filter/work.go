@@ -2,32 +2,34 @@ package filter
 
 import "strings"
 
-// Work is counted in units of about a nanosecond. It depends only on the filter and the item, and
-// apply decides by it, so the counts must not change.
+// The cost of evaluating a filter is counted in units of work, each about a nanosecond. The count depends
+// only on the filter and the item. It affects the outcome of applying log entries, so these constants must
+// not change.
 const (
 	workPerItem      = 60
 	workPerNode      = 5
 	workPerCondition = 15
 
-	// Per byte.
-	workToWalk    = 2 // a document, plus 1 for every pathsPerWork paths
-	workToParse   = 4 // a number, or a string with escapes
+	// The following costs are per byte of input.
+	workToWalk    = 2 // scanning a document; walkWork adds a cost for the paths
+	workToParse   = 4 // parsing a number, or a string with escapes
 	workToCompare = 12
-	workToSplit   = 24 // text into words
+	workToSplit   = 24 // splitting text into words
 
 	pathsPerWork = 2
-	// plainBytesPerWork is for strings without escapes, which are compared as they are.
+	// plainBytesPerWork is the number of bytes compared per unit of work in a string without escapes, which
+	// needs no parsing.
 	plainBytesPerWork = 16
 )
 
-// MaxWork limits the work of a filter on one item, together with maxWorkPerByte of the item. The
-// latter suffices for any one condition, however large items may be.
+// A filter may spend at most MaxWork on one item, plus maxWorkPerByte for each byte of the item. The
+// per-byte allowance is enough for any single condition, however large the item is.
 const (
 	MaxWork        = 250_000_000
 	maxWorkPerByte = 32
 )
 
-// meter counts the work of a match.
+// meter counts the work spent on matching one item against a filter.
 type meter struct{ work, limit int64 }
 
 // spend adds work that is about to be done, and reports whether it is within the limit.
@@ -36,16 +38,17 @@ func (m *meter) spend(work int64) bool {
 	return m.work <= m.limit
 }
 
-// MatchWithin is Match, and also returns its work. If that exceeds limit, the match was abandoned
-// before it did, and its result is meaningless.
+// MatchWithin is like Match, but also returns the work counted. It gives up before any step that would
+// exceed limit; work is then greater than limit, and matches is meaningless.
 func (f *Filter) MatchWithin(id, doc string, limit int64) (matches bool, work int64) {
 	m := meter{limit: limit}
 	matches = f.match(id, doc, &m)
 	return matches, m.work
 }
 
-// Check is Match for the filter of a request. The error is a *fault.Error with code InvalidArgument
-// if the work exceeds MaxWork.
+// Check is like Match, but limits the work, as is necessary for a filter from a request. If the work
+// exceeds MaxWork plus an allowance for the size of doc, it returns a *fault.Error with code
+// InvalidArgument.
 func (f *Filter) Check(id, doc string) (matches bool, err error) {
 	limit := MaxWork + maxWorkPerByte*int64(len(doc))
 	matches, work := f.MatchWithin(id, doc, limit)
@@ -57,7 +60,7 @@ func (f *Filter) Check(id, doc string) (matches bool, err error) {
 	return matches, nil
 }
 
-// Work returns an upper bound of the work on any item of a size.
+// Work returns an upper bound on the work of matching an item of itemBytes bytes.
 func (f *Filter) Work(itemBytes int) int64 {
 	if f == nil {
 		return 0
@@ -65,7 +68,7 @@ func (f *Filter) Work(itemBytes int) int64 {
 	return f.fixedWork + f.workPerByte*int64(itemBytes)
 }
 
-// boundWork prepares f for Work.
+// boundWork computes f.fixedWork and f.workPerByte, which Work uses.
 func (f *Filter) boundWork() {
 	f.fixedWork, f.workPerByte = workPerItem, walkWork(len(f.paths))
 	f.root.boundWork(f)
@@ -78,7 +81,8 @@ func (nd *node) boundWork(f *Filter) {
 		f.workPerByte += workToSplit
 	case opElement:
 		nd.element.boundWork()
-		f.workPerByte += workToWalk + nd.element.workPerByte + nd.element.fixedWork/2 // an element takes two bytes
+		// Each element takes at least two bytes, so the fixed work is spent at most once per two bytes.
+		f.workPerByte += workToWalk + nd.element.workPerByte + nd.element.fixedWork/2
 	case opAnd, opOr, opNot, opRange:
 		for i := range nd.children {
 			nd.children[i].boundWork(f)
@@ -88,10 +92,10 @@ func (nd *node) boundWork(f *Filter) {
 	}
 }
 
-// walkWork returns the work per byte of finding a number of paths in a document.
+// walkWork returns the work per document byte of looking up the given number of paths.
 func walkWork(paths int) int64 { return workToWalk + int64(paths/pathsPerWork) }
 
-// work returns the work of a condition on a value, without that of the conditions in it.
+// work returns the cost of evaluating nd on value, excluding nested conditions.
 func (nd *node) work(value string) int64 {
 	size, kind := int64(len(value)), kindOf(value)
 	switch {
@@ -119,7 +123,7 @@ func readWork(value string) int64 {
 	return workToParse * size
 }
 
-// Work returns the work of computing the Place of a document of a size, and of sorting by it.
+// Work returns the cost of computing and comparing the sort key of a document of itemBytes bytes.
 func (s *Sort) Work(itemBytes int) int64 {
 	if s == nil {
 		return 0

@@ -44,7 +44,8 @@ func TestWorkIsBounded(t *testing.T) {
 	}
 }
 
-// TestWorkNeverChanges: the log has entries that were decided by these counts.
+// TestWorkNeverChanges pins the work counts, because the outcome of entries in existing logs depends on
+// them.
 func TestWorkNeverChanges(t *testing.T) {
 	t.Parallel()
 	const doc = `{"n":12.5,"s":"a\nb c","t":"plain text of some length","a":[1,{"b":2}],"o":{"x":1}}`
@@ -74,7 +75,8 @@ func TestLimitOfWork(t *testing.T) {
 	}{
 		{heavy, numbers, true},
 		{heavy, arrayOf(100_000, "1"), false},
-		{`{"$and":[{"owner":"ann"},` + heavy + `]}`, numbers, false}, // a rule comes first
+		// An access rule comes first and fails, so the expensive condition is skipped.
+		{`{"$and":[{"owner":"ann"},` + heavy + `]}`, numbers, false},
 		{anyOf(1000, `{"a":"x"}`), `{"a":"` + strings.Repeat("y", 1<<20) + `"}`, false},
 		{`{"a":{"$elemMatch":` + anyOf(100, `{"b":2}`) + `}}`, numbers, true},
 	} {

@@ -45,14 +45,14 @@ func appendText(dst []byte, s string) []byte {
 			var r rune
 			r, s = unicodeEscape(s)
 			dst = utf8.AppendRune(dst, r)
-		default: // " \ and /
+		default: // A quote, backslash or slash stands for itself.
 			dst = append(dst, c)
 		}
 	}
 }
 
-// unicodeEscape reads four hex digits, and the other half of a surrogate pair
-// if they are the first; it returns what follows.
+// unicodeEscape decodes the four hex digits at the start of s. If they begin a surrogate pair, it also
+// consumes the second escape. It returns the rune and the rest of s.
 func unicodeEscape(s string) (r rune, rest string) {
 	r, s = hex4(s)
 	if !utf16.IsSurrogate(r) {
@@ -76,8 +76,8 @@ func hex4(s string) (r rune, rest string) {
 	return rune(code), s[n:]
 }
 
-// appendQuoted appends text as a JSON string with no escapes but the necessary
-// ones, each in one way.
+// appendQuoted appends text as a canonical JSON string. It escapes only the characters that JSON requires,
+// and always in the same way.
 func appendQuoted(dst []byte, text string) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
