@@ -7,27 +7,31 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// A row gets a bonus for the order of the words in its strings, in units of their inverse document
-// frequencies. The index has no positions, so the strings are read.
+// A row gets a bonus if its strings contain the query words in the order of the query. Bonuses are
+// multiples of the words' inverse document frequencies. The index does not store word positions, so
+// computing a bonus requires reading the row.
 const (
-	// pairBonus is for two words that stand as they were typed. It counts the more frequent one.
+	// pairBonus is awarded for two neighboring query words that are also neighbors in the row. It is
+	// multiplied by the lower of their inverse document frequencies.
 	pairBonus = 0.5
-	// stringBonus is for each word of a text, if a short string is that text.
+	// stringBonus is awarded for each query word if a short string, such as a title, consists of exactly
+	// the query text.
 	stringBonus = 4
-	// inexactShare is the most that another short string with all the words gets of it.
+	// inexactShare is the largest fraction of stringBonus awarded to a short string that contains all query
+	// words but is not exactly the query text.
 	inexactShare = 0.6
 
-	// maxReadBytes is how much is read of the long strings of a row.
+	// maxReadBytes limits how many bytes of a row's long strings are read to compute its bonus.
 	maxReadBytes = 64 << 10
 )
 
-// pair is two words of a query that count, with only stop words between them.
+// pair is two scored query words that are adjacent, or separated only by stop words.
 type pair struct {
 	first, second *clause
-	position      int // of the second
+	position      int // the index of the second word in Query.typed
 }
 
-// pairs returns the pairs of the query.
+// pairs returns all pairs of neighboring scored words in the query.
 func (s *Search) pairs() (pairs []pair) {
 	var previous *clause
 	for i, t := range s.query.typed {
@@ -42,36 +46,44 @@ func (s *Search) pairs() (pairs []pair) {
 	return pairs
 }
 
-// bonus returns the bonus of the pair in a field with a scale.
+// bonus returns the bonus for finding the pair in a field whose relative weight is scale.
 func (p *pair) bonus(scale float64) int64 {
 	return int64(pairBonus * min(p.first.idf, p.second.idf) * scale)
 }
 
-// stringScore returns the part of a clause in the bonus of a string that is the text.
+// stringScore returns the clause's contribution to the bonus of a string that equals the query text. share
+// discounts an inexact word match, and scale is the relative weight of the field.
 func (c *clause) stringScore(share float32, scale float64) int64 {
 	return int64(stringBonus * c.idf * float64(bits.OnesCount32(uint32(c.positions))) * float64(share) * scale)
 }
 
-// coverage returns the share of stringBonus for a string that has all words of the query but is not
-// its text, if so many of its words match.
+// coverage returns the fraction of stringBonus for a string that contains all query words but is not
+// exactly the query text. words is the number of words in the string, and matching is how many of them
+// match the query.
 func (q *Query) coverage(matching, words int) float64 {
 	return inexactShare * float64(min(matching, len(q.typed))) / float64(words)
 }
 
-// reader computes the bonuses of rows.
+// reader reads the strings of rows to compute their word order bonuses.
 type reader struct {
-	search   *Search
-	pairs    []pair
-	counted  positions      // of the words that count
-	initials [256]positions // of the words that a term with a first byte may match
+	search *Search
+	pairs  []pair
+	// counted holds the positions of the scored query words.
+	counted positions
+	// initials maps the first byte of a term to the positions of the query words that the term may match.
+	initials [256]positions
 	splitter text.Splitter
 
-	// Of the current row:
-	scales [maxTyped]float64 // of the best field that has a pair, by its position
-	best   int64             // the highest bonus of a string
-	// Of the current string:
-	words  []positions       // what each of its words matches, with compounds written as in the query
-	shares [maxTyped]float32 // of the best match of each typed word
+	// scales holds, at each pair's position, the highest relative weight of a field of the current row that
+	// contains the pair.
+	scales [maxTyped]float64
+	// best is the highest string bonus found in the current row.
+	best int64
+	// words holds, for each word of the current string, the query positions that it matches. Compounds are
+	// split or joined to agree with the query.
+	words []positions
+	// shares holds, for each query position, the share of its best match in the current string.
+	shares [maxTyped]float32
 }
 
 func newReader(s *Search) *reader {
@@ -89,7 +101,7 @@ func newReader(s *Search) *reader {
 	return r
 }
 
-// bonus returns the bonus of a row.
+// bonus reads the row and returns its word order bonus.
 func (r *reader) bonus(row scoredRow) int64 {
 	r.scales, r.best = [maxTyped]float64{}, 0
 	unread := maxReadBytes
@@ -115,7 +127,8 @@ func (r *reader) bonus(row scoredRow) int64 {
 	return min(bonus, row.maxBonus)
 }
 
-// firstWords returns s, or if it is longer than n bytes, what precedes the last space among them.
+// firstWords returns s if it has at most n bytes. Otherwise it cuts s at the last space within the first n
+// bytes.
 func firstWords(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -140,7 +153,8 @@ func (r *reader) addToken(t *text.Token) {
 	}
 }
 
-// match returns the typed words that a token matches, and those that it joins with the next.
+// match returns the positions of the query words that t matches. joins holds the positions at which t
+// matches the query word and its successor written as one word.
 func (r *reader) match(t *text.Token) (matches, joins positions) {
 	for open := r.initials[t.Term[0]]; open != 0; open &= open - 1 {
 		i := bits.TrailingZeros32(uint32(open))
@@ -160,9 +174,11 @@ func (r *reader) match(t *text.Token) (matches, joins positions) {
 	return matches, joins
 }
 
-// findPairs notes the pairs in the current string. Any word may stand in the place of a stop word.
+// findPairs records in r.scales which pairs of query words occur in the current string. Any word may take
+// the place of a stop word.
 func (r *reader) findPairs(scale float64) {
-	var next positions // those that would continue a pair
+	// next holds the query positions at which the next word would continue a pair.
+	var next positions
 	for _, matches := range r.words {
 		for found := next & matches & r.counted; found != 0; found &= found - 1 {
 			i := bits.TrailingZeros32(uint32(found))
@@ -172,7 +188,8 @@ func (r *reader) findPairs(scale float64) {
 	}
 }
 
-// stringBonus returns the bonus of the current string for being the text, or little more.
+// stringBonus returns the full bonus if the current string equals the query text, a reduced bonus if it
+// merely contains all scored query words, and 0 otherwise.
 func (r *reader) stringBonus(scale float64) int64 {
 	q := r.search.query
 	var found positions

@@ -4,22 +4,26 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// stringBounds finds the most that the rows of a window can get of stringBonus, from the postings
-// of their short strings. Its arrays are 0 between windows.
+// stringBounds computes an upper bound on the string bonus of each row in a window, using only the postings
+// of short strings. Its arrays are reset to zero after each window.
 type stringBounds struct {
-	sums    [text.WindowRows]int64   // of the best stringScore of each clause
-	missing [text.WindowRows]lengths // those in which some clause does not occur
-	// Of the current clause:
+	// sums holds, for each row, the sum of the best stringScore of every clause.
+	sums [text.WindowRows]int64
+	// missing holds, for each row, the string lengths that are ruled out because some clause occurs in no
+	// string of that length.
+	missing [text.WindowRows]lengths
+	// The remaining fields are scratch space for the clause being processed.
 	scores  [text.WindowRows]int64
 	lengths [text.WindowRows]lengths
 
 	postings []text.Posting
 }
 
-// lengths is a set of the results of text.Posting.ShortWords: n is bit n-1.
+// lengths is a set of string lengths in words, as returned by text.Posting.ShortWords. Length n is bit n-1.
 type lengths uint8
 
-// add adds the bounds of the matches in a window to dst, and the rows that have one to bounded.
+// add stores in dst an upper bound on the string bonus of each match in the window, and adds the rows with
+// a positive bound to bounded.
 func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Search, window int) {
 	w := &s.windows[window]
 	if s.query.cut || w.complete == nil {
@@ -37,7 +41,9 @@ func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Se
 		}
 	}
 	for row := range bitmap(&rows).All {
-		closeness := 1.0 // a compound changes the number of words
+		// A compound changes the number of words, so for a row with a compound the string lengths cannot
+		// lower the bound.
+		closeness := 1.0
 		if !bitmap(&compounds).Contains(row) {
 			closeness = s.query.maxCloseness(^b.missing[row])
 		}
@@ -50,12 +56,12 @@ func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Se
 	}
 }
 
-// addClause returns those of some rows that have a clause in a short string. If it is in a compound
-// there, they are added to compounds.
+// addClause returns the subset of rows in which c occurs in a short string, and updates their sums. Rows in
+// which c occurs as a compound are also added to compounds.
 func (b *stringBounds) addClause(q *Query, c *clause, window int, rows, compounds *text.Set) (found text.Set) {
-	runs, n := c.runsOf(window), bitmap(rows).Count()
-	for i := 0; i < len(runs) && n > 0; i++ {
-		r := &runs[i]
+	ranges, n := c.rangesIn(window), bitmap(rows).Count()
+	for i := 0; i < len(ranges) && n > 0; i++ {
+		r := &ranges[i]
 		score := c.stringScore(r.share, q.fields[r.field].scale)
 		b.postings = r.appendPostings(b.postings[:0], rows, n)
 		for _, p := range b.postings {
@@ -79,7 +85,8 @@ func (b *stringBounds) addClause(q *Query, c *clause, window int, rows, compound
 	return found
 }
 
-// maxCloseness returns the highest share of stringBonus for a string that has one of some lengths.
+// maxCloseness returns the largest fraction of stringBonus that a string can get if its number of words is
+// in possible.
 func (q *Query) maxCloseness(possible lengths) (closeness float64) {
 	for words := 1; words <= text.MaxShortWords; words++ {
 		switch {

@@ -6,7 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// A match that is not the word as typed gets a share of its score.
+// A share is the fraction of a query word's score that a matching term earns. Inexact matches earn less
+// than the word as typed.
 const (
 	exactShare    = 1.0
 	stemShare     = 0.8
@@ -15,22 +16,32 @@ const (
 	typoShare     = 0.5 // divided by the number of typos
 )
 
-// clause is a word of the query with everything that stands for it in the collection. BM25 takes
-// all of that as one term, so a rare variant counts no more than the word.
+// clause is a query word together with its variants: the other terms in the collection that match it, such
+// as inflections and misspellings. BM25 treats them all as one term, so a rare variant scores no higher
+// than the word itself.
 type clause struct {
 	word
-	stems    stems              // none = it matches no other forms
-	letters  letters            // of the word
-	maxTypos int                // if it occurs nowhere
-	variants map[string]float64 // the terms of other words that it matches, with their shares
+	// stems holds the word's stems. If they are empty, the word matches no inflected forms.
+	stems stems
+	// letters summarizes the word's letters, for finding typos.
+	letters letters
+	// maxTypos is the number of typos tolerated if the word occurs nowhere in the collection.
+	maxTypos int
+	// variants maps each other term that the word matches to its share of the score.
+	variants map[string]float64
 	// completesTypo is set if the clause matches the words whose beginning is one typo away.
 	completesTypo bool
 
-	sorted []variant // variants, once they are complete
-	runs   []run     // its postings, by window
-	ends   []int     // of the runs of each window
-	rows   int       // the number of live rows that have it
-	idf    float64   // its inverse document frequency, times scoreScale
+	// sorted lists the variants in term order. It is set once all variants have been found.
+	sorted []variant
+	// ranges lists the ranges of index terms that match the clause, ordered by window.
+	ranges []termRange
+	// ends holds, for each window, the index in ranges at which the window's ranges end.
+	ends []int
+	// rows is the number of live rows in which the clause occurs.
+	rows int
+	// idf is the clause's inverse document frequency, times scoreScale.
+	idf float64
 }
 
 func newClauses(q *Query) []clause {
@@ -50,11 +61,12 @@ func newClauses(q *Query) []clause {
 	return clauses
 }
 
-// maxVariantBytes is the length above which a term is no word of a language.
+// maxVariantBytes is the length above which a term is not treated as a natural-language word, and so has no
+// variants.
 const maxVariantBytes = 256
 
-// hasVariants reports whether a term can have other forms or typos, or be one. Numbers and codes
-// cannot, which also keeps most identifiers out of a vocabulary.
+// hasVariants reports whether term takes part in stemming and typo matching. Numbers and codes do not,
+// which also keeps most identifiers out of a Vocabulary.
 func hasVariants(term string) bool {
 	if _, _, joined := text.SplitJoined(term); joined || len(term) > maxVariantBytes {
 		return false
@@ -70,12 +82,13 @@ const (
 	byTypo
 )
 
-// has reports whether the clause can have variants by a relation.
+// has reports whether the clause can have variants of the given kind.
 func (c *clause) has(by relation) bool {
 	return by == byStem && c.stems != stems{} || by == byTypo && c.maxTypos > 0
 }
 
-// share returns the share of a folded word that is the pattern or completes it; 0 for others.
+// share returns exactShare if the folded word equals the pattern, prefixShare if it completes a prefix
+// pattern, and 0 otherwise.
 func (p *pattern) share(word string) float64 {
 	switch {
 	case word == p.folded:
@@ -86,17 +99,19 @@ func (p *pattern) share(word string) float64 {
 	return 0
 }
 
-// tokenShare returns the share of a token that stands for the clause; 0 for others.
+// tokenShare returns the fraction of the clause's score that t earns, or 0 if t does not match the clause.
 func (c *clause) tokenShare(t *text.Token) float64 { return max(c.share(t.Word), c.variants[t.Term]) }
 
-// candidate is a term that may be a variant, with what the relation compares.
+// candidate is a term that may be a variant of a query word, with the stems and letters needed to decide
+// that.
 type candidate struct {
 	term    string
 	stems   stems
 	letters letters
 }
 
-// variantShare returns the share of a candidate that is a variant by a relation; 0 for others.
+// variantShare returns the fraction of the clause's score that v earns as a variant of the given kind, or 0
+// if v is not such a variant.
 func (c *clause) variantShare(v *candidate, by relation) float64 {
 	switch {
 	case by == byStem && c.stems.overlap(v.stems):
@@ -113,7 +128,8 @@ func (c *clause) variantShare(v *candidate, by relation) float64 {
 	return 0
 }
 
-// typoShare returns the share of one typo. An unfinished word is less likely to have one.
+// typoShare returns the fraction of the score for a match with one typo. It is lower for a prefix, which is
+// more likely unfinished than misspelled.
 func (c *clause) typoShare() float64 {
 	if c.prefix {
 		return typoShare * prefixShare
@@ -121,10 +137,10 @@ func (c *clause) typoShare() float64 {
 	return typoShare
 }
 
-// consider adds a candidate to the variants, if it is one.
+// consider adds v to the clause's variants if it is a variant of the given kind.
 func (c *clause) consider(v *candidate, by relation) { c.addVariant(v.term, c.variantShare(v, by)) }
 
-// addVariant adds a term to the variants, unless it has that share already.
+// addVariant records term as a variant, unless the term already matches with at least the given share.
 func (c *clause) addVariant(term string, share float64) {
 	if share == 0 {
 		return
@@ -137,10 +153,11 @@ func (c *clause) addVariant(term string, share float64) {
 	}
 }
 
-// maxMemoized is how many terms a search remembers as irrelevant, which spares it their stems.
+// maxMemoized is the maximum number of irrelevant terms that a search remembers to avoid stemming them
+// again.
 const maxMemoized = 1 << 14
 
-// relevant returns a function that reports whether a term may stand for one of the clauses.
+// relevant returns a function that reports whether a term may match any clause of the query.
 func (s *Search) relevant() func(term string) bool {
 	irrelevant := map[string]bool{}
 	return func(term string) bool {

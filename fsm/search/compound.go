@@ -6,14 +6,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// A compound may be one word in the text of a query and two in a document, or the reverse. For the
-// first case the index has text.Joined tokens, and for the second the query has typedWord.join.
+// A compound may be written as one word in the query and as two in a document ("wifi" and "wi-fi"), or the
+// reverse. The first case is handled by text.Joined tokens in the index, and the second by typedWord.join.
 
-// minCompoundPrefix is the length in bytes from which an unfinished word matches two words.
+// minCompoundPrefix is the minimum length in bytes that a prefix needs to match two adjacent words of a
+// document.
 const minCompoundPrefix = 5
 
-// joinedShare returns the share of the term of a text.Joined token that the word stands for; 0 for
-// other terms.
+// joinedShare returns the fraction of the score that term earns if it is two document words joined
+// (text.Joined) that match the query word t. Otherwise it returns 0.
 func (t *typedWord) joinedShare(term string) float64 {
 	word, first, ok := text.SplitJoined(term)
 	switch {
@@ -25,7 +26,8 @@ func (t *typedWord) joinedShare(term string) float64 {
 	return compoundShare * t.share(word)
 }
 
-// joinShare returns the share of a term that is the word together with the next one; 0 for others.
+// joinShare returns the fraction of the score that term earns if it matches t and the next query word
+// written as one word. Otherwise it returns 0.
 func (t *typedWord) joinShare(term string) float64 {
 	if t.join == nil {
 		return 0
@@ -34,7 +36,8 @@ func (t *typedWord) joinShare(term string) float64 {
 	return compoundShare * t.join.share(word)
 }
 
-// isCompound reports whether a term is a compound that the query may stand for.
+// isCompound reports whether term matches the query by joining two words, either in the document or in the
+// query.
 func (q *Query) isCompound(term string) bool {
 	return slices.ContainsFunc(q.typed, func(t typedWord) bool {
 		return t.joinedShare(term) > 0 || t.joinShare(term) > 0

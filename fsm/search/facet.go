@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
-// maxFacetValues is how many values a facet has at most.
+// maxFacetValues is the maximum number of values that Facet returns.
 const maxFacetValues = 100
 
 // FacetValue is a value of a field, and the number of matches that have it.
@@ -30,8 +30,8 @@ func CheckFacets(paths []string) error {
 	return nil
 }
 
-// Facet returns the most frequent values at a path among the matches, and by their JSON text for
-// equal counts. The elements of an array count instead of the array. The error is that of ctx.
+// Facet returns the most frequent values at path among the matches. Values with equal counts are ordered by
+// their JSON text. For an array, the elements are counted instead. The only possible error is ctx.Err().
 func (s *Search) Facet(ctx context.Context, path string) ([]FacetValue, error) {
 	counts := map[string]int{}
 	for _, segment := range s.segments {

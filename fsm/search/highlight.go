@@ -9,17 +9,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// Range is a part of a string: from its first code point to before another.
+// Range is a half-open range [start, end) of code points in a string.
 type Range [2]int
 
-// Highlights returns where the words and phrases of the query occur in a document: for the path of
-// each such string, ranges that ascend and do not overlap. See filter.NamedTexts for the paths.
+// Highlights returns where the words and phrases of the query occur in a document. The result maps the path
+// of each matching string to sorted, non-overlapping ranges. See filter.NamedTexts for the form of the
+// paths.
 func (s *Search) Highlights(id, doc string) map[string][]Range {
 	var (
 		all      = map[string][]Range{}
 		splitter = text.Splitter{Offsets: true, Joins: true}
 		matchers []phraseMatcher
-		ranges   []Range // in bytes
+		ranges   []Range // byte ranges in the current string
 	)
 	for _, p := range s.query.phrases {
 		if !p.excluded {
@@ -67,7 +68,7 @@ func merged(ranges []Range) []Range {
 	return joined
 }
 
-// inCodePoints converts ascending ranges of the bytes of a string in place.
+// inCodePoints converts sorted ranges in value from byte offsets to code point offsets, in place.
 func inCodePoints(ranges []Range, value string) []Range {
 	at, count := 0, 0
 	for i := range ranges {

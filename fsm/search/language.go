@@ -31,9 +31,9 @@ import (
 type language struct {
 	name      string
 	stem      func(*snowballstem.Env) bool
-	stopWords string // in lower case, between spaces
-	// endings has frequent endings that the stemmer knows only with their accents: each as it is
-	// typed without them, and as it is spelled.
+	stopWords string // lowercase words, each surrounded by spaces
+	// endings lists common word endings that the stemmer recognizes only with their accents. Each pair
+	// holds the unaccented form and the correct spelling.
 	endings [][2]string
 }
 
@@ -58,7 +58,7 @@ var languages = []language{
 	{"turkish", turkish.Stem, turkishStopWords, nil},
 }
 
-// Languages returns the names of the languages, in order.
+// Languages returns the names of the supported languages in alphabetical order.
 func Languages() []string {
 	names := make([]string, len(languages))
 	for i := range languages {
@@ -67,7 +67,7 @@ func Languages() []string {
 	return names
 }
 
-// languageNamed returns a language, or nil for the empty name.
+// languageNamed returns the language with the given name, or nil if name is empty.
 func languageNamed(name string) (*language, error) {
 	if name == "" {
 		return nil, nil
@@ -79,21 +79,22 @@ func languageNamed(name string) (*language, error) {
 	return &languages[i], nil
 }
 
-// isStopWord goes by the spelling of a term: in Spanish, te is a stop word and té is not.
+// isStopWord reports whether term is a stop word. Accents matter: in Spanish, "te" is a stop word and "té"
+// is not.
 func (l *language) isStopWord(term string) bool {
 	_, spelling := text.SplitTerm(term)
 	return l != nil && strings.Contains(l.stopWords, " "+spelling+" ")
 }
 
-// stems is the folded stems of a term without and with its accents. Stemmers need the accents,
-// and people omit them. Two terms are forms of one word if they share a stem.
+// stems holds two folded stems of a term, computed without and with its accents, because stemmers need the
+// accents but people often omit them. Two terms are forms of the same word if they share a stem.
 type stems [2]string
 
 func (s stems) overlap(o stems) bool {
 	return s[0] != "" && (s[0] == o[0] || s[0] == o[1] || s[1] == o[0] || s[1] == o[1])
 }
 
-// stems returns the stems of a term; none if l is nil.
+// stems returns the stems of term, or the zero value if l is nil.
 func (l *language) stems(term string) stems {
 	if l == nil {
 		return stems{}

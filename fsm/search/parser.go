@@ -12,12 +12,12 @@ import (
 type parser struct {
 	query       *Query
 	splitter    text.Splitter
-	index       map[pattern]int // in query.words
-	stopWords   []word          // each one once, with its count
-	stopIndex   map[pattern]int // in stopWords
+	index       map[pattern]int // the index of each word in query.words
+	stopWords   []word          // the distinct stop words, with their counts
+	stopIndex   map[pattern]int // the index of each word in stopWords
 	phraseWords int
-	prefix      bool // Options.Prefix
-	limited     bool // The text is so long that maxWords applies.
+	prefix      bool // the value of Options.Prefix
+	limited     bool // whether the text is long enough for maxWords to apply
 }
 
 // tooLong reports whether the text will be refused. The parser then collects no more words.
@@ -28,12 +28,14 @@ const quotes = `"“”„«»`
 
 func isQuote(r rune) bool { return strings.ContainsRune(quotes, r) }
 
-// parse consumes the text up to the next space, or to the end of a phrase that begins before it.
+// parse consumes input up to the next space that is not inside a quoted phrase, and returns the rest.
 func (p *parser) parse(input string) (rest string) {
 	input = strings.TrimLeftFunc(input, unicode.IsSpace)
 	rest, excluded := strings.CutPrefix(input, "-")
 	if first, _ := utf8.DecodeRuneInString(rest); !isQuote(first) && !unicode.In(first, unicode.L, unicode.N) {
-		rest, excluded = input, false // a dash, or --flag
+		// A minus sign excludes only a word or phrase that follows it directly, so "-" and "--flag" exclude
+		// nothing.
+		rest, excluded = input, false
 	}
 	for {
 		var bare, quoted string
@@ -55,7 +57,8 @@ func (p *parser) parse(input string) (rest string) {
 	}
 }
 
-// parsePlain consumes a text without operators up to and including the next space or star.
+// parsePlain is like parse, but recognizes no operators. It consumes input up to and including the next
+// space or star.
 func (p *parser) parsePlain(input string) (rest string) {
 	for i, r := range input {
 		if r == '*' || unicode.IsSpace(r) {
@@ -71,8 +74,8 @@ func (p *parser) parsePlain(input string) (rest string) {
 	return ""
 }
 
-// cutPart returns the text before the next space or phrase, that phrase, and what follows. A quote
-// after a digit means inches, and begins no phrase.
+// cutPart splits input at the next space or quoted phrase. It returns the text before it, the contents of
+// the phrase if any, and the rest. A quotation mark after a digit means inches and does not begin a phrase.
 func cutPart(input string) (bare, quoted, rest string) {
 	previous := rune(0)
 	for i, r := range input {
@@ -91,7 +94,8 @@ func cutPart(input string) (bare, quoted, rest string) {
 	return input, "", ""
 }
 
-// patterns calls visit with the patterns of those tokens of a text that keep selects, until the text is too long.
+// patterns splits input into tokens and calls visit with a pattern for each token that keep accepts. It
+// stops once the query has too many words.
 func (p *parser) patterns(input string, literal bool, keep func(*text.Token) bool, visit func(pattern)) {
 	for part := range strings.SplitAfterSeq(input, "*") {
 		if part == "" || part == "*" || p.tooLong() {
@@ -180,7 +184,8 @@ func (p *parser) addPhrase(input string, quoted, excluded bool) {
 	}
 }
 
-// add counts a word, and returns its index.
+// add adds w to the query's words if it is new, increases its count by count, and returns its index in
+// Query.words.
 func (p *parser) add(w pattern, count int) int {
 	q := p.query
 	i, known := p.index[w]
@@ -200,7 +205,8 @@ func (p *parser) addTyped(w pattern) {
 	}
 }
 
-// linkTyped connects the typed words with those that count, and with their neighbors.
+// linkTyped links each entry of Query.typed to its scored word in Query.words, and computes the compounds
+// of adjacent words.
 func (p *parser) linkTyped() {
 	q := p.query
 	for i := range q.typed {
@@ -215,14 +221,14 @@ func (p *parser) linkTyped() {
 	}
 }
 
-// join returns the compound of two words, or nil if they cannot be one.
+// join returns the pattern for first and second written as one word, or nil if they cannot form a compound.
 func join(first, second *pattern) *pattern {
 	last, _ := utf8.DecodeLastRuneInString(first.folded)
 	next, _ := utf8.DecodeRuneInString(second.folded)
 	switch {
 	case first.literal || second.literal || text.IsUnspaced(first.term) || text.IsUnspaced(second.term):
 		return nil
-	case unicode.IsDigit(last) && unicode.IsDigit(next): // 1 2 is not 12
+	case unicode.IsDigit(last) && unicode.IsDigit(next): // "1 2" must not match "12".
 		return nil
 	}
 	word := first.folded + second.folded

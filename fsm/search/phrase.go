@@ -6,11 +6,14 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// phrase is words that must, or must not, follow one another within a string. The index has no
-// positions: it finds the rows with all of the words, whose texts are then read.
+// phrase is a sequence of words that must, or must not, occur consecutively in a string. The index stores
+// no word positions, so it only finds the rows that contain all the words; the sequence is then verified by
+// reading those rows.
 type phrase struct {
-	words    []int     // what the index is asked for, as indexes of Query.words
-	sequence []pattern // words, or clusters of a script without spaces
+	// words lists the words to look up, as indexes into Query.words.
+	words []int
+	// sequence lists the words in order. In scripts without spaces, each character cluster is one element.
+	sequence []pattern
 	excluded bool
 }
 
@@ -18,25 +21,30 @@ type phrase struct {
 type phraseMatcher struct {
 	sequence []pattern
 	open     []partialMatch
-	forks    bool // the string has compounds, so several paths may lead to one partial match
+	// forks is set once the string has a word with several parts. The same partial match can then be
+	// reached in several ways, and must be deduplicated.
+	forks bool
 }
 
 // partialMatch is an occurrence of the beginning of a phrase.
 type partialMatch struct {
-	length int // in patterns
-	next   int // the position at which it must go on
-	from   int // text.Token.From of its first token
+	length int // the number of patterns matched so far
+	next   int // the position that the next token must have
+	from   int // the byte offset at which the first token starts
 }
 
 // reset prepares the matcher for another string.
 func (m *phraseMatcher) reset() { m.open, m.forks = m.open[:0], false }
 
-// step consumes a token. If an occurrence ends with it, step returns where that began.
+// step consumes the token t. If t completes an occurrence of the phrase, step returns the byte offset at
+// which the occurrence starts.
 func (m *phraseMatcher) step(t *text.Token) (from int, found bool) {
 	if t.Kind == text.Pair || t.Kind == text.Joined {
 		return 0, false
 	}
-	if len(m.open) > 0 && t.Kind != text.Part { // a compound follows its parts
+	// Drop the partial matches that can no longer continue. A Part token drops nothing, because the whole
+	// word is reported after its parts, at an earlier position.
+	if len(m.open) > 0 && t.Kind != text.Part {
 		m.open = slices.DeleteFunc(m.open, func(o partialMatch) bool { return o.next < t.Position })
 	}
 	m.forks = m.forks || t.Kind == text.Part

@@ -8,12 +8,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// run is adjacent terms of a block that stand for a clause.
-type run struct {
+// termRange is a range of consecutive terms in a block that all match a clause.
+type termRange struct {
 	block    *text.Block
 	from, to int32
 	field    int16
-	compound bool // see Query.isCompound
+	compound bool // whether the term matches by joining two words
 	share    float32
 }
 
@@ -24,7 +24,7 @@ type variant struct {
 	compound bool
 }
 
-// variantsOf returns the variants of a clause, by term.
+// variantsOf returns the variants of c, sorted by term.
 func (q *Query) variantsOf(c *clause) (variants []variant) {
 	for _, term := range slices.Sorted(maps.Keys(c.variants)) {
 		variants = append(variants, variant{term, c.variants[term], q.isCompound(term)})
@@ -32,14 +32,14 @@ func (q *Query) variantsOf(c *clause) (variants []variant) {
 	return variants
 }
 
-// occurs reports whether a live row has the word of a clause as a whole, or one of its variants.
-// With asPrefix, a longer word that begins with it counts, too.
+// occurs reports whether any live row contains the word of c or one of its variants. If asPrefix is set,
+// longer words that begin with the word count too.
 func (s *Search) occurs(c *clause, asPrefix bool) bool {
 	typed, variants := pattern{folded: c.folded, prefix: asPrefix}, s.query.variantsOf(c)
 	for i := range s.windows {
 		w := &s.windows[i]
 		var rows text.Set
-		for _, r := range typed.appendRuns(nil, w, variants) {
+		for _, r := range typed.appendRanges(nil, w, variants) {
 			r.block.AddTo(&rows, int(r.from), int(r.to))
 		}
 		bitmap(&rows).And(w.live)
@@ -50,16 +50,17 @@ func (s *Search) occurs(c *clause, asPrefix bool) bool {
 	return false
 }
 
-// lookUp finds the postings of the clauses in the next window, and counts their rows. It returns the
-// live rows that have some of the clauses that count, and those that have all of them.
+// lookUp finds the terms of each clause in a window, and updates the clauses' row counts. It returns the
+// live rows that contain at least one scored clause, and the live rows that contain every scored clause. It
+// must be called for the windows in order.
 func (s *Search) lookUp(window int) (some, every text.Set) {
 	w := &s.windows[window]
 	copy(every[:], w.live)
 	for i := range s.clauses {
 		c := &s.clauses[i]
-		c.runs = c.appendRuns(c.runs, w, c.sorted)
-		c.ends = append(c.ends, len(c.runs))
-		if len(c.runsOf(window)) == 0 {
+		c.ranges = c.appendRanges(c.ranges, w, c.sorted)
+		c.ends = append(c.ends, len(c.ranges))
+		if len(c.rangesIn(window)) == 0 {
 			if c.count > 0 {
 				every = text.Set{}
 			}
@@ -77,12 +78,13 @@ func (s *Search) lookUp(window int) (some, every text.Set) {
 	return some, every
 }
 
-// appendRuns appends the terms of a window that stand for the pattern or are among its variants, each once.
-func (p *pattern) appendRuns(runs []run, w *window, variants []variant) []run {
+// appendRanges appends the ranges of terms in w that match the pattern or one of the variants. No term is
+// included twice.
+func (p *pattern) appendRanges(ranges []termRange, w *window, variants []variant) []termRange {
 	for field, b := range w.allBlocks {
 		add := func(from, to int, share float64) {
 			if from < to {
-				runs = append(runs, run{b, int32(from), int32(to), int16(field), false, float32(share)})
+				ranges = append(ranges, termRange{b, int32(from), int32(to), int16(field), false, float32(share)})
 			}
 		}
 		exact, longer := b.Word(p.folded, false)
@@ -98,7 +100,7 @@ func (p *pattern) appendRuns(runs []run, w *window, variants []variant) []run {
 				continue
 			}
 			add(i, i+1, v.share)
-			runs[len(runs)-1].compound = v.compound
+			ranges[len(ranges)-1].compound = v.compound
 			if longer <= i && i < end {
 				add(longer, i, prefixShare)
 				longer = i + 1
@@ -106,29 +108,31 @@ func (p *pattern) appendRuns(runs []run, w *window, variants []variant) []run {
 		}
 		add(longer, end, prefixShare)
 	}
-	return runs
+	return ranges
 }
 
-// runsOf returns the runs in a window.
-func (c *clause) runsOf(window int) []run {
+// rangesIn returns the ranges of terms that match the clause in the given window.
+func (c *clause) rangesIn(window int) []termRange {
 	if window == 0 {
-		return c.runs[:c.ends[0]]
+		return c.ranges[:c.ends[0]]
 	}
-	return c.runs[c.ends[window-1]:c.ends[window]]
+	return c.ranges[c.ends[window-1]:c.ends[window]]
 }
 
-// addRows adds the rows of a window that have the clause to dst, live or not.
+// addRows adds to dst the rows of the window in which the clause occurs, including rows that are not live.
 func (c *clause) addRows(dst *text.Set, window int) {
-	for _, r := range c.runsOf(window) {
+	for _, r := range c.rangesIn(window) {
 		r.block.AddTo(dst, int(r.from), int(r.to))
 	}
 }
 
-// probeCost is how many postings are read in the time of a binary search among them.
+// probeCost is the cost of a binary search in a posting list, as the number of postings that can be scanned
+// in the same time.
 const probeCost = 32
 
-// appendPostings appends the postings of a run for some rows, of which there are n.
-func (r *run) appendPostings(dst []text.Posting, rows *text.Set, n int) []text.Posting {
+// appendPostings appends the postings of r's terms that belong to the given rows. n is the number of rows
+// in that set.
+func (r *termRange) appendPostings(dst []text.Posting, rows *text.Set, n int) []text.Posting {
 	for term := r.from; term < r.to; term++ {
 		postings := r.block.Postings(int(term))
 		if len(postings) <= probeCost*n {

@@ -45,8 +45,8 @@ func TestCranfield(t *testing.T) {
 	}
 }
 
-// readTitled returns the documents of the file KISSVDB_TITLE_DATA, which is JSON Lines in gzip, and the
-// ids of those whose title no other has, by that title in lower case.
+// readTitled loads the gzipped JSON Lines file named by KISSVDB_TITLE_DATA. It also returns a map from each
+// unique title, in lower case, to the id of its document.
 func readTitled(t testing.TB) (*collection, map[string]string) {
 	t.Helper()
 	path := os.Getenv("KISSVDB_TITLE_DATA")
@@ -152,7 +152,7 @@ func TestUnfinishedTitles(t *testing.T) {
 	}
 }
 
-// BenchmarkKeystrokes searches for each beginning of some titles.
+// BenchmarkKeystrokes searches for every prefix of a sample of titles, as if they were being typed.
 func BenchmarkKeystrokes(b *testing.B) {
 	c, ids := readTitled(b)
 	titles := slices.Sorted(maps.Keys(ids))

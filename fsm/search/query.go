@@ -10,54 +10,68 @@ import (
 )
 
 const (
-	// A text is refused if it exceeds both limits.
+	// A query text is refused only if it exceeds both maxTextBytes and maxWords.
 	maxTextBytes = 4 << 10
 	maxWords     = 4096
 
 	maxFields = 64
-	// maxTyped is the number of words of a text whose order counts: the bits of a positions.
+	// maxTyped is the number of leading query words whose order affects the score. It equals the number of
+	// bits in the type positions.
 	maxTyped = 32
-	// maxRead is the number of matches that can get a bonus: those with the highest scores if they
-	// got as much as the index allows.
+	// maxRead is the maximum number of matches that are read to compute a word order bonus. The matches
+	// with the highest possible total scores are chosen.
 	maxRead = 1000
-	// minJoinedPrefix is the length from which an unfinished word is joined with the one before it.
+	// minJoinedPrefix is the minimum number of characters that an unfinished word needs for its compound
+	// with the preceding word to match as a prefix.
 	minJoinedPrefix = 3
 )
 
 // Options says how to search for a text.
 type Options struct {
-	Language string             // may be empty
-	Weights  map[string]float64 // the paths of the fields to search; nil = all strings
-	Prefix   bool               // the last word may be unfinished
-	All      bool               // every word must match
-	Plain    bool               // quotes, minus signs and stars are ordinary punctuation
+	// Language selects the stemmer and the stop words. If it is empty, neither is used.
+	Language string
+	// Weights maps the path of each field to search to its weight. Nil means that all strings are searched.
+	Weights map[string]float64
+	// Prefix treats the last word as possibly unfinished.
+	Prefix bool
+	// All requires every word to match.
+	All bool
+	// Plain treats quotes, minus signs and stars as ordinary punctuation.
+	Plain bool
 }
 
-// Query is a parsed text, with the fields and the language in which to search. It is immutable.
+// Query is a parsed search text, with the fields and the language in which to search. It is immutable.
 type Query struct {
-	language *language // nil = none
-	fields   []field   // by path
+	language *language // nil if no language was given
+	fields   []field   // the fields to search, sorted by path
 	words    []word
 	phrases  []phrase
-	typed    []typedWord // the first words of the text in their order, without exclusions
-	cut      bool        // the text has more words than typed
-	ranks    bool
-	all      bool
-	maxRead  int // differs from the constant in tests
+	// typed holds the first maxTyped words of the text in order, omitting excluded words.
+	typed []typedWord
+	// cut is set if the text has more words than fit in typed.
+	cut   bool
+	ranks bool
+	all   bool
+	// maxRead equals the constant maxRead, except in tests.
+	maxRead int
 }
 
 type field struct {
 	path   string
 	weight float64
-	scale  float64 // its weight over the highest one
+	scale  float64 // weight divided by the highest weight of any field
 }
 
 // word is a distinct word of a query.
 type word struct {
 	pattern
-	count     int       // how often it counts towards a score
-	loose     bool      // it occurs outside of phrases and exclusions
-	positions positions // where it counts
+	// count is how many times the word counts toward the score. The word is called scored if count is
+	// positive.
+	count int
+	// loose is set if the word occurs outside of phrases and exclusions.
+	loose bool
+	// positions holds the indexes in Query.typed at which a scored word occurs.
+	positions positions
 	// unfinished is set for the last word under Options.Prefix. Only this word can be completed
 	// despite a typo, because that takes a pass over the vocabulary.
 	unfinished bool
@@ -69,26 +83,28 @@ type positions uint32
 // typedWord is a word at its position in the text.
 type typedWord struct {
 	pattern
-	word int      // its index in Query.words; -1 = it is a stop word
-	join *pattern // it and the next word typed as one; nil = they are no compound
+	// word is the word's index in Query.words, or -1 for an ignored stop word.
+	word int
+	// join is this word and the next written as one word, or nil if they cannot form a compound.
+	join *pattern
 }
 
-// pattern is how a word was typed.
+// pattern is a query word together with the way in which it is matched.
 type pattern struct {
-	term    string // see text.Token
-	folded  string // the term without its spelling
-	prefix  bool   // it may be unfinished
-	literal bool   // it is in quotes, and so has no variants
+	term    string // the word in the form of text.Token.Term
+	folded  string // the word in lower case and without accents
+	prefix  bool   // whether the word also matches as a prefix
+	literal bool   // whether the word is part of a phrase, and so has no variants
 }
 
 // Ranks reports whether the query has a word by which to rank. If not, all matches score 0.
 func (q *Query) Ranks() bool { return q.ranks }
 
-// Parse returns the query for a text. The error is a *fault.Error.
+// Parse parses the search text input. The error is a *fault.Error.
 //
-// Any word of the text may match. A "phrase" must occur, a -word or -"phrase" must not, and wor*
-// also stands for the words that begin so. Everything else, such as a quote without its partner,
-// separates words. With Options.Plain, the text has no such operators.
+// By default, a row matches if it contains any word of the text. A "phrase" must occur, a -word or
+// -"phrase" must not occur, and wor* matches all words that begin with "wor". All other punctuation,
+// including an unmatched quote, separates words. Options.Plain disables these operators.
 func Parse(input string, options Options) (*Query, error) {
 	p := parser{
 		query: &Query{all: options.All, maxRead: maxRead}, index: map[pattern]int{}, stopIndex: map[pattern]int{},
@@ -112,7 +128,8 @@ func Parse(input string, options Options) (*Query, error) {
 				maxTextBytes, maxWords)
 		}
 	}
-	if !p.query.ranks { // "to be or not to be"
+	// Stop words are scored if the text has no other words to rank by, as in "to be or not to be".
+	if !p.query.ranks {
 		for _, stop := range p.stopWords {
 			p.addLoose(stop.pattern, stop.count)
 		}

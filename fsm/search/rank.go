@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Best returns the k matches with the highest scores, best first, and by id for equal scores. It
-// returns none unless the query Ranks. The error is that of ctx.
+// Best returns the k matches with the highest scores, best first, breaking ties by id. It returns no hits
+// if Query.Ranks is false. The only possible error is ctx.Err().
 func (s *Search) Best(ctx context.Context, k int) ([]Hit, error) {
 	if !s.query.ranks || len(s.windows) == 0 {
 		return nil, ctx.Err()
@@ -43,10 +43,13 @@ func (s *Search) Best(ctx context.Context, k int) ([]Hit, error) {
 	return hits, nil
 }
 
-// Scores has the scores of all matches. It reads a row for its bonus only on demand.
+// Scores holds the scores of all matches. Word order bonuses require reading the row, so they are computed
+// on demand.
 type Scores struct {
-	base     [][]int64        // by segment and row; nil = the query does not rank
-	maxBonus map[rowRef]int64 // of the rows that may get a bonus
+	// base holds the BM25 scores, indexed by segment and row. It is nil if the query does not rank.
+	base [][]int64
+	// maxBonus holds an upper bound on the bonus of each row that may get a bonus.
+	maxBonus map[rowRef]int64
 	reader   *reader
 }
 
@@ -55,7 +58,7 @@ type rowRef struct {
 	row     uint32
 }
 
-// Scores scores the matches. The error is that of ctx.
+// Scores computes the scores of all matches. The only possible error is ctx.Err().
 func (s *Search) Scores(ctx context.Context) (*Scores, error) {
 	if !s.query.ranks || len(s.windows) == 0 {
 		return &Scores{}, ctx.Err()
@@ -77,7 +80,8 @@ func (s *Search) Scores(ctx context.Context) (*Scores, error) {
 	return &Scores{base, maxBonus, newReader(s)}, nil
 }
 
-// Bound returns an upper bound of the score of a match, and whether that is known to be its score.
+// Bound returns an upper bound on the score of a match, and reports whether the bound is known to be the
+// exact score.
 func (s *Scores) Bound(segment int, row uint32) (bound float64, exact bool) {
 	if s.base == nil {
 		return 0, true
@@ -95,8 +99,9 @@ func (s *Scores) Of(segment int, row uint32) float64 {
 	return float64(s.base[segment][row]+bonus) / scoreScale
 }
 
-// scan calls visit for the matches with their base scores, and returns those that are to be read, in
-// order. It may omit rows that cannot reach the threshold, which visit may raise.
+// scan calls visit for each match with its base score. It returns the matches that should be read for a
+// bonus, highest possible score first. It may skip rows that cannot reach *threshold, which visit may
+// raise.
 func (s *Search) scan(ctx context.Context, threshold *int64, visit func(scoredRow)) (*top, error) {
 	promising := &top{search: s, k: s.query.maxRead}
 	scorer := newScorer(s)
@@ -126,7 +131,8 @@ type scoredRow struct {
 	row      uint32
 	score    int64
 	maxBonus int64
-	id       string // set by top where the order needs it
+	// id breaks ties between equal scores. It is set lazily by top.identify.
+	id string
 }
 
 func compareRows(x, y scoredRow) int {
@@ -141,11 +147,13 @@ type top struct {
 	search *Search
 	k      int
 	rows   []scoredRow
-	last   scoredRow // the k-th best at the last sort; rows below it are not needed
-	full   bool      // last is set
+	// last is the k-th best row as of the latest sort. Rows that rank below it are discarded.
+	last scoredRow
+	// full is true once k rows have been sorted and last is valid.
+	full bool
 }
 
-// admits reports whether a row with an id may be among the best.
+// admits reports whether r may be among the k best rows. r.id must be set for ties to be decided.
 func (t *top) admits(r scoredRow) bool { return !t.full || compareRows(r, t.last) <= 0 }
 
 func (t *top) add(r scoredRow) {
@@ -175,7 +183,7 @@ func (t *top) sorted() []scoredRow {
 	return t.rows
 }
 
-// identify sets the id of a row, at the cost of a cache miss.
+// identify looks up r.id if it is not set yet. The lookup costs a CPU cache miss.
 func (t *top) identify(r *scoredRow) {
 	if r.id == "" {
 		r.id, _ = t.search.segments[r.segment].Source(r.row)

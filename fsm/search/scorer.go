@@ -8,25 +8,29 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// scorer computes from the index the base scores of matches, and the most that their bonuses can be.
+// scorer uses the index to compute the base score of each match and an upper bound on its bonus.
 //
-// It skips most rows by MaxScore (Turtle and Flood, 1995): a row needs one of the clauses that can
-// lift it to a threshold, and is dropped when the rest cannot.
+// It skips most rows with the MaxScore algorithm (Turtle and Flood, 1995). A row is a candidate only if it
+// contains a clause that could lift it to the threshold, and it is dropped as soon as the remaining clauses
+// cannot make up the difference.
 type scorer struct {
 	search      *Search
-	clauses     []boundedClause // those that count, the highest limit first
-	normalizers []normalizer    // of each field
+	clauses     []boundedClause // the scored clauses, highest limit first
+	normalizers []normalizer    // one normalizer per searched field
 	*accumulators
 }
 
 type boundedClause struct {
 	*clause
-	limit float64       // its maxScore
-	pairs []boundedPair // those with itself or an earlier clause
-	// The most that it and the later clauses add to a row, without stringBonus: to any row, and to one
-	// that has none of the earlier ones.
+	// limit is the clause's maxScore.
+	limit float64
+	// pairs lists the word pairs that the clause forms with itself or with an earlier clause.
+	pairs []boundedPair
+	// rest is the most that this clause and all later clauses can add to the score of a row, excluding
+	// stringBonus. alone is the same bound for a row that contains none of the earlier clauses.
 	rest, alone int64
-	found       text.Set // the candidates that have it
+	// found holds the candidate rows of the current window that contain the clause.
+	found text.Set
 }
 
 type boundedPair struct {
@@ -34,12 +38,12 @@ type boundedPair struct {
 	bonus int64
 }
 
-// accumulators has sums for the rows of a window. They are 0 between windows.
+// accumulators holds running sums for each row of a window. They are reset to zero after each window.
 type accumulators struct {
 	scores      [text.WindowRows]int64
 	bonuses     [text.WindowRows]int64
-	frequencies [text.WindowRows]int64   // of the current clause
-	shares      [text.WindowRows]float32 // of its best term
+	frequencies [text.WindowRows]int64   // the term frequency of the current clause
+	shares      [text.WindowRows]float32 // the share of the current clause's best matching term
 	strings     stringBounds
 	postings    []text.Posting
 }
@@ -71,7 +75,8 @@ func newScorer(s *Search) *scorer {
 	return r
 }
 
-// addPair adds a pair to the later of its clauses, if both occur.
+// addPair attaches p to whichever of its two clauses comes later in r.clauses. It does nothing if either
+// clause occurs in no row.
 func (r *scorer) addPair(p pair) {
 	i := slices.IndexFunc(r.clauses, func(c boundedClause) bool { return c.clause == p.first })
 	j := slices.IndexFunc(r.clauses, func(c boundedClause) bool { return c.clause == p.second })
@@ -86,7 +91,7 @@ func (r *scorer) addPair(p pair) {
 
 func (r *scorer) close() { accumulatorPool.Put(r.accumulators) }
 
-// score calls visit for the matches in a window. It may omit those that cannot reach a threshold.
+// score calls visit for each match in the window. It may skip matches whose score cannot reach threshold.
 func (r *scorer) score(window int, threshold int64, visit func(row uint32, score, maxBonus int64)) {
 	w := &r.search.windows[window]
 	var set text.Set
@@ -109,7 +114,7 @@ func (r *scorer) score(window int, threshold int64, visit func(row uint32, score
 	}
 }
 
-// drop removes the candidates that have not reached a sum.
+// drop removes the candidates whose score plus bonus so far is below least.
 func (r *scorer) drop(candidates *text.Set, least int64) {
 	for row := range bitmap(candidates).All {
 		if r.scores[row]+r.bonuses[row] < least {
@@ -119,20 +124,21 @@ func (r *scorer) drop(candidates *text.Set, least int64) {
 	}
 }
 
-// accumulate adds the score of a clause to the candidates, and the bonuses of its pairs.
+// accumulate adds the score of c, and the possible bonuses of its word pairs, to each candidate row that
+// contains c.
 func (r *scorer) accumulate(c *boundedClause, window int, candidates *text.Set) {
 	c.found = text.Set{}
 	n := bitmap(candidates).Count()
 	if n == 0 {
 		return
 	}
-	for _, run := range c.runsOf(window) {
-		normalizer := r.normalizers[run.field]
-		r.postings = run.appendPostings(r.postings[:0], candidates, n)
+	for _, terms := range c.rangesIn(window) {
+		normalizer := r.normalizers[terms.field]
+		r.postings = terms.appendPostings(r.postings[:0], candidates, n)
 		for _, p := range r.postings {
 			row := p.Row()
-			r.frequencies[row] += int64(p.Frequency()) * normalizer.occurrence(run.block.Length(row))
-			r.shares[row] = max(r.shares[row], run.share)
+			r.frequencies[row] += int64(p.Frequency()) * normalizer.occurrence(terms.block.Length(row))
+			r.shares[row] = max(r.shares[row], terms.share)
 			bitmap(&c.found).Set(row)
 		}
 	}

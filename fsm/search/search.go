@@ -2,19 +2,19 @@
 // people type it. It uses the index of words that filters use.
 //
 // A result depends only on the rows that are live at the offset of the read: not on their order,
-// on dead rows, on what is cached, or on the processor. So it is equal on all nodes.
+// on dead rows, on what is cached, or on the processor. It is therefore the same on all nodes.
 //
 //	search.go                    the steps of a search
-//	query.go, parser.go          the syntax of a text
+//	query.go, parser.go          the query syntax
 //	clause.go, phrase.go         which words and sequences of words match
 //	language.go, stopwords.go    stems and stop words
 //	typo.go, compound.go         edit distance; words that are written as one or as two
 //	vocabulary.go                a cache of the words of a collection, by stem
 //	window.go, postings.go       the postings of a query, and the rows that match
-//	bm25.go, scorer.go           the scores that the index determines
-//	bonus.go, bound.go           the bonus for the order of words, and what the index knows of it
+//	bm25.go, scorer.go           base scores, computed from the index
+//	bonus.go, bound.go           the word order bonus, and its upper bound from the index
 //	rank.go                      the best matches
-//	highlight.go, facet.go       what is reported about matches
+//	highlight.go, facet.go       highlights and facet counts
 package search
 
 import (
@@ -23,14 +23,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
-// Segment is rows of a collection at one offset.
+// Segment is a group of rows of a collection, as of the offset of the read.
 type Segment struct {
 	Index  *filter.Index
 	Source filter.Source
 	Rows   uint32
-	// Live is the rows that exist for the reader. They alone determine scores and typos.
+	// Live holds the rows that are visible to the reader. Only these rows affect scores and typo
+	// correction.
 	Live filter.Bitmap
-	// Matches is the live rows that may be hits. Run removes those that do not match.
+	// Matches holds the live rows that are eligible as hits. Run removes the rows that do not match the
+	// query.
 	Matches filter.Bitmap
 }
 
@@ -47,12 +49,12 @@ type Search struct {
 	vocabulary *Vocabulary
 	segments   []Segment
 	windows    []window
-	clauses    []clause // one for each word of the query
+	clauses    []clause // one clause for each word of the query
 	statistics statistics
 }
 
-// Run removes the rows that do not match q from the Matches of the segments. v is the vocabulary
-// of their collection. The error is that of ctx, or fault.Overloaded for lack of memory.
+// Run evaluates q and removes the rows that do not match from each segment's Matches. v is the vocabulary
+// of the collection. The error is ctx.Err(), or fault.Overloaded if there is not enough memory.
 func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Search, error) {
 	s := &Search{query: q, vocabulary: v, segments: segments, clauses: newClauses(q)}
 	if len(s.clauses) == 0 || len(segments) == 0 {
@@ -67,7 +69,7 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 	for i := range s.clauses {
 		c := &s.clauses[i]
 		c.sorted = q.variantsOf(c)
-		c.runs, c.ends = make([]run, 0, len(s.windows)), make([]int, 0, len(s.windows))
+		c.ranges, c.ends = make([]termRange, 0, len(s.windows)), make([]int, 0, len(s.windows))
 	}
 	for i := range s.windows {
 		if err := s.match(ctx, i); err != nil {
@@ -80,8 +82,9 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 	return s, nil
 }
 
-// findVariants finds the other terms that stand for the clauses. A word has typos only if it
-// occurs in no form, and is completed despite a typo only if it also begins no word.
+// findVariants finds the inflections, typo corrections and compounds that match each clause. Typos are
+// corrected only if no form of the word occurs in the collection. An unfinished word is completed despite a
+// typo only if, in addition, no word begins with it.
 func (s *Search) findVariants(ctx context.Context) error {
 	for _, by := range []relation{byStem, byTypo} {
 		var related []*clause

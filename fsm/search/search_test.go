@@ -21,7 +21,7 @@ type row struct {
 	dead    bool
 }
 
-// collection is rows in segments, with their indexes.
+// collection is a test collection: rows divided into segments, with their indexes.
 type collection struct {
 	rows        []row
 	segmentRows int
@@ -105,7 +105,8 @@ func parseWith(t testing.TB, input string, options Options) *Query {
 	return q
 }
 
-// TestQueries has, for some texts, queries and the numbers of their hits in order.
+// TestQueries runs queries on small sets of texts. Each expected result lists the indexes of the matching
+// texts, best first.
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -161,7 +162,7 @@ func TestPlainSyntax(t *testing.T) {
 	}
 }
 
-// TestTyping has the hits for what people type into a search box, with Options.Prefix.
+// TestTyping checks the hits for typical search box input, with Options.Prefix.
 func TestTyping(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat(" and so on", 30)
@@ -201,7 +202,8 @@ func TestTyping(t *testing.T) {
 	}
 }
 
-// TestExactAmongMany has more matches with a higher base score than are read.
+// TestExactAmongMany checks that an exact match is found although more than maxRead other matches have a
+// higher base score.
 func TestExactAmongMany(t *testing.T) {
 	t.Parallel()
 	docs := slices.Repeat([]string{`{"plot":"big fish, big fish and big fish"}`}, 3*maxRead)
@@ -211,8 +213,8 @@ func TestExactAmongMany(t *testing.T) {
 	}
 }
 
-// TestPairAmongSkipped has a row that beats an earlier one only by the bonus of a pair, for one of
-// the frequencies of its words.
+// TestPairAmongSkipped checks that the scorer does not skip a row that beats an earlier row only through
+// its pair bonus. It tries many word frequencies in order to hit that case.
 func TestPairAmongSkipped(t *testing.T) {
 	t.Parallel()
 	for frequent := range 60 {
@@ -255,7 +257,7 @@ func TestFields(t *testing.T) {
 		{"raft", map[string]float64{"tags": 1e-300}, "2"},
 		{"1", map[string]float64{"$id": 1}, "1"},
 		{"log -go", map[string]float64{"body": 1}, "0"},
-		{`"raft log"`, nil, "0"}, // not across strings
+		{`"raft log"`, nil, "0"}, // A phrase cannot span two strings.
 		{"title", nil, ""},
 	} {
 		if got := strings.Join(c.search(t, mustParse(t, test.input, "", test.weights), nil, 10).ids, " "); got != test.want {
@@ -313,11 +315,12 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%.20s in %q and %v: %v", c.input, c.language, c.weights, err)
 		}
 	}
-	mustParse(t, `"`+strings.Repeat("㍿", maxTextBytes/3-1)+`"`, "", nil) // four words each
+	mustParse(t, `"`+strings.Repeat("㍿", maxTextBytes/3-1)+`"`, "", nil) // Each ㍿ expands to four words.
 	mustParse(t, strings.Repeat("again ", 100_000), "", nil)
 }
 
-// TestUncachedLimit searches for all words where the cache has no room.
+// TestUncachedLimit checks the memory limit of a search that matches all words while the cache has no room
+// for the index.
 func TestUncachedLimit(t *testing.T) {
 	t.Parallel()
 	segment := Segment{Index: &filter.Index{Cache: cache.New()}, Rows: 200, Live: filter.FullBitmap(nil, 200), Matches: filter.FullBitmap(nil, 200)}
@@ -333,8 +336,8 @@ func TestUncachedLimit(t *testing.T) {
 	}
 }
 
-// FuzzSearch checks that any short text is a query in any language, that a search without a cache
-// has the same result, and that the highlights of a hit are within it.
+// FuzzSearch checks that any short text is a valid query in any language, that a search without a cache has
+// the same result, and that highlights lie within the text of the hit.
 func FuzzSearch(f *testing.F) {
 	f.Add(`"ا* ا* ا* ا*" -x* runnnig`, "ا\u200cا ا\u200cا ا\u200cا running", uint8(3))
 	f.Add(`-"a b" “東京” 3" CO₂*`, "東京 co2", uint8(0))

@@ -15,22 +15,24 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
-// twinDoc is a document of the twin, which scans and uses floating point.
+// twinDoc is a document for the twin, a reference implementation of search that scans all documents and
+// scores in floating point.
 type twinDoc struct {
 	id     string
-	texts  map[string]string   // of the title and the body
-	fields map[string][]string // their words; "" = all of them
-	terms  map[string][]string // the words, and those of short texts in pairs, as in "walk+talk"
-	tags   []int
+	texts  map[string]string   // the text of the title and of the body
+	fields map[string][]string // the words of each field; the key "" has all words
+	// terms holds the words of each field, plus adjacent pairs such as "walk+talk" for short texts.
+	terms map[string][]string
+	tags  []int
 }
 
-// twinQuery is a query by its parts.
+// twinQuery is a query in structured form, for the reference implementation.
 type twinQuery struct {
 	words, excluded []string // a word may end with a star
 	phrase          []string
 	english, all    bool
 	weights         map[string]float64
-	tag             int // -1 = no filter
+	tag             int // the tag to filter by, or -1 for no filter
 }
 
 var twinWords = func() (words []string) {
@@ -40,7 +42,7 @@ var twinWords = func() (words []string) {
 	return words
 }()
 
-// twinWord returns frequent words and rare ones.
+// twinWord returns a random word from a skewed distribution.
 func twinWord(rng *rand.Rand) string {
 	return twinWords[int(math.Pow(rng.Float64(), 4)*float64(len(twinWords)))]
 }
@@ -128,7 +130,8 @@ func (q *twinQuery) present(docs []twinDoc) map[string]bool {
 	return present
 }
 
-// shares returns the terms that stand for a word of the query, which is loose or excluded.
+// shares returns the terms in present that match the unquoted query word typed, each with its share of the
+// score.
 func (q *twinQuery) shares(present map[string]bool, typed string) map[string]float64 {
 	english, _ := languageNamed("english")
 	word, isPrefix := strings.CutSuffix(typed, "*")
@@ -168,7 +171,8 @@ func (q *twinQuery) shares(present map[string]bool, typed string) map[string]flo
 	return shares
 }
 
-// joinShare returns the share of a term for the loose words i and i+1 written as one.
+// joinShare returns the share of the score that term earns by matching q.words[i] and q.words[i+1] written
+// as one word.
 func (q *twinQuery) joinShare(i int, term string) float64 {
 	if i+1 >= len(q.words) || strings.Contains(term, "+") {
 		return 0
@@ -183,13 +187,14 @@ func (q *twinQuery) joinShare(i int, term string) float64 {
 	return 0
 }
 
-// twinClause is a typed word.
+// twinClause is a query word in the reference implementation.
 type twinClause struct {
 	shares map[string]float64
 	idf    float64
 }
 
-// matched returns, for each word of a text, the typed words that it matches, with their shares.
+// matched reports, for each word of a text, which query words it matches. best holds the highest share
+// found for each query word.
 func (q *twinQuery) matched(clauses []twinClause, terms []string) (words [][]bool, best []float64) {
 	best = make([]float64, len(clauses))
 	for _, term := range terms {
@@ -211,7 +216,7 @@ func (q *twinQuery) matched(clauses []twinClause, terms []string) (words [][]boo
 	return words, best
 }
 
-// bonus returns what a document gets for the order of its words.
+// bonus returns the word order bonus of d.
 func (q *twinQuery) bonus(d *twinDoc, clauses []twinClause) (bonus float64) {
 	pairs := make([]float64, len(clauses))
 	for field, content := range d.texts {
@@ -245,7 +250,8 @@ func (q *twinQuery) bonus(d *twinDoc, clauses []twinClause) (bonus float64) {
 	return bonus
 }
 
-// twinDistance returns the number of typos between two words, or more than limit.
+// twinDistance returns the number of typos between a and b. If that exceeds limit, it may return any number
+// above limit.
 func twinDistance(a, b string, limit int) int {
 	switch {
 	case a == "" || b == "":
@@ -262,7 +268,8 @@ func twinDistance(a, b string, limit int) int {
 	return 1 + rest
 }
 
-// bm25 returns the score of each document that has one of some terms, and their idf.
+// bm25 returns the score of each document that contains any term in shares, and the combined inverse
+// document frequency of these terms.
 func (q *twinQuery) bm25(docs []twinDoc, shares map[string]float64) (_ map[string]float64, idf float64) {
 	frequencies, best := map[string]float64{}, map[string]float64{}
 	for field, weight := range q.fields() {
@@ -333,8 +340,8 @@ func (q *twinQuery) run(docs []twinDoc) (scores map[string]float64, tags map[str
 	return scores, tags
 }
 
-// TestTwin compares a collection that grows and loses rows with the twin. Nodes that have the same
-// documents in other rows, or too little memory, must give the very same answers.
+// TestTwin compares searches with the reference implementation while rows are added and deleted. Nodes that
+// store the same documents in different rows, or have too little memory, must give identical answers.
 func TestTwin(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -393,7 +400,8 @@ func checkHits(t *testing.T, q *twinQuery, got answer, scores map[string]float64
 	}
 }
 
-// checkPrefix checks that the hits of a search begin a longer list of them, and have its Scores.
+// checkPrefix checks that the hits in short are a prefix of the hits in long, and that their scores agree
+// with Search.Scores.
 func checkPrefix(t *testing.T, q *twinQuery, short, long answer) {
 	t.Helper()
 	if n := len(short.ids); !slices.Equal(short.ids, long.ids[:n]) || !slices.Equal(short.scores, long.scores[:n]) {
@@ -422,7 +430,8 @@ func checkFacet(t *testing.T, s *Search, counts map[string]int) {
 	}
 }
 
-// TestVocabularyForgets replaces all documents again and again, with other words.
+// TestVocabularyForgets checks that the vocabulary does not keep growing when all documents are repeatedly
+// replaced with new words.
 func TestVocabularyForgets(t *testing.T) {
 	t.Parallel()
 	c, q := newCollection(), mustParse(t, "absent", "", nil)

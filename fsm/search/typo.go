@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// The numbers of letters from which a word may have one typo, and two.
+// These are the minimum word lengths, in letters, at which one typo and two typos are tolerated.
 const (
 	oneTypoLetters  = 5
 	twoTyposLetters = 9
@@ -16,7 +16,9 @@ const (
 
 // letters summarizes a word, so that most words are ruled out without computing a distance.
 type letters struct {
-	bag   uint64 // for each letter modulo 32, a bit if it occurs and another if it recurs
+	// bag has two bits for each code point modulo 32. The bit in the lower half is set if the letter
+	// occurs, and the bit in the upper half if it occurs more than once.
+	bag   uint64
 	count int32
 }
 
@@ -40,8 +42,8 @@ func (l letters) maxTypos() int {
 	return 0
 }
 
-// near reports whether two words may be within some typos. Each adds and removes a letter at most,
-// and one that changes the length does only one of the two.
+// near reports whether the two words may be at most typos edits apart. It relies on the fact that an edit
+// adds at most one letter and removes at most one, and does only one of the two if it changes the length.
 func (l letters) near(o letters, typos int) bool {
 	longer := int(l.count - o.count)
 	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos &&
@@ -53,7 +55,7 @@ func (l letters) mayBegin(o letters) bool {
 	return bits.OnesCount64(l.bag&^o.bag) <= 1 && o.count >= l.count-1
 }
 
-// beginsWithTypo reports whether some beginning of a term is at most one typo away from typed.
+// beginsWithTypo reports whether some prefix of term is at most one typo away from typed.
 func beginsWithTypo(term, typed string) bool {
 	word, _ := text.SplitTerm(term)
 	for typed != "" {
@@ -61,10 +63,10 @@ func beginsWithTypo(term, typed string) bool {
 		w, wordRest := cutLetter(word)
 		if t != w {
 			next, tail := cutLetter(typedRest)
-			return strings.HasPrefix(word, typedRest) || // a letter was added,
-				strings.HasPrefix(wordRest, typed) || // omitted,
-				strings.HasPrefix(wordRest, typedRest) || // replaced,
-				next == w && strings.HasPrefix(wordRest, t+tail) // or swapped
+			return strings.HasPrefix(word, typedRest) || // typed has an extra letter
+				strings.HasPrefix(wordRest, typed) || // typed omits a letter
+				strings.HasPrefix(wordRest, typedRest) || // typed has a wrong letter
+				next == w && strings.HasPrefix(wordRest, t+tail) // typed has two letters swapped
 		}
 		typed, word = typedRest, wordRest
 	}
@@ -76,18 +78,18 @@ func cutLetter(word string) (first, rest string) {
 	return word[:size], word[size:]
 }
 
-// typoIndex finds the words that may be within two typos of another, by the pigeonhole principle:
-// each typo changes at most one of a word's first, fourth and last bigram. So one typo leaves the
-// first or the last as it is, and two leave one of the three.
+// typoIndex finds the words that may be within two typos of a given word. It relies on the pigeonhole
+// principle: each typo changes at most one of a word's first, fourth and last bigram. One typo therefore
+// leaves the first or the last bigram intact, and two typos leave at least one of the three intact.
 type typoIndex map[bigramKey][]typoEntry
 
-// bigramKey is a bigram at one of the three places in the words of a length.
+// bigramKey identifies the words of a given length that have a given bigram at a given place.
 type bigramKey struct {
 	first, second rune
 	place, length int16
 }
 
-// The places of bigrams.
+// These are the values of bigramKey.place.
 const (
 	firstBigram  = 0
 	fourthBigram = 3
@@ -95,8 +97,8 @@ const (
 )
 
 type typoEntry struct {
-	term int    // its number
-	bag  uint64 // as in letters
+	term int    // the index of the term in the lexicon
+	bag  uint64 // the term's letters.bag
 }
 
 func (x typoIndex) add(number int, term string) {
@@ -115,8 +117,8 @@ func (x typoIndex) add(number int, term string) {
 	}
 }
 
-// near calls visit for the terms that may be within the typos that a word allows, which must be at
-// least one. It visits some twice.
+// near calls visit for each term that may be within the number of typos tolerated for word, which must be
+// long enough to tolerate at least one. A term may be visited more than once.
 func (x typoIndex) near(word string, visit func(number int, l letters)) {
 	r, own := []rune(word), lettersOf(word)
 	typos := own.maxTypos()
@@ -130,14 +132,15 @@ func (x typoIndex) near(word string, visit func(number int, l letters)) {
 		}
 		probe(firstBigram, 0)
 		probe(lastBigram, len(r)-2)
-		for at := fourthBigram - 1; typos > 1 && at <= fourthBigram+1; at++ { // a typo before it may have moved it
+		// A typo earlier in the word may have shifted the fourth bigram by one letter.
+		for at := fourthBigram - 1; typos > 1 && at <= fourthBigram+1; at++ {
 			probe(fourthBigram, at)
 		}
 	}
 }
 
-// Distance returns the optimal string alignment distance of two words: how many letters must be
-// inserted, deleted, replaced, or swapped with their neighbours.
+// Distance returns the optimal string alignment distance of two words: how many letters must be inserted,
+// deleted, replaced, or swapped with their neighbors.
 func Distance(a, b string) int {
 	x, y := []rune(a), []rune(b)
 	for len(x) > 0 && len(y) > 0 && x[0] == y[0] {

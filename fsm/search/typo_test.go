@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestTypoIndexMissesNothing compares the index with the distance of each word, for words that
-// differ by typos at all places.
+// TestTypoIndexMissesNothing compares typoIndex with a brute-force use of Distance, for typos at all
+// positions of a word.
 func TestTypoIndexMissesNothing(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -10,48 +10,54 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// Vocabulary finds the variants of a word without reading the terms of every block. It has a
-// lexicon for each field of a collection, in the cache. A lexicon may have terms that no longer
-// occur, which changes no result. The zero value is empty.
+// Vocabulary finds the variants of a word without reading the terms of every block. It caches a lexicon for
+// each searched field of a collection. A lexicon may contain terms that no longer occur, but they do not
+// affect results. The zero value is empty.
 type Vocabulary struct {
-	lexicons cache.Map[lexicon] // by path
+	lexicons cache.Map[lexicon] // one lexicon per field path
 }
 
 // Bytes returns about how much memory the vocabulary takes.
 func (v *Vocabulary) Bytes() int64 { return v.lexicons.Bytes() }
 
-// lexicon is the distinct terms of some blocks, as far as they can be variants.
+// lexicon holds the distinct terms in the index blocks of one field, omitting terms for which hasVariants
+// is false.
 type lexicon struct {
 	mu sync.RWMutex
 	contents
 }
 
 type contents struct {
-	tag     *byte // text.Block.Tag of the blocks that it includes
+	// tag is a unique pointer that is stored in text.Block.Tag to mark the blocks whose terms have been
+	// added.
+	tag     *byte
 	known   map[string]struct{}
 	terms   []string
-	letters []letters // of each term
+	letters []letters // letters[i] summarizes terms[i]
 	typos   typoIndex
 	stemmed map[*language]stemIndex
 	bytes   int64
 }
 
-// stemIndex has the first terms of a lexicon by their stems.
+// stemIndex maps stems to the terms of a lexicon. It is built incrementally, and the field terms counts the
+// terms stemmed so far.
 type stemIndex struct {
 	terms  int
 	byStem map[string][]string
 }
 
-// The approximate memory for a term besides its text, in a lexicon and in a stemIndex.
+// termBytes and stemBytes are the approximate memory overhead per term in a lexicon and in a stemIndex,
+// respectively.
 const (
 	termBytes = 152
 	stemBytes = 96
 )
 
-// stemsPerStep is how many terms a step of a build stems.
+// stemsPerStep is the number of terms that one call of lexicon.grow stems.
 const stemsPerStep = 4096
 
-// expand adds the variants that occur in a field to some clauses.
+// expand searches the given field for variants of each of the clauses, and adds them to the clause. by
+// selects the kind of variant.
 func (s *Search) expand(ctx context.Context, clauses []*clause, field int, by relation) error {
 	x := expansion{clauses: clauses, by: by}
 	if by == byStem {
@@ -75,11 +81,11 @@ func (s *Search) expand(ctx context.Context, clauses []*clause, field int, by re
 	return ctx.Err()
 }
 
-// expansion looks for the variants of some clauses.
+// expansion is a search for one kind of variant of a list of clauses.
 type expansion struct {
 	clauses  []*clause
 	by       relation
-	language *language // nil unless it is by stem
+	language *language // the language for stemming; nil when searching for typos
 }
 
 // consider compares a term with all clauses.
@@ -92,7 +98,8 @@ func (x *expansion) consider(term string) {
 	}
 }
 
-// search finds the variants in a lexicon. It returns those of some blocks that it does not include.
+// search adds the variants found in l to the clauses. It returns the blocks that l does not include, which
+// the caller must scan.
 func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block) []*text.Block {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -119,7 +126,7 @@ func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block
 	return slices.DeleteFunc(blocks, l.includes)
 }
 
-// complete adds the terms whose beginning is one typo away from a clause to its variants.
+// complete adds to c's variants the terms that have a prefix within one typo of c's word.
 func (x *contents) complete(c *clause) {
 	for i, of := range x.letters {
 		if c.letters.mayBegin(of) {
@@ -138,7 +145,8 @@ func (x *contents) missing(blocks []*text.Block) *text.Block {
 	return nil
 }
 
-// covers reports whether the lexicon includes some blocks, with their stems unless l is nil.
+// covers reports whether the lexicon includes all the given blocks, apart from partial blocks. If l is not
+// nil, all terms must also have been stemmed for that language.
 func (x *contents) covers(blocks []*text.Block, l *language) bool {
 	return x.missing(blocks) == nil && (l == nil || x.stemmed[l].terms == len(x.terms))
 }
@@ -149,7 +157,8 @@ func (x *lexicon) isComplete(blocks []*text.Block, l *language) bool {
 	return x.covers(blocks, l)
 }
 
-// grow is a step of cache.Entry.Build. It starts anew if most terms are outdated.
+// grow adds one block to the lexicon, or stems a batch of terms. It starts over if most of the lexicon's
+// terms no longer occur. It is a step function for cache.Entry.Build.
 func (x *lexicon) grow(blocks []*text.Block, l *language, canceled bool) (bytes int64, done bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -8,13 +8,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// window is up to text.WindowRows rows of a segment. A search works on one at a time.
+// window is a range of up to text.WindowRows rows of a segment. A search processes one window at a time.
 type window struct {
 	segment       int
-	first         uint32        // its first row in the segment
-	blocks        []text.Blocks // of each field
-	live, matches filter.Bitmap // its parts of Segment.Live and Segment.Matches
-	complete      *text.Set     // the live rows that have all clauses that count; nil = none
+	first         uint32        // the window's first row within the segment
+	blocks        []text.Blocks // the index blocks of each searched field
+	live, matches filter.Bitmap // the window's parts of Segment.Live and Segment.Matches
+	// complete holds the live rows that contain every scored clause. It is nil if there are no such rows.
+	complete *text.Set
 }
 
 // allBlocks yields the blocks of the window, each with the index of its field.
@@ -28,8 +29,9 @@ func (w *window) allBlocks(yield func(field int, b *text.Block) bool) {
 	}
 }
 
-// maxUncachedBytes limits the blocks that a search builds for itself. A question needs about 10
-// bytes for each row, but beginnings such as a* can select most of the index.
+// maxUncachedBytes returns the memory limit for the temporary blocks that a search builds for the given
+// number of uncached rows. A typical query needs about 10 bytes per row, but short prefixes such as a* can
+// select most of the index.
 func maxUncachedBytes(rows uint32) int64 { return 8<<20 + 64*int64(rows) }
 
 // load divides the segments into windows, and finds or builds their blocks. Where the cache has
@@ -86,7 +88,8 @@ func (s *Search) addWindows(i int) []window {
 
 func bitmap(s *text.Set) filter.Bitmap { return s[:] }
 
-// match removes the rows that do not match from the next window.
+// match removes the rows that do not match the query from the window's matches. It must be called for the
+// windows in order.
 func (s *Search) match(ctx context.Context, window int) error {
 	w := &s.windows[window]
 	some, every := s.lookUp(window)
@@ -122,7 +125,7 @@ func (s *Search) match(ctx context.Context, window int) error {
 	return ctx.Err()
 }
 
-// verify removes the rows of a window in which a phrase does not occur from rows.
+// verify reads the given rows of w, and removes from rows each row that does not contain the phrase p.
 func (s *Search) verify(ctx context.Context, w *window, p *phrase, rows filter.Bitmap) error {
 	var (
 		splitter text.Splitter
