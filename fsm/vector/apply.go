@@ -12,12 +12,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The methods in this file are called by the writer. They stage changes, add the events to c
-// and return the result. Events and results alias the memory of the record. A refusal has no
-// effect and no event. An error is an I/O error and fatal: the staged changes must be aborted.
+// The methods in this file are called by the writer, the goroutine that applies log entries. They stage
+// changes, add the events to c and return the result. Events and results alias the memory of the record. A
+// refused record has no effect and no event. A returned error is a fatal I/O error, after which the staged
+// changes must be aborted.
 //
-// Records treat an expired point as absent, even if it was not deleted yet. A write to its id
-// first deletes it, with the event of an expiry.
+// Records treat an expired point as absent, even if it has not been deleted yet. A write to its id first
+// deletes the point and emits an expiry event.
 
 // maxNameLen limits the length of a collection's name, which is also a directory name.
 const maxNameLen = 200
@@ -89,7 +90,7 @@ func (s *Store) Drop(c *record.Change, r *record.VectorDrop) (record.Result, err
 	e := c.Emit(record.VectorCollectionDeleted)
 	e.Collection = r.Collection
 	if col.path != "" {
-		// Free the name for a new collection.
+		// Move the directory aside, so that a new collection can use the name.
 		to := filepath.Join(s.cfg.Dir, droppedName(col))
 		if err := col.directory.move(to); err != nil {
 			return record.Result{}, fmt.Errorf("drop collection %s: %w", col.name, err)
@@ -100,7 +101,7 @@ func (s *Store) Drop(c *record.Change, r *record.VectorDrop) (record.Result, err
 	return record.Result{Kind: record.KindVectorDrop, Offset: c.Offset}, nil
 }
 
-// droppedName is the directory name of a dropped collection until it is removed.
+// droppedName returns the name of a dropped collection's directory while it awaits removal.
 func droppedName(c *collection) string { return fmt.Sprintf("%s%d", droppedPrefix, c.incarnation) }
 
 // Put stages a single point.
@@ -128,7 +129,8 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 		return refuse(cmp.Or(authorizePut(c, col, record.Old{}, r.ID, r.Meta), denied))
 	}
 	if denied != nil && (denied.Code == fault.NotFound || !r.Add || !exists || expired) {
-		return refuse(denied) // but an add is told that the id is taken
+		// A denied add of an existing id is not refused here, but below with "id already exists".
+		return refuse(denied)
 	}
 	kind := record.VectorUpserted
 	if r.Add {
@@ -162,12 +164,12 @@ func (s *Store) Update(c *record.Change, r *record.VectorUpdate) (record.Result,
 	return s.update(c, &record.VectorPatch{VectorUpdate: *r}, record.KindVectorUpdate)
 }
 
-// Patch is Update with a merge patch for the metadata.
+// Patch is like Update, but also applies a JSON merge patch to the metadata.
 func (s *Store) Patch(c *record.Change, r *record.VectorPatch) (record.Result, error) {
 	return s.update(c, r, record.KindVectorPatch)
 }
 
-// update stages a record of either kind.
+// update implements Update and Patch.
 func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind) (record.Result, error) {
 	s.begin()
 	result := func(refusal *fault.Error) (record.Result, error) {
@@ -220,7 +222,7 @@ func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind
 	return result(nil)
 }
 
-// updatedMeta returns what r makes of the metadata of a point.
+// updatedMeta returns the metadata that results from applying r to meta.
 func updatedMeta(meta string, r *record.VectorPatch) ([]byte, *fault.Error) {
 	if r.SetMeta {
 		meta = string(r.Meta)
@@ -274,7 +276,7 @@ func emitDeleted(c *record.Change, col *collection, d *data, row uint32, id []by
 	e.Collection, e.ID, e.Reason, e.Old = col.key, id, reason, d.old(row, true)
 }
 
-// PutBatch stages several points independently.
+// PutBatch stages several points. Each point succeeds or is refused on its own.
 func (s *Store) PutBatch(c *record.Change, b *record.VectorPutBatch) record.Result {
 	s.begin()
 	col, exists := s.latest(b.Collection)
@@ -305,7 +307,7 @@ func (s *Store) PutAll(c *record.Change, b *record.VectorPutAll) record.Result {
 	return record.Result{Kind: record.KindVectorPutAll, Offset: c.Offset}
 }
 
-// DeleteBatch stages the deletion of several points independently.
+// DeleteBatch stages the deletion of several points. Each deletion succeeds or is refused on its own.
 func (s *Store) DeleteBatch(c *record.Change, b *record.VectorDeleteBatch) record.Result {
 	s.begin()
 	col, exists := s.latest(b.Collection)
@@ -338,13 +340,13 @@ func (s *Store) save(col *collection, id []byte) {
 	}
 }
 
-// countWrite counts a written point.
+// countWrite updates the collection's staged statistics after a point has been written.
 func (s *Store) countWrite(c *record.Change, col *collection) {
 	col.stagedStats.upserts++
 	s.touch(c, col)
 }
 
-// touch records that the entry has changed a collection.
+// touch records that the current log entry has changed col.
 func (s *Store) touch(c *record.Change, col *collection) {
 	col.stagedStats.newest, col.stagedStats.updatedMS = c.Offset, c.Time
 	if n := len(s.touched); n == 0 || s.touched[n-1] != col {
@@ -352,7 +354,8 @@ func (s *Store) touch(c *record.Change, col *collection) {
 	}
 }
 
-// authorize is record.Authorize for a point.
+// authorize checks the token's rules for applying verb to the point id. versions holds the metadata values
+// to check; see record.Authorize.
 func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, versions ...string) *fault.Error {
 	if c.Guard == nil {
 		return nil
@@ -361,7 +364,8 @@ func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, 
 	return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 }
 
-// authorizePut is authorize for a write of metadata in the place of old.
+// authorizePut checks the token's rules for writing meta: as an update if old exists, and otherwise as a
+// create.
 func authorizePut(c *record.Change, col *collection, old record.Old, id, meta []byte) *fault.Error {
 	switch {
 	case c.Guard == nil:

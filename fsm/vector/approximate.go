@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// approximate ranks a subset of the matching rows that nearly always includes the best k. It
-// ranks at least k rows if there are enough.
+// approximate ranks a subset of the matching rows that nearly always includes the best k. It ranks at least
+// k rows if that many match.
 func (s *search) approximate(ctx context.Context, k int) error {
 	s.pool.reset(s.ef(k), noSlack)
 	for _, g := range s.reader.index.graphs {
@@ -60,8 +60,8 @@ func (s *search) poolGraph(ctx context.Context, g *hnsw.Graph, k int) error {
 	return ctx.Err()
 }
 
-// admission returns the predicate for rows that a graph search may return: live ones that
-// match. It returns nil if all rows qualify.
+// admission returns a predicate that accepts the rows that a graph search may return, namely live rows that
+// match the filter. It returns nil if all rows qualify.
 func (s *search) admission() func(row uint32) bool {
 	r, matches, dead := s.reader, s.matches, s.anyDead()
 	switch {
@@ -78,7 +78,8 @@ func (s *search) admission() func(row uint32) bool {
 // maxNodes is how many nodes of a graph are compared at once.
 const maxNodes = 8 << 10
 
-// scanNodes compares the codes of the matching rows in a graph.
+// scanNodes compares the query with the codes of all matching rows in g, and adds the best rows to the
+// pool.
 func (s *search) scanNodes(ctx context.Context, g *hnsw.Graph) error {
 	s.nodes = s.nodes[:0]
 	scan := func() {
@@ -116,7 +117,8 @@ func (s *search) poolFound() {
 	}
 }
 
-// poolRest finds candidates among the rows that are in no graph: outliers and the tail.
+// poolRest finds candidates among the rows that are in no graph: the graphs' outliers, and the rows written
+// after the graphs were built.
 func (s *search) poolRest(ctx context.Context) error {
 	for _, g := range s.reader.index.graphs {
 		if err := s.inBatches(ctx, g.Outliers(), s.poolFloatsOf); err != nil {
@@ -126,8 +128,8 @@ func (s *search) poolRest(ctx context.Context) error {
 	return s.poolTail(ctx)
 }
 
-// poolTail compares the matching rows that are newer than the graphs, by their codes if they
-// are encoded.
+// poolTail finds candidates among the matching rows that are newer than the graphs. It uses their codes
+// where available, and their vectors otherwise.
 func (s *search) poolTail(ctx context.Context) error {
 	covered := s.reader.index.covered
 	if s.matches == nil {

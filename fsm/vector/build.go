@@ -17,34 +17,36 @@ import (
 // New rows are scanned until there are enough to extend the graph. The extension is built in
 // the background, on a copy.
 const (
-	minGraph = 4096    // below this, a scan is as fast
-	maxGraph = 1 << 21 // maximum number of nodes in a graph
-	// While there are writes, a graph is extended when the unindexed rows reach 1/growth of
-	// its nodes.
+	minGraph = 4096    // default minimum rows for a graph; scanning fewer is as fast
+	maxGraph = 1 << 21 // number of nodes at which a new graph is started
+	// growth determines when a graph is extended while writes continue: when the unindexed rows reach
+	// 1/growth of its nodes.
 	growth = 8
-	// stepRows is how many rows a build adds at most to a small graph, so that it can
-	// be used and saved early.
+	// stepRows is the maximum number of rows that one build adds to a small graph, so that the graph can be
+	// used and saved early.
 	stepRows = 32768
-	// stepBytes limits the codes that one build adds to a larger graph. They are in memory
-	// twice until it ends.
+	// stepBytes limits the size of the codes that one build adds to a larger graph. These codes are in
+	// memory twice until the build ends.
 	stepBytes = 256 << 20
-	// idleRows are enough for a build if nothing was written for idleAfter, or if they
-	// have waited for maxPostpone.
+	// As few as idleRows unindexed rows are added to an existing graph once nothing has been written for
+	// idleAfter, or once the build has been postponed for maxPostpone.
 	idleRows    = 64
 	idleAfter   = 2 * time.Second
 	maxPostpone = time.Minute
-	// A graph is saved when it has grown by 1/unsavedShare. A restart indexes the missing rows
-	// again.
+	// An extended graph is saved again when 1/unsavedShare of its nodes are missing from its file. After a
+	// restart, the unsaved rows are indexed again.
 	unsavedShare = 64
 )
 
-// plan describes the next build.
+// plan describes the next graph build.
 type plan struct {
-	graph         int         // index in the list of graphs
-	prev          *hnsw.Graph // the graph to extend; nil = a new one
-	rows          []uint32    // to add
-	covered       uint32      // index.covered after the build
-	keepQuantizer bool        // there is no memory for a second copy of the codes of prev
+	graph   int         // the position of the resulting graph in index.graphs
+	prev    *hnsw.Graph // the graph to extend, or nil to build a new graph
+	rows    []uint32    // the rows to add
+	covered uint32      // the value of index.covered after the build
+	// keepQuantizer prevents retraining the quantizer. It is set if there is no memory for a second copy of
+	// prev's codes.
+	keepQuantizer bool
 }
 
 // nodeBytes is the approximate memory of a node, without its code.
@@ -59,7 +61,8 @@ func (p *plan) bytes(r *Reader) int64 {
 	return n
 }
 
-// build builds all due graphs.
+// build runs one graph build for each collection that needs it. It reports whether it should be called
+// again without waiting for a write.
 func (k *maintainer) build() (again bool) {
 	for _, c := range k.collections() {
 		if k.ctx.Err() != nil {
@@ -93,7 +96,9 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	c.maintenance.postponed = time.Time{}
 	k.s.cfg.Cache.Yield(p.bytes(r))
 	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.headroom.Load()/8 {
-		debug.FreeOSMemory() // the codes are off-heap, and the Go heap would shrink too late
+		// The codes are allocated outside the Go heap, so return the heap's free memory to the operating
+		// system first. The runtime would do so too late.
+		debug.FreeOSMemory()
 	}
 	start := time.Now()
 	g, err := buildGraph(ctx, r, p, k.workers())
@@ -107,7 +112,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	}
 	k.s.log.Info("graph built",
 		"collection", c.name, "nodes", g.Len(), "added", len(p.rows), "seconds", time.Since(start).Seconds())
-	k.wake() // to remove codes that are no longer needed
+	// Let the maintainer free the chunk codes of the rows that are now in the graph.
+	k.wake()
 	if d.savedEnough(p, g) {
 		return true, nil
 	}
@@ -119,9 +125,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	return true, nil
 }
 
-// savedEnough reports whether the file of an extended graph is still recent enough. If there
-// are several graphs, all files must be current, because the manifest has a single count of
-// covered rows.
+// savedEnough reports whether saving g can be skipped because its file lacks only a few nodes. If there are
+// several graphs, all files must be current, because the manifest has a single count of covered rows.
 func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 	return p.prev != nil && p.graph == 0 && g.Len() < maxGraph && d.saved > 0 && g.Len()-d.saved < g.Len()/unsavedShare
 }
@@ -159,8 +164,8 @@ func (x index) with(p *plan, g *hnsw.Graph) index {
 	return x
 }
 
-// plan returns the next graph to build. If it returns nil, later reports whether that can
-// change without a write.
+// plan returns the next graph build for c, or nil if none is due. In that case, later reports whether a
+// build may become due without further writes.
 func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 	if r.rows == 0 || c.data.Load().index.Load().covered > r.rows {
 		return nil, false
@@ -190,7 +195,7 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 	case n >= max(k.s.cfg.MinGraphRows, nodes/growth):
 		return p, false
 	case nodes > 0 && n >= idleRows:
-		// Worthwhile once the writes have stopped.
+		// Adding so few rows is worthwhile only after the writes have stopped, or after a long wait.
 		if c.maintenance.idle() || c.maintenance.overdue() {
 			return p, false
 		}
@@ -200,7 +205,7 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 	return nil, false
 }
 
-// growing returns the graph to which rows are added, or nil if they need a new one.
+// growing returns the graph to which new rows are added, or nil if a new graph must be started.
 func (x *index) growing() *hnsw.Graph {
 	if n := len(x.graphs); n > 0 && x.graphs[n-1].Len() < maxGraph {
 		return x.graphs[n-1]
@@ -208,7 +213,8 @@ func (x *index) growing() *hnsw.Graph {
 	return nil
 }
 
-// indexable reports whether a row is alive and not float64Only.
+// indexable reports whether row belongs in a graph: it must be alive, and its norm must be within the range
+// for float32 arithmetic (see table.float64Only).
 func (r *Reader) indexable(row uint32) bool {
 	scale := r.Scale(row)
 	return scale == scale && r.alive(row)

@@ -14,20 +14,24 @@ import (
 // collection holds the immutable properties of a collection and its current data.
 type collection struct {
 	name        string
-	key         []byte // the name, for events
+	key         []byte // name as a byte slice, for use in events
 	dim         int
 	metric      record.Metric
-	incarnation uint64 // offset of the event that created it
+	incarnation uint64 // offset of the event that created the collection
 	createdMS   int64
-	path        string     // of its directory; empty = in memory
-	directory   *directory // nil = in memory
-	cfg         *Config    // of the store
+	path        string     // the directory path, or empty for an in-memory store
+	directory   *directory // nil for an in-memory store
+	cfg         *Config    // the store's configuration
 
-	stagedStats stats // after the records of the current entry; used by the writer
-	stats       stats // published
-	data        atomic.Pointer[data]
-	deadlines   *btree.BTreeG[deadline] // of the published points
-	earliest    uint64                  // earliest of deadlines; 0 = none
+	// stagedStats includes the uncommitted changes of the current log entry. Only the writer uses it.
+	stagedStats stats
+	// stats holds the committed counters, which readers see.
+	stats stats
+	data  atomic.Pointer[data]
+	// deadlines holds the expiry times of the committed points.
+	deadlines *btree.BTreeG[deadline]
+	// earliest is the earliest time in deadlines, or zero if no point expires.
+	earliest    uint64
 	maintenance maintenance
 }
 
@@ -54,22 +58,32 @@ type stats struct {
 	updatedMS int64
 }
 
-// data is the rows of a collection and their indexes. A vacuum replaces it; readers may
-// continue to use the old one.
+// data holds the rows of a collection and their indexes. A vacuum replaces it as a whole, while existing
+// readers continue to use the old data.
 type data struct {
-	table                     // including staged rows; used by the writer
-	checked int               // number of chunks that evictFull has checked
-	ids     map[string]uint32 // published: the live row of each point
-	changed map[string]change // staged changes of ids
+	// table includes the staged rows. Only the writer uses it.
+	table
+	// checked is the number of chunks that evictFull has checked.
+	checked int
+	// ids maps the id of each committed point to its live row.
+	ids map[string]uint32
+	// changed holds the staged changes to ids.
+	changed map[string]change
 
-	published  table  // for readers
-	bytes      int64  // of the file, published
-	records    uint64 // in the file, published
-	index      atomic.Pointer[index]
-	metadata   *metadataIndex
-	graphs     []graphFile // files of the graphs in index; guarded by maintenance.job
-	saved      int         // nodes in the first of them; guarded by maintenance.job
-	reloadSlab slab        // for vectors that are loaded into memory again; used by the maintainer
+	// published is the table as of the last commit, which readers see.
+	published table
+	// bytes is the size of the file as of the last commit.
+	bytes int64
+	// records is the number of frames in the file as of the last commit.
+	records  uint64
+	index    atomic.Pointer[index]
+	metadata *metadataIndex
+	// graphs lists the files of the graphs in index. It is guarded by maintenance.job.
+	graphs []graphFile
+	// saved is the number of nodes in the first graph file. It is guarded by maintenance.job.
+	saved int
+	// reloadSlab provides memory for evicted vectors that are loaded again. Only the maintainer uses it.
+	reloadSlab slab
 }
 
 // change is a staged entry of data.ids.
@@ -78,7 +92,8 @@ type change struct {
 	live bool
 }
 
-// maxChangedKept limits the map of staged changes that a collection retains between entries.
+// maxChangedKept is the size up to which the map data.changed is reused for the next log entry. A larger
+// map is dropped to free its memory.
 const maxChangedKept = 8
 
 func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
@@ -92,8 +107,8 @@ func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
 	return d
 }
 
-// latest returns the live row of a point, including changes by earlier records of the
-// entry.
+// latest returns the live row of the point with the given id, taking the staged changes of the current log
+// entry into account.
 func (d *data) latest(id []byte) (row uint32, ok bool) {
 	if len(d.changed) > 0 {
 		if c, ok := d.changed[string(id)]; ok {
@@ -104,7 +119,8 @@ func (d *data) latest(id []byte) (row uint32, ok bool) {
 	return row, ok
 }
 
-// old describes what a change replaces: the point in row, if it exists.
+// old returns the previous value to attach to an event: the metadata in row if exists is true, and
+// otherwise a record.Old that says that there was no point.
 func (d *data) old(row uint32, exists bool) record.Old {
 	if !exists {
 		return record.Old{Known: true}
@@ -119,7 +135,8 @@ func (d *data) put(offset uint64, id, meta, vector []byte, expiresAt uint64) {
 	})
 	old, existed := d.latest(id)
 	p := newPoint(id, meta)
-	row, _ := d.add(p, vector, expiresAt, from) // the values of a record are finite
+	// The norm needs no check, because the vector in a record is always finite.
+	row, _ := d.add(p, vector, expiresAt, from)
 	d.changed[p.id] = change{row: row, live: true}
 	if existed {
 		d.markDead(old, offset)
@@ -134,7 +151,7 @@ func (d *data) remove(offset uint64, row uint32) {
 	d.markDead(row, offset)
 }
 
-// commit makes the staged changes visible. The caller excludes readers.
+// commit makes the staged changes visible. The caller must lock out readers.
 func (d *data) commit() {
 	for id, c := range d.changed {
 		if c.live {
@@ -155,7 +172,7 @@ func (d *data) publish() {
 	d.published, d.bytes, d.records = d.table, d.file.size, d.file.records
 }
 
-// reader returns the collection at offset, without the points that have expired at now.
+// reader returns a view of the collection at offset that hides the points that have expired by now.
 func (c *collection) reader(offset uint64, now int64) *Reader {
 	d := c.data.Load()
 	r := &Reader{
@@ -166,14 +183,16 @@ func (c *collection) reader(offset uint64, now int64) *Reader {
 		r.now = uint64(now)
 	}
 	if r.index.covered > r.rows {
-		// The graphs were loaded before the log was replayed to all their rows.
+		// The graphs were loaded from disk and refer to rows that log replay has not restored yet, so they
+		// cannot be used for now.
 		r.index = &index{}
 	}
 	return r
 }
 
-// Info describes the collection. Its cost is linear in the number of unindexed rows. Within a
-// scope it counts the points in it, and omits everything that depends on the others.
+// Info describes the collection. Its cost is linear in the number of unindexed rows. If the reader is
+// limited to a scope, Info counts only the points in that scope and omits all figures that depend on other
+// points.
 func (r *Reader) Info() Info {
 	if r.where != nil {
 		created := r.collection.createdMS
@@ -207,7 +226,8 @@ func (r *Reader) Info() Info {
 	return info
 }
 
-// countWithoutGraph describes the live rows that are in no graph.
+// countWithoutGraph counts the live rows that are in no graph, and sets info.Unindexed, info.Scanned and
+// info.ScannedReason.
 func (r *Reader) countWithoutGraph(info *Info) {
 	count := func(rows []uint32) {
 		for _, row := range rows {

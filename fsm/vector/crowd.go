@@ -8,22 +8,23 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// A crowd is a group of rows that are too similar for their codes to order them. The candidates
-// of a search are an arbitrary part of a crowd, and the links of a graph do not reach all of its
-// rows. A search that ends in a crowd therefore falls back to a scan.
+// A crowd is a group of rows so similar that their quantized codes cannot rank them. A graph search finds
+// only an arbitrary subset of a crowd, and the graph's links do not reach all of its rows. A search that
+// ends in a crowd therefore falls back to a scan.
 
-// minCrowd is the smallest pool from which unresolved concludes anything.
+// minCrowd is the minimum number of candidates that unresolved needs to detect a crowd.
 const minCrowd = 32
 
-// unresolved reports whether Euclidean codes are too coarse for the distances in the sorted pool,
-// so that nearer rows may be missing from it. That happens in a cluster that is tight in relation
-// to its distance from the others, and for a query that is far from all rows.
+// unresolved reports whether Euclidean codes are too coarse to tell the candidates' distances apart, so
+// that nearer rows may have been missed. That happens in a cluster that is small compared with its distance
+// from other clusters, and for a query that is far from all rows. The pool must be sorted.
 func (s *search) unresolved() bool {
 	x, candidates := s.reader.index, s.pool.items
 	if s.reader.metric != record.Euclidean || len(candidates) < minCrowd {
 		return false
 	}
-	if last, _ := s.ranking.last(); last == 0 { // no row is nearer
+	// All hits are at distance zero, so no row can be nearer.
+	if last, _ := s.ranking.last(); last == 0 {
 		return false
 	}
 	distance := -float64(candidates[len(candidates)-1].Score)
@@ -35,8 +36,8 @@ func (s *search) unresolved() bool {
 }
 
 const (
-	// crowdRows is the number of rows after the best k that crowded examines. A graph search finds
-	// nearly all rows of a smaller group.
+	// crowdRows is the number of candidates beyond the best k that crowded examines. In a crowd smaller
+	// than this, a graph search finds nearly all rows.
 	crowdRows = 64
 	// crowdReach is the largest difference between the scores of two rows whose codes may be in the
 	// wrong order, in standard deviations of the quantization error.
@@ -83,8 +84,9 @@ func (s *search) codeError() (deviation float64) {
 	return deviation
 }
 
-// rankCrowd replaces the ranking. It scans the codes of all matching rows, and ranks every row that
-// the codes cannot rule out. Unlike scanExact, it does not read the other vectors, which may be on disk.
+// rankCrowd recomputes the ranking for a query that has hit a crowd. It scans the codes of all matching
+// rows, and scores exactly every row that the codes cannot rule out. Unlike scanExact, it does not read the
+// remaining vectors, which may be on disk.
 func (s *search) rankCrowd(ctx context.Context, k int) error {
 	s.ranking.reset(s.reader, k)
 	s.pool.reset(s.ef(k), crowdReach*s.codeError())
@@ -99,7 +101,8 @@ func (s *search) rankCrowd(ctx context.Context, k int) error {
 	return s.rankPool(ctx)
 }
 
-// poolNodesOf compares rows by their codes in g. It skips rows that g does not contain.
+// poolNodesOf scores rows by their codes in g and offers them to the pool. It skips rows that g does not
+// contain.
 func (s *search) poolNodesOf(g *hnsw.Graph, rows []uint32) {
 	query, nodes := s.prepare(g.Quantizer()), s.positions[:0]
 	for _, row := range rows {

@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// variants generates groups of rows of equal norm whose values differ by the share spread.
+// variants generates groups of near-duplicate rows of equal norm. spread is the relative difference between
+// the values within a group.
 func variants(dim, groups int, spread float32) func(*rand.Rand, int) []float32 {
 	return func(rng *rand.Rand, row int) []float32 {
 		v := draw(rand.New(rand.NewPCG(uint64(row%groups), 1)), dim)

@@ -6,8 +6,9 @@ import (
 	"io"
 )
 
-// With Config.Deferred, a restore only copies and verifies the files of the collections. Each is
-// loaded when a record names it, when one of its points may have expired, or by Load.
+// With Config.Deferred, a restore only copies and verifies the files of the collections. A collection is
+// loaded later: when a record refers to it, when one of its points may have expired, or when Load is
+// called.
 
 // readDeferred copies and verifies the file of a collection, and skips its graphs.
 func (x *Restore) readDeferred(rc *restored, r io.Reader) error {
@@ -26,8 +27,8 @@ func (x *Restore) readDeferred(rc *restored, r io.Reader) error {
 	return cmp.Or(rc.data.file.close(), skip(r, rc.graphs...))
 }
 
-// Deferred describes the collections that are not loaded yet, in any order: their names, dimensions,
-// metrics and numbers of points. The writer calls it.
+// Deferred returns the name, dimension, metric and number of points of each collection that is not loaded
+// yet, in no particular order. Only the writer may call it.
 func (s *Store) Deferred() (all []Info) {
 	for _, rc := range s.deferred {
 		all = append(all, Info{Name: rc.c.name, Dim: rc.c.dim, Metric: rc.c.metric, Live: rc.c.stats.live})
@@ -35,7 +36,8 @@ func (s *Store) Deferred() (all []Info) {
 	return all
 }
 
-// Load loads a collection if it is deferred. The writer calls it between entries, with readers excluded.
+// Load loads the named collection if its loading was deferred. The writer must call it between log entries,
+// with readers locked out.
 func (s *Store) Load(name string) error {
 	defer s.end()
 	s.load(name)
@@ -51,7 +53,8 @@ func (s *Store) loadExpired(now int64) {
 	}
 }
 
-// load loads a collection if it is deferred. Flush reports an error.
+// load loads the named collection if its loading was deferred. An error is stored in s.loadErr, for Flush
+// or Load to return.
 func (s *Store) load(name string) {
 	rc := s.deferred[name]
 	if rc == nil {

@@ -9,11 +9,12 @@ import (
 	"sync"
 )
 
-// directory holds the files of a collection. It is renamed when the collection is dropped or
-// restored. Files that a snapshot may need are kept, without being open, until the snapshot is
-// released.
+// directory is the directory that holds a collection's files. It is renamed when the collection is dropped
+// or restored. Files that a snapshot may need are not removed until the snapshot is released, so the
+// snapshot does not have to keep them open.
 type directory struct {
-	mu     sync.Mutex // held while names change or a file is opened by name
+	// mu is held while a file or the directory is renamed, and while a file is opened by name.
+	mu     sync.Mutex
 	path   string
 	pins   int      // number of snapshots that may need files
 	unused []string // files to remove after the last unpin
@@ -26,7 +27,7 @@ func (d *directory) pin() {
 	d.pins++
 }
 
-// unpin releases a pin. The last one removes the unused files.
+// unpin undoes one call of pin. When no pins remain, it removes the unused files.
 func (d *directory) unpin() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,9 +104,10 @@ func (d *directory) remove(name string) error {
 	return os.Remove(filepath.Join(d.path, name))
 }
 
-// replace gives a new file the name of an old one. If a snapshot needs the old file, it
-// is renamed. After a crash in between, there is no file with that name, and the next
-// start reads the collection from the snapshot, as after any vacuum since then.
+// replace renames the file by so that it takes the place of the file old. If a snapshot needs the old file,
+// that file is first moved aside. A crash between the two renames leaves no file under the name; the next
+// start then reads the collection from the snapshot, as it does whenever a vacuum has run since the
+// snapshot.
 func (d *directory) replace(old, by *file) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

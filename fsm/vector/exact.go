@@ -6,13 +6,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// scanExact ranks matching rows so that the best k are certainly among them.
+// scanExact ranks a subset of the matching rows that is guaranteed to include the best k.
 //
-// It compares all rows in float32, which is fast but depends on the machine. Let f be
-// such a score of a row, s the exact one, and e a bound of |f-s| for all rows. At least
-// k rows have f >= t, the k-th best f, and so s >= t-e. A row with f < t-2e has s <
-// t-e, so k rows are better. The remaining rows, few more than k, are compared in
-// float64. Distances have no such first pass.
+// It first scores all rows in float32, which is fast but machine-dependent. Let f be a row's float32 score,
+// s its exact score, and e a bound on |f-s| for all rows. If t is the k-th best f, at least k rows have f
+// >= t and therefore s >= t-e. A row with f < t-2e has s < t-e, so it cannot be among the best k. The
+// remaining rows, only slightly more than k, are scored in float64. Euclidean searches skip the float32
+// pass.
 func (s *search) scanExact(ctx context.Context, k int) error {
 	if s.reader.metric == record.Euclidean {
 		return s.rankAll(ctx)
@@ -33,17 +33,17 @@ func (s *search) scanExact(ctx context.Context, k int) error {
 	return err
 }
 
-// tolerance returns an upper bound of the difference between a float32 score and the final
-// one, both for the normalized query. It holds for all rows except the float64Only ones.
+// tolerance returns an upper bound on the difference between a row's float32 score and its final score,
+// both for the normalized query. The bound does not apply to the rows in table.float64Only.
 //
-// A dot product of n values, summed in any order, fused or not, has an error of at most g(n) *
-// sum |q[j]*x[j]|, where g(n) = n*u / (1 - n*u), u = 2^-24 (Higham, "Accuracy and Stability of
-// Numerical Algorithms", 2nd edition, 3.1). The sum is at most the product of the norms, of
-// which the query's is 1. n is the stride. Each of the following adds about u: rounding the
-// normalized query to float32, the scale, the product with it, and rounding the final score to
-// 24 bits. The other errors, those of float64 and of float32 underflow, are far below u,
-// because no row here has a norm below minFloat32Norm. 32 u cover all of this, and 1.01 covers
-// the divisor 1 - n*u and products of errors, as n*u <= 65536 * 2^-24 < 0.004.
+// A dot product of n values, summed in any order, fused or not, has an error of at most g(n) * sum
+// |q[j]*x[j]|, where g(n) = n*u / (1 - n*u), u = 2^-24 (Higham, "Accuracy and Stability of Numerical
+// Algorithms", 2nd edition, 3.1). Here n is the stride. The sum is at most the product of the two norms,
+// and the query's norm is 1. Four more roundings add about u each: converting the normalized query to
+// float32, computing the row's scale, multiplying by the scale, and rounding the final score to 24 bits.
+// The errors from float64 arithmetic and float32 underflow are far below u, because no row here has a norm
+// below minFloat32Norm. The term 32*u covers all of this. The factor 1.01 covers the divisor 1 - n*u and
+// products of errors, since n*u <= 65536 * 2^-24 < 0.004.
 func (s *search) tolerance() float64 {
 	r := s.reader
 	bound := 1.01 * float64(r.stride+32) / (1 << 24)

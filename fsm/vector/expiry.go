@@ -10,7 +10,7 @@ import (
 
 // deadline is when a point expires.
 type deadline struct {
-	at uint64 // Unix ms
+	at uint64 // expiry time in Unix milliseconds
 	id string
 }
 
@@ -45,7 +45,7 @@ func (c *collection) replaceDeadlines(d *data) {
 	}
 }
 
-// addDeadline adds the deadline of a point; 0 = it has none.
+// addDeadline records that the point id expires at the given time. It does nothing if at is zero.
 func (c *collection) addDeadline(at uint64, id string) {
 	if at != 0 {
 		c.deadlines.Set(deadline{at, id})
@@ -72,7 +72,7 @@ func (s *Store) unscheduleExpiry(c *collection) {
 	}
 }
 
-// NextExpiry returns when the next point expires, in Unix ms. The writer calls it.
+// NextExpiry returns when the next point expires, in Unix milliseconds. Only the writer may call it.
 func (s *Store) NextExpiry() (ms int64, ok bool) {
 	c, ok := s.expiring.Min()
 	if !ok {
@@ -81,8 +81,8 @@ func (s *Store) NextExpiry() (ms int64, ok bool) {
 	return int64(c.earliest), true
 }
 
-// Expire stages the deletion of up to limit expired points, and returns their number. The
-// writer calls it.
+// Expire stages the deletion of up to limit expired points, and returns how many it deleted. Only the
+// writer may call it.
 func (s *Store) Expire(c *record.Change, limit uint64) (deleted uint64) {
 	s.loadExpired(c.Time)
 	if next, ok := s.NextExpiry(); !ok || next > c.Time {
@@ -92,7 +92,8 @@ func (s *Store) Expire(c *record.Change, limit uint64) (deleted uint64) {
 	now := uint64(c.Time)
 	s.expiring.Scan(func(col *collection) bool {
 		if latest, exists := s.latest(col.key); !exists || latest != col {
-			return true // an earlier record of the entry has dropped it
+			// An earlier record of the same log entry has dropped the collection.
+			return true
 		}
 		d := col.data.Load()
 		col.deadlines.Scan(func(due deadline) bool {

@@ -18,7 +18,7 @@ func (w oracle) living(now int64) oracle {
 	return living
 }
 
-// expire deletes some of the expired points: those with the earliest deadlines.
+// expire deletes a random number of the expired points, earliest deadline first.
 func (m *model) expire() {
 	living, limit := m.oracle.living(m.now), m.rnd.IntN(60)
 	var due []Point
@@ -66,7 +66,7 @@ func (m *model) deleteMatching() {
 	})
 }
 
-// stagedWith returns the sorted ids of the points in c that have some metadata.
+// stagedWith returns the sorted ids of the points in collection "c" whose metadata equals want.
 func stagedWith(s *Store, c *record.Change, want string) (ids []string) {
 	for id, meta := range s.Staged("c", c.Time).All {
 		if meta == want {
@@ -77,7 +77,7 @@ func stagedWith(s *Store, c *record.Change, want string) (ids []string) {
 	return ids
 }
 
-// wantDeleted compares the events of a delete.
+// wantDeleted runs remove on each store, and checks that its events delete the ids in want.
 func (m *model) wantDeleted(want []string, remove func(*Store, *record.Change) uint64) {
 	m.t.Helper()
 	for _, b := range m.harnesses() {

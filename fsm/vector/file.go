@@ -17,18 +17,18 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// vectors.bin consists of a header and one frame for each write or delete, in their order:
+// vectors.bin consists of a header and one frame for each write or delete, in order:
 //
 //	header: magic u32, version u32, dimension u32, metric u32, incarnation u64, id u64, crc32c u32
 //	frame:  length u32, crc32c u32, then that many bytes: kind byte, offset, id,
-//	        and for a put meta, when it expires if it does, and to the end
+//	        and, for a put, the metadata, the expiry time if there is one, and
 //	        the values as float32
 //
-// Fixed-size integers are little endian, offset is a varint, id and meta are byte
-// strings with their length. Frames are not synced to disk: what is lost in a crash is
-// written again from the Raft log, with the same bytes. At a start, the file is
-// truncated to its size in the snapshot. The chain is a hash over all frames up to a
-// position. If it is equal, two files have the same content up to there.
+// Fixed-size integers are little endian, offset is a varint, and id and meta are
+// length-prefixed byte strings. Frames are not fsynced: whatever a crash loses is written
+// again from the Raft log, byte for byte. At startup, the file is truncated to its size in
+// the snapshot. The chain is a running hash over the frames; two files with the same chain
+// at some position have the same frames up to that position.
 const (
 	fileMagic   = 0x4345564b // "KVEC"
 	fileVersion = 1
@@ -40,7 +40,8 @@ const (
 
 	frameDelete = 0
 	framePut    = 1
-	// frameExpiring is a put of a point that expires. It only occurs in files.
+	// frameExpiring marks a put with an expiry time. It appears only in the encoding: decodeFrame turns it
+	// into framePut.
 	frameExpiring = 2
 
 	fileName = "vectors.bin"
@@ -55,12 +56,12 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// header describes a file.
+// header is the header of a vectors.bin file.
 type header struct {
 	dim         int
 	metric      record.Metric
 	incarnation uint64 // offset of the event that created the collection
-	id          uint64 // of the file: a vacuum creates another one
+	id          uint64 // the file's id, which changes with each vacuum
 }
 
 func (h *header) append(dst []byte) []byte {
@@ -80,17 +81,17 @@ func readHeader(r io.Reader) (header, error) {
 		return header{}, truncatedError(err)
 	}
 	if binary.LittleEndian.Uint32(b[:]) != fileMagic {
-		return header{}, corrupt("not a file of vectors")
+		return header{}, corrupt("not a vector file")
 	}
 	if v := binary.LittleEndian.Uint32(b[4:]); v != fileVersion {
 		return header{}, corrupt("version %d: a newer version wrote it", v)
 	}
 	if crc32.Checksum(b[:headerBytes-4], castagnoli) != binary.LittleEndian.Uint32(b[headerBytes-4:]) {
-		return header{}, corrupt("checksum of the header")
+		return header{}, corrupt("header checksum mismatch")
 	}
 	dim, metric := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:])
 	if dim == 0 || dim > record.MaxDim || metric > 255 || record.Metric(metric).String() == "" {
-		return header{}, corrupt("%d dimensions, metric %d", dim, metric)
+		return header{}, corrupt("invalid dimension %d or metric %d", dim, metric)
 	}
 	return header{
 		dim: int(dim), metric: record.Metric(metric),
@@ -101,20 +102,20 @@ func readHeader(r io.Reader) (header, error) {
 // truncatedError converts an unexpected end of a file to ErrCorrupt.
 func truncatedError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("it ends too early")
+		return corrupt("unexpected end of file")
 	}
 	return err
 }
 
-// frame is a write or delete.
+// frame is one write or delete of a point, as stored in vectors.bin.
 type frame struct {
 	kind   byte
-	offset uint64 // of its event
+	offset uint64 // offset of the event that reported the change
 	id     []byte
 	meta   []byte
 	vector []byte
 
-	expiresAt uint64 // Unix ms; 0 = never
+	expiresAt uint64 // expiry time in Unix milliseconds; zero means never
 }
 
 // append appends the encoded frame. It also returns its checksum.
@@ -142,7 +143,7 @@ func (f *frame) append(dst []byte) ([]byte, uint32) {
 	return dst, sum
 }
 
-// size returns how many bytes append appends.
+// size returns the encoded size of the frame in bytes.
 func (f *frame) size() int64 {
 	n := frameHead + 1 + uintLen(f.offset) + bytesLen(f.id)
 	if f.kind == framePut {
@@ -164,7 +165,7 @@ func decodeFrame(payload []byte, dim int) (frame, error) {
 		tail = 4 * dim
 	}
 	if len(payload) <= tail {
-		return frame{}, corrupt("a frame of %d bytes", len(payload))
+		return frame{}, corrupt("frame of %d bytes is too short", len(payload))
 	}
 	head := payload[:len(payload)-tail]
 	r := record.NewReader(head)
@@ -175,11 +176,11 @@ func decodeFrame(payload []byte, dim int) (frame, error) {
 	case frameExpiring:
 		f.kind, f.meta, f.expiresAt, f.vector = framePut, r.Bytes("meta"), r.Uint("expiry"), payload[len(head):]
 		if f.expiresAt == 0 {
-			return frame{}, corrupt("a frame without its expiry")
+			return frame{}, corrupt("expiring frame has no expiry time")
 		}
 	case frameDelete:
 	default:
-		return frame{}, corrupt("a frame of kind %d", f.kind)
+		return frame{}, corrupt("unknown frame kind %d", f.kind)
 	}
 	if err := r.Done("frame"); err != nil {
 		return frame{}, corrupt("%v", err)
@@ -187,29 +188,34 @@ func decodeFrame(payload []byte, dim int) (frame, error) {
 	return f, nil
 }
 
-// nextChain returns the chain after a frame with this checksum.
+// nextChain folds a frame's checksum into chain, the running hash over all frames of a file.
 func nextChain(chain uint64, sum uint32) uint64 {
 	const odd = 0x9e3779b97f4a7c15
 	return bits.RotateLeft64((chain^uint64(sum))*odd, 29) + uint64(sum)
 }
 
-// file is a vectors.bin. The writer appends to it, or the maintainer while it excludes the
-// writer. Written bytes never change.
+// file represents a vectors.bin file. It is appended to by the writer, or by the maintainer while the
+// writer is locked out. Bytes that have been written never change.
 type file struct {
 	header  header
-	size    int64 // including buf
+	size    int64 // file size, including the unflushed bytes in buf
 	chain   uint64
 	records uint64
 	buf     []byte
 
-	directory     *directory               // nil = in memory
-	name          string                   // guarded by the lock of directory
-	residentBytes atomic.Int64             // bytes of vectors that stay in memory, from the first row on
-	rows          atomic.Pointer[rowsFile] // for reading the other vectors; nil until there are any
-	cold          atomic.Bool              // recent reads were slow enough to have missed the page cache
+	directory *directory // nil for an in-memory store
+	name      string     // the current file name, guarded by directory.mu
+	// residentBytes is the memory budget for this file's vectors. The earliest rows stay in memory until
+	// the budget is used up.
+	residentBytes atomic.Int64
+	// rows is used to read evicted vectors. It is nil until the first eviction.
+	rows atomic.Pointer[rowsFile]
+	// cold is set if recent reads were slow enough to have missed the page cache.
+	cold atomic.Bool
 
-	files   *openFiles // its lock guards the following fields
-	open    *os.File   // nil = closed
+	// files manages the file descriptor. files.mu guards the fields below.
+	files   *openFiles
+	open    *os.File // nil while the file is closed
 	busy    bool
 	element *list.Element
 }
@@ -217,8 +223,8 @@ type file struct {
 // newMemoryFile returns a file that only counts its size and records.
 func newMemoryFile(h header) *file { return &file{header: h, size: headerBytes} }
 
-// maxBufferKept is the maximum size of a write buffer that is retained for the next entry. All
-// collections share it.
+// maxBufferKept is the maximum size of a write buffer that is kept for reuse. There is one such buffer,
+// shared by all collections.
 const maxBufferKept = 1 << 20
 
 // onDisk reports whether vectors can be read from the file.
@@ -261,7 +267,7 @@ func (f *file) flush() error {
 	return err
 }
 
-// close is called after the last write.
+// close closes the file. It is called after the last write.
 func (f *file) close() error {
 	if f.directory == nil {
 		return nil
@@ -273,7 +279,7 @@ func (f *file) close() error {
 // writes the header.
 func (s *Store) createFile(d *directory, name string, h header) (*file, error) {
 	path := filepath.Join(d.path, name)
-	// Do not truncate it, because a snapshot may have a link to it.
+	// Remove an existing file instead of truncating it, because a snapshot may have a hard link to it.
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -286,16 +292,17 @@ func (s *Store) createFile(d *directory, name string, h header) (*file, error) {
 	return f, created.Close()
 }
 
-// openFile returns a file of size bytes in a directory.
+// openFile returns a handle for the existing file with the given name and size in d. The file itself is
+// opened on first use.
 func (s *Store) openFile(d *directory, name string, h header, size int64) *file {
 	f := &file{header: h, size: size, directory: d, name: name, files: &s.files}
 	f.residentBytes.Store(s.resident.Load())
 	return f
 }
 
-// readFrames reads size bytes of frames from r, which is positioned after the header. It calls
-// fn with the extent and the payload of each, which is valid until the next call. It returns
-// the chain and the number of frames, or ErrCorrupt if r does not end with a complete frame.
+// readFrames reads size bytes of frames from r, which is positioned after the header. It calls fn with the
+// payload and the extent of each frame; the payload is valid only during the call. It returns the running
+// hash and the number of frames, or ErrCorrupt if a frame is damaged or incomplete.
 func readFrames(r io.Reader, size int64, fn func(payload []byte, from extent) error) (chain, count uint64, err error) {
 	b := frameBuffer{r: r, left: size}
 	from := extent{start: headerBytes}
@@ -306,14 +313,14 @@ func readFrames(r io.Reader, size int64, fn func(payload []byte, from extent) er
 		}
 		length, sum := binary.LittleEndian.Uint32(head), binary.LittleEndian.Uint32(head[4:])
 		if int64(length) > b.remaining() || length > maxFrame {
-			return 0, 0, corrupt("frame %d of %d bytes where %d are left", count, length, b.remaining())
+			return 0, 0, corrupt("frame %d has invalid length %d, with %d bytes left", count, length, b.remaining())
 		}
 		payload, err := b.take(int(length))
 		if err != nil {
 			return 0, 0, err
 		}
 		if crc32.Checksum(payload, castagnoli) != sum {
-			return 0, 0, corrupt("checksum of frame %d", count)
+			return 0, 0, corrupt("checksum mismatch in frame %d", count)
 		}
 		from.size = frameHead + length
 		if err := fn(payload, from); err != nil {
@@ -330,7 +337,7 @@ func readFrames(r io.Reader, size int64, fn func(payload []byte, from extent) er
 // cannot cause a large allocation.
 type frameBuffer struct {
 	r    io.Reader
-	left int64 // not read from r yet
+	left int64 // bytes not yet read from r
 	buf  []byte
 	at   int
 }
@@ -344,7 +351,7 @@ func (b *frameBuffer) more() bool       { return b.remaining() > 0 }
 func (b *frameBuffer) take(n int) ([]byte, error) {
 	for len(b.buf)-b.at < n {
 		if b.left == 0 {
-			return nil, corrupt("it ends inside a frame")
+			return nil, corrupt("the file ends inside a frame")
 		}
 		rest := copy(b.buf, b.buf[b.at:])
 		step := int(min(int64(max(readStep, rest)), b.left))

@@ -8,10 +8,14 @@ import (
 
 // FindQuery selects a page of points by their metadata.
 type FindQuery struct {
-	Filter      *filter.Filter // A nil filter matches all points.
-	After       string         // The page begins after this id.
-	Limit       int            // It must be at least 1.
-	Count       bool           // Count asks for the number of matches on all pages.
+	// Filter selects the points. A nil filter matches all points.
+	Filter *filter.Filter
+	// After is the id after which the page begins.
+	After string
+	// Limit is the maximum number of points in the page. It must be at least 1.
+	Limit int
+	// Count requests the total number of matches across all pages.
+	Count       bool
 	WithVectors bool
 }
 

@@ -16,15 +16,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// The blocks of a snapshot that describe the collections. The first byte of each is its
-// kind.
+// A snapshot describes the collections in blocks of the following kinds. The first byte of
+// each block is its kind.
 //
 //	collection: name, dimension, metric byte, incarnation, created at, points,
 //	            points written, offset, updated at, source byte,
-//	            and of an attached source: file id, size, chain, frames,
+//	            and if files are attached: file id, size, chain, frames,
 //	            covered, number of graphs, size of each
-//	frames:     a frame as in vectors.bin, as a byte string; again, up to the
-//	            end of the block: those of the collection before it
+//	frames:     points of the preceding collection, each as a byte string that
+//	            holds the payload of a frame of vectors.bin
 //	end:        number of collections
 //
 // For a store with files, the first size bytes of vectors.bin and the graphs are
@@ -45,21 +45,22 @@ const (
 // Frozen is an immutable view of all collections at one offset.
 type Frozen struct {
 	s           *Store
-	collections []*frozenCollection // by name
+	collections []*frozenCollection // the collections, sorted by name
 }
 
 type frozenCollection struct {
 	*Reader
 
-	file    *file // in a pinned directory; nil = in memory
+	// file is the collection's vectors.bin, whose directory is pinned. It is nil if the view has no files.
+	file    *file
 	chain   uint64
-	covered uint32 // by the graphs
+	covered uint32 // the number of rows that graphs cover
 	graphs  []graphFile
 }
 
-// Freeze returns a view of the collections at offset, which must be that of the store, without
-// I/O. All staged changes must have been committed. If files is set, the view can be encoded
-// and attached, and must be released; otherwise it can only compute a digest.
+// Freeze returns an immutable view of the collections without doing any I/O. offset must be the store's
+// current offset, and all staged changes must have been committed. If files is set, the view supports
+// Encode and Attach and must be released; otherwise it supports only Digest.
 func (s *Store) Freeze(offset uint64, files bool) *Frozen {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +86,8 @@ func (z *Frozen) Release() error {
 			errs = append(errs, c.file.directory.unpin())
 		}
 	}
-	z.s.maintainer.wake() // there may be directories to remove
+	// Directories of dropped collections may now be removable.
+	z.s.maintainer.wake()
 	return errors.Join(errs...)
 }
 
@@ -168,12 +170,13 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	return emit(record.AppendUint([]byte{BlockEnd}, uint64(len(z.collections))))
 }
 
-// findGraphs selects the graphs of the manifest, all or none. They save the node that restores
-// the snapshot from building its own.
+// findGraphs selects the graph files to include in the snapshot: all graphs of the manifest, or none.
+// Including them saves the restoring node from building its own.
 func (c *frozenCollection) findGraphs() {
 	m, err := c.file.directory.manifest(c.file.header)
 	if err != nil || m.Covered > c.rows {
-		return // they belong to newer data
+		// The manifest is unreadable, or describes data newer than the snapshot.
+		return
 	}
 	for i := range m.Graphs {
 		g := &m.Graphs[i]
@@ -228,8 +231,8 @@ func (r *Reader) encodeFrames(emit func(block []byte) error) error {
 	return emit(block)
 }
 
-// Attach attaches the files in the order of the blocks. Only one of them is open at a
-// time.
+// Attach calls attach for each file of the snapshot, in the order in which Encode listed them. Only one
+// file is open at a time.
 func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 	for _, c := range z.collections {
 		if c.file == nil {

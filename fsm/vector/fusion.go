@@ -17,9 +17,9 @@ const (
 	rankOffset = 60
 )
 
-// fused returns the best k rows by reciprocal rank fusion of the vector and text rankings:
-// those with the highest sum of weight / (rankOffset + rank), where the two weights add up to 2.
-// The rows and s.parts are valid until the next call. k must not exceed s.count.
+// fused returns the best k rows by reciprocal rank fusion of the vector and text rankings. A row's score is
+// the sum of weight / (rankOffset + rank) over both rankings, where the two weights add up to 2. The rows
+// and s.parts are valid until the next call. k must not exceed s.count.
 func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	depth := min(max(fusedRows, 2*k), s.count)
 	scores := make(map[uint32]float64)
@@ -52,7 +52,7 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 		}
 	}
 	best := s.ranking.sorted()
-	// If only the text counts and it has too few matches, the nearest rows fill the result.
+	// If the text has all the weight but too few matches, fill the result with the nearest rows.
 	for _, f := range nearest {
 		if len(best) < k && scores[f.row] == 0 {
 			f.score = 0
@@ -68,8 +68,8 @@ type textHit struct {
 	score float64
 }
 
-// relevant returns the ranks of the k rows whose metadata is most relevant to the text of the query.
-// Equal scores have equal rank. If more rows tie with the last, it adds those that are among the nearest.
+// relevant returns the ranks of the k rows whose metadata is most relevant to the query text. Equal scores
+// share a rank. Further rows that tie with the k-th row are included if they are in nearest.
 func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]textHit, error) {
 	run, matches, err := s.searchText(ctx)
 	if err != nil {
@@ -100,8 +100,8 @@ func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uin
 	return ranks, nil
 }
 
-// searchText searches the metadata for the text of the query. It also returns the matches, from which
-// rows may be removed before they are ranked.
+// searchText searches the metadata for the query text. It also returns the search's bitmap of matches; the
+// caller may remove rows from it to exclude them from ranking.
 func (s *search) searchText(ctx context.Context) (*textsearch.Search, filter.Bitmap, error) {
 	r := s.reader
 	live := r.matching(nil, nil)

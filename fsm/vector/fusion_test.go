@@ -10,8 +10,8 @@ import (
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 )
 
-// plainFused is the reference implementation of a hybrid search. relevant has the metadata that
-// matches the text, best first.
+// plainFused is the reference implementation of a hybrid search. relevant lists the metadata values that
+// match the text, best first.
 func plainFused(r *Reader, q *Query, relevant []string) []Hit {
 	near := answer(plainOrder(r, q.Vector), &Query{K: int(r.rows), Filter: q.Filter})
 	about := slices.DeleteFunc(slices.Clone(near), func(h Hit) bool { return !slices.Contains(relevant, h.Meta) })
@@ -71,7 +71,8 @@ func TestFused(t *testing.T) {
 	}
 }
 
-// TestFusedTies has far more equal texts than a ranking contributes. The vectors must then decide.
+// TestFusedTies checks that the vectors decide the order when far more than fusedRows points have the same
+// text score.
 func TestFusedTies(t *testing.T) {
 	t.Parallel()
 	f := fixture{metric: record.Cosine, dim: 8, rows: 10 * fusedRows, vector: gaussian(8),

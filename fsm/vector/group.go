@@ -6,9 +6,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
-// grouped returns the best k rows of which at most GroupLimit have the same value. The
-// result is the same as if all rows were checked in order and those of full groups
-// omitted, but it only checks as many as necessary.
+// grouped returns the best k rows, taking at most Query.GroupLimit rows for each value of the GroupBy
+// field. The result is the same as going through all rows in order and skipping the rows of full groups,
+// but grouped fetches only as many rows as it needs.
 func (s *search) grouped(ctx context.Context, k int) ([]scored, error) {
 	for depth := 4 * k; ; depth *= 4 {
 		depth = min(depth, s.count)
@@ -23,8 +23,8 @@ func (s *search) grouped(ctx context.Context, k int) ([]scored, error) {
 	}
 }
 
-// pick returns the first k rows of found of which at most GroupLimit have the same
-// value. It reuses the memory of found.
+// pick returns the first k rows of found, skipping rows whose group already has Query.GroupLimit rows. It
+// reuses the memory of found.
 func (s *search) pick(found []scored, k int) []scored {
 	picked, sizes := found[:0], make(map[string]int)
 	for _, f := range found {

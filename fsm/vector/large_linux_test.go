@@ -21,7 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// Parameters of BenchmarkLarge, after -args.
+// These flags configure BenchmarkLarge. Pass them to go test after -args.
 var (
 	largeRows     = flag.Int("rows", 20_000, "vectors of BenchmarkLarge")
 	largeDim      = flag.Int("dim", 1536, "their dimension")
@@ -32,12 +32,12 @@ var (
 // reports the anonymous memory of the process, which does not include cached files.
 func BenchmarkLarge(b *testing.B) {
 	cfg := Config{Dir: b.TempDir(), Resident: *largeResident}
-	debug.SetGCPercent(50) // as a node does
+	debug.SetGCPercent(50) // Use the same setting as a node.
 	made := newTopics(*largeDim)
 	h := newHarness(b, cfg)
 	h.create("c", *largeDim, record.Cosine)
 	job := &h.s.collections["c"].maintenance.job
-	job.Lock() // so that the maintainer builds no graph
+	job.Lock() // Keep the maintainer from building graphs.
 	rng := rand.New(rand.NewPCG(1, 1))
 	start := time.Now()
 	for from := 0; from < *largeRows; from += 256 {
@@ -71,7 +71,8 @@ func BenchmarkLarge(b *testing.B) {
 			b.Fatal(err)
 		}
 		defer f.Close()
-		if err := f.Sync(); err != nil { // only then can it leave the cache
+		// Dirty pages cannot be dropped from the page cache.
+		if err := f.Sync(); err != nil {
 			b.Fatal(err)
 		}
 		for i := 0; b.Loop(); i++ {
@@ -95,7 +96,7 @@ func BenchmarkLarge(b *testing.B) {
 		}
 	})
 	set.recallQueries = 1
-	h.s.maintainer.close() // it would evict them again
+	h.s.maintainer.close() // The maintainer would evict the vectors again.
 	h.readIntoMemory(set.reader)
 	b.Run("search in memory", func(b *testing.B) { set.measure(b, func(int) Query { return Query{K: 10} }) })
 }
@@ -131,7 +132,8 @@ func (b *harness) buildAtOnce(name string, last bool) {
 		if p == nil && !(later && last) {
 			return
 		}
-		if p == nil { // it waits for the end of writes
+		// The build is postponed until the collection has been idle.
+		if p == nil {
 			time.Sleep(idleAfter)
 			continue
 		}
@@ -144,8 +146,7 @@ func (b *harness) buildAtOnce(name string, last bool) {
 	}
 }
 
-// topicSet draws vectors that vary around the centers of topics in few directions, like
-// those of texts.
+// topicSet draws vectors that resemble text embeddings: they vary around topic centers in a few directions.
 type topicSet struct{ centers, directions [][]float32 }
 
 func newTopics(dim int) *topicSet {

@@ -21,23 +21,26 @@ type maintainer struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	maintain    chan struct{} // capacity 1: there may be quick work
-	buildGraphs chan struct{} // capacity 1: there may be a graph to build
+	// maintain wakes the goroutine that runs quickRound. Its capacity is 1.
+	maintain chan struct{}
+	// buildGraphs wakes the goroutine that builds graphs. Its capacity is 1.
+	buildGraphs chan struct{}
 
-	garbage atomic.Int64 // bytes that builds have left behind; see addGarbage
+	// garbage estimates the bytes that graph builds have made unreachable. See addGarbage.
+	garbage atomic.Int64
 
 	mu    sync.Mutex
-	trash []*directory // to remove
+	trash []*directory // directories waiting to be removed
 }
 
 const (
-	// quickPeriod is the pause between two rounds of the quick work. Searches find new
-	// rows without it, but more slowly.
+	// quickPeriod is the minimum interval between calls of quickRound. Searches find new rows even before a
+	// round has encoded them, but more slowly.
 	quickPeriod = 25 * time.Millisecond
 	// buildPeriod is the minimum time between two checks for due graphs.
 	buildPeriod = 250 * time.Millisecond
-	// maxWorkers limits the goroutines of a build on machines with many cores, which
-	// are needed for requests.
+	// maxWorkers limits the goroutines of a graph build, to leave the other cores of a large machine for
+	// requests.
 	maxWorkers = 4
 )
 
@@ -131,9 +134,11 @@ func (k *maintainer) requestVacuum(c *collection) {
 	k.wake()
 }
 
-// quickRound does the quick work.
+// quickRound does all background work except graph builds: it removes dropped collections, divides the
+// memory budget, encodes full chunks and runs vacuums.
 func (k *maintainer) quickRound() (again bool) {
-	// The round first removes the codes that the finished builds have made unnecessary.
+	// Release memory at the end of the round, after encode has dropped the chunk codes that finished builds
+	// have made unnecessary.
 	defer k.releaseGarbage(k.garbage.Load())
 	k.emptyTrash()
 	all := k.collections()
@@ -159,7 +164,7 @@ func (k *maintainer) emptyTrash() {
 			continue
 		}
 		if err := durable.RemoveAll(d.path); err != nil {
-			k.s.log.Info("cannot remove the folder of a dropped collection yet", "path", d.path, "error", err)
+			k.s.log.Info("cannot remove the directory of a dropped collection yet", "path", d.path, "error", err)
 			k.removeDirectory(d)
 		}
 	}
@@ -172,8 +177,9 @@ const (
 	maxTrain = 8192
 )
 
-// encode creates the codes of full chunks that are in no graph, and frees those of chunks that
-// are. The vectors of a chunk can be evicted only after that.
+// encode computes the codes of full chunks that no graph covers yet, and frees the codes of chunks that a
+// graph now covers. It then evicts or reloads each chunk's vectors, which may be evicted only once the rows
+// have codes.
 func (k *maintainer) encode(c *collection) {
 	d, r := k.current(c)
 	if r.index.covered == 0 && r.rows < minTrain {
@@ -209,13 +215,15 @@ func (k *maintainer) encode(c *collection) {
 	}
 }
 
-// train returns a quantizer for data without a graph.
+// train trains a quantizer on a sample of the rows and installs it. It is used until the first graph is
+// built.
 func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 	var rows []*float32
 	var scales []float32
 	step := max(1, r.rows/maxTrain)
 	for row := uint32(0); row < r.rows; row += step {
-		if scale := r.Scale(row); scale == scale { // not NaN, so not float64Only
+		// Skip the float64Only rows, whose scale is NaN.
+		if scale := r.Scale(row); scale == scale {
 			vector, err := new(rowReader).row(&r.table, row)
 			if err != nil {
 				return nil, err
@@ -233,7 +241,8 @@ func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 	return d.index.Load().quantizer, nil
 }
 
-// change replaces the index with the result of to, which may be called more than once.
+// change atomically replaces the index with to(old). The callback is retried if the index changes
+// concurrently.
 func (d *data) change(to func(old index) index) {
 	for {
 		old := d.index.Load()
@@ -251,7 +260,8 @@ func (r *Reader) encode(c *chunk, quantizer *sq8.Quantizer) error {
 	for i := range c.points {
 		scale := c.scale[i]
 		if scale != scale {
-			scale = 0 // float64Only: its code is not used
+			// A NaN scale marks a float64Only row, whose code is never used.
+			scale = 0
 		}
 		first, err := vector(c.first + uint32(i))
 		if err != nil {

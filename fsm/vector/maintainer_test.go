@@ -155,7 +155,8 @@ func testVacuumDuringWrites(t *testing.T, dir string) {
 	if b.digest() != oracle.digest() {
 		t.Error("the vacuum lost or made points")
 	}
-	b.eventually("no vacuum to be due", func() bool { return b.info("c").Deleted < autoVacuum }) // it would replace the file
+	// An automatic vacuum would replace the file that the snapshot refers to.
+	b.eventually("no vacuum to be due", func() bool { return b.info("c").Deleted < autoVacuum })
 	s, want := b.snapshot(), b.digest()
 	if dir == "" {
 		return

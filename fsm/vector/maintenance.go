@@ -23,10 +23,10 @@ type maintenance struct {
 	mu        sync.Mutex // guards the fields below
 	builds    uint64
 	building  time.Duration
-	stop      context.CancelFunc // cancels the running build; nil = none is running
+	stop      context.CancelFunc // cancels the running build; nil if none is running
 	requested uint64             // number of requested vacuums
-	done      uint64             // number of finished ones
-	last      vacuumResult       // result of the last one
+	done      uint64             // number of requested vacuums that have finished
+	last      vacuumResult       // result of the last vacuum
 	failed    time.Time          // when a vacuum last failed
 	changed   chan struct{}      // closed when done or dropped changes
 }
@@ -67,7 +67,8 @@ func (u *maintenance) buildStarted(stop context.CancelFunc) {
 	defer u.mu.Unlock()
 	u.stop = stop
 	if u.requested > u.done {
-		stop() // a vacuum has priority
+		// A requested vacuum takes priority over the build.
+		stop()
 	}
 }
 
@@ -82,7 +83,8 @@ func (u *maintenance) buildFinished(took time.Duration, err error) {
 	}
 }
 
-// requestVacuum requests a vacuum and returns its number.
+// requestVacuum requests a vacuum, cancels any running graph build, and returns the request's sequence
+// number.
 func (u *maintenance) requestVacuum() uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -93,7 +95,8 @@ func (u *maintenance) requestVacuum() uint64 {
 	return u.requested
 }
 
-// pending returns the number of the last requested vacuum, unless it is done.
+// pending returns the sequence number of the last requested vacuum, and reports whether that vacuum is
+// still unfinished.
 func (u *maintenance) pending() (number uint64, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -142,7 +145,8 @@ func (u *maintenance) lastRequested() uint64 {
 	return u.requested
 }
 
-// wait waits for a vacuum and returns its result.
+// wait blocks until the vacuum with the given sequence number has finished, and returns the latest vacuum
+// result.
 func (u *maintenance) wait(ctx context.Context, number uint64) (reclaimed int64, err error) {
 	for {
 		u.mu.Lock()

@@ -39,9 +39,9 @@ type manifest struct {
 	CreatedMS   int64       `json:"created_at_ms"`
 	Incarnation uint64      `json:"incarnation"` // offset of the event that created the collection
 	File        uint64      `json:"file"`        // id in the header of vectors.bin
-	Covered     uint32      `json:"covered"`     // live rows below it are in a graph
+	Covered     uint32      `json:"covered"`     // number of leading rows that the graphs cover
 	Graphs      []graphFile `json:"graphs"`
-	Sum         uint32      `json:"crc32c"` // of this text with a sum of 0
+	Sum         uint32      `json:"crc32c"` // checksum of the manifest, computed with Sum set to 0
 }
 
 // graphFile is a graph on disk.
@@ -50,7 +50,7 @@ type graphFile struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// number returns the number in the name of a graph; 0 for other names.
+// number returns the sequence number in the graph's file name, or 0 if the name has another form.
 func (g graphFile) number() (n int) {
 	if rest, ok := strings.CutPrefix(g.Name, graphPrefix); ok {
 		if _, err := fmt.Sscanf(rest, "%d"+graphSuffix, &n); err != nil {
@@ -60,12 +60,13 @@ func (g graphFile) number() (n int) {
 	return n
 }
 
-// writeManifest writes the manifest of new data to dir, before the maintainer uses the data.
+// writeManifest writes the manifest for d to dir. It is for newly created data that the maintainer does not
+// use yet.
 func (c *collection) writeManifest(dir string, d *data) error {
 	return durable.Write(filepath.Join(dir, manifestName), c.manifest(d).write)
 }
 
-// manifest describes the data's graphs.
+// manifest returns the manifest that describes c and the saved graphs of d.
 func (c *collection) manifest(d *data) manifest {
 	return manifest{
 		Collection: c.name, Dim: c.dim, Metric: c.metric.String(), CreatedMS: c.createdMS,
@@ -94,13 +95,14 @@ func (m *manifest) encode() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// manifest returns the manifest of the directory if it belongs to the file h.
+// manifest reads the directory's manifest. It returns an error unless the manifest belongs to the
+// vectors.bin with header h.
 func (d *directory) manifest(h header) (manifest, error) {
 	f, err := durable.Await(func() (*os.File, error) { return d.open(manifestName) })
 	if err != nil {
 		return manifest{}, err
 	}
-	defer f.Close() // read-only
+	defer f.Close() // The file is only read, so the error can be ignored.
 	text, err := io.ReadAll(io.LimitReader(f, maxManifest))
 	if err != nil {
 		return manifest{}, err
@@ -110,10 +112,10 @@ func (d *directory) manifest(h header) (manifest, error) {
 		return manifest{}, corrupt("manifest: %v", err)
 	}
 	if whole, err := m.encode(); err != nil || !bytes.Equal(whole, text) {
-		return manifest{}, corrupt("checksum of the manifest")
+		return manifest{}, corrupt("manifest checksum mismatch")
 	}
 	if m.Incarnation != h.incarnation || m.File != h.id {
-		return manifest{}, fmt.Errorf("%s is about other data", manifestName)
+		return manifest{}, fmt.Errorf("%s describes a different vector file", manifestName)
 	}
 	return m, nil
 }
@@ -140,8 +142,8 @@ func (s *Store) loadGraphs(c *collection, d *data) {
 	d.useGraphs(graphs, m.Graphs, m.Covered)
 }
 
-// removeLeftovers removes files left by a crash: incomplete ones, and graphs that are not in
-// the manifest. It is called right after the data was opened.
+// removeLeftovers removes what a crash may have left in the collection's directory: incomplete files, and
+// graphs that are not in the manifest. It is called right after d has been opened.
 func (s *Store) removeLeftovers(c *collection, d *data) error {
 	entries, err := durable.ReadDir(c.path)
 	if err != nil {
@@ -162,7 +164,7 @@ func (s *Store) removeLeftovers(c *collection, d *data) error {
 	return nil
 }
 
-// useGraphs sets the index of data that is not in use yet.
+// useGraphs installs loaded graphs as the index of d, which must not be in use yet.
 func (d *data) useGraphs(graphs []*hnsw.Graph, files []graphFile, covered uint32) {
 	if len(graphs) == 0 {
 		return
@@ -176,7 +178,7 @@ func loadGraph(path string, dim int, covered uint32) (*hnsw.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // read-only
+	defer f.Close() // The file is only read, so the error can be ignored.
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -191,7 +193,7 @@ func decodeGraph(r io.Reader, size int64, dim int, covered uint32) (*hnsw.Graph,
 		return nil, err
 	}
 	if g.Quantizer().Dim() != dim {
-		return nil, corrupt("graph of %d dimensions where %d are due", g.Quantizer().Dim(), dim)
+		return nil, corrupt("graph has %d dimensions, expected %d", g.Quantizer().Dim(), dim)
 	}
 	return g, nil
 }

@@ -23,7 +23,8 @@ func mapFile(f *os.File, size int64) *mapped {
 	if err != nil {
 		return nil
 	}
-	_ = unix.Madvise(b, unix.MADV_RANDOM) // rows are small and rarely adjacent
+	// Disable readahead, because the rows being read are small and rarely adjacent.
+	_ = unix.Madvise(b, unix.MADV_RANDOM)
 	m := &mapped{b}
 	runtime.AddCleanup(m, func(b []byte) { _ = unix.Munmap(b) }, b)
 	return m

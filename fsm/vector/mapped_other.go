@@ -4,7 +4,7 @@ package vector
 
 import "os"
 
-// On other systems, all rows are read by system calls.
+// mapped is a stub. On systems other than Linux, all rows are read with system calls.
 
 type mapped struct{ bytes []byte }
 

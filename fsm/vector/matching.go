@@ -5,10 +5,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Staged is the points of a collection that have not expired, including changes by earlier records
-// of the entry. Only the applying goroutine may use it, until it stages a change.
+// Staged is a view of a collection's unexpired points that includes the uncommitted changes of the current
+// log entry. Only the writer may use it, and only until the next change is staged.
 type Staged struct {
-	data *data // nil = the collection does not exist
+	data *data // nil if the collection does not exist
 	now  uint64
 }
 
@@ -49,8 +49,8 @@ func (p Staged) All(yield func(id, meta string) bool) {
 	}
 }
 
-// DeleteMatching stages a delete by filter. ids are the first points that match, in order: one more
-// than it may delete, or all.
+// DeleteMatching stages a delete by filter. ids lists the matching points in order, truncated to
+// r.Limit()+1 entries; the extra entry shows that more points match than may be deleted.
 func (s *Store) DeleteMatching(c *record.Change, r *record.DocDelete, ids []string) record.Result {
 	s.begin()
 	res := record.Result{Kind: record.KindVectorDeleteMatching, Offset: c.Offset}

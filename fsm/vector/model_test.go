@@ -41,7 +41,7 @@ type model struct {
 	dir          string
 	disk         *harness
 	mem          *harness
-	oracle       oracle // with points that have expired but were not deleted yet
+	oracle       oracle // includes expired points that have not been deleted yet
 	now          int64  // the store's time
 	last         *snapshot
 	oracleAtLast oracle
@@ -59,7 +59,7 @@ func newModel(t *testing.T, metric record.Metric, seed uint64) *model {
 	return m
 }
 
-// config evicts the vectors of all but the first rows.
+// config returns a configuration that evicts the vectors of all but the first rows.
 func (m *model) config() Config {
 	return Config{Dir: m.dir, MinGraphRows: 200, Workers: 2, Resident: 1}
 }
@@ -157,7 +157,7 @@ func (m *model) vacuum() {
 	}
 }
 
-// install restores a snapshot of the store on disk into both.
+// install takes a snapshot of the on-disk store and restores it into both stores.
 func (m *model) install() {
 	s := m.disk.snapshot()
 	if m.mem.restore(s) {
@@ -226,8 +226,8 @@ func (m *model) comparePoints(b *harness) {
 	}
 }
 
-// compareSearch compares an exact search with the oracle, and the number of hits of an
-// approximate one.
+// compareSearch compares an exact search with the oracle. For an approximate search, it compares only the
+// number of hits.
 func (m *model) compareSearch(b *harness, f *filter.Filter) {
 	m.t.Helper()
 	q := &Query{Vector: m.vector(), K: 1 + m.rnd.IntN(30), Filter: f, Exact: true}
@@ -248,7 +248,8 @@ func (m *model) compareSearch(b *harness, f *filter.Filter) {
 
 func near(a, b float64) bool { return math.Abs(a-b) <= 1e-6*max(1, math.Abs(a), math.Abs(b)) }
 
-// search compares with all points, in float64, rounded as scores are.
+// search is a brute-force search over all points. It computes in float64 and rounds the scores as the store
+// does.
 func (w oracle) search(q *Query, metric record.Metric) []Hit {
 	var hits []Hit
 	for _, p := range w {

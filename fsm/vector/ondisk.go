@@ -16,14 +16,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Vectors that do not fit into memory are read from vectors.bin on demand. Those of the newest
-// rows, which have no codes yet, are always in memory. Each read verifies the checksum of the
-// frame.
+// Vectors that do not fit into memory are read from vectors.bin on demand. The vectors of the newest rows,
+// which have no codes yet, are always in memory. Each read verifies the checksum of the frame.
 //
-// Single rows are read from a mapping of the file, which is fast as long as the file is in the
-// page cache. But a page fault that waits for the disk blocks a processor of the Go runtime,
-// and so perhaps the whole node. For a cold file, rows are therefore prefetched together and
-// then read by system calls.
+// Single rows are read through a memory mapping, which is fast as long as the file is in the page cache.
+// But a page fault that waits for the disk blocks a processor of the Go runtime, and can stall the whole
+// node. If the file is cold (not in the page cache), rows are therefore prefetched together and then read
+// with system calls.
 
 // extent is the position and size of a row's frame in the file.
 type extent struct {
@@ -33,12 +32,12 @@ type extent struct {
 
 func (p extent) end() int64 { return p.start + int64(p.size) }
 
-// rowsFile is a vectors.bin from which rows are read. It stays open as long as it is
-// referenced, even after the file was replaced or removed. There are few, because only large
-// collections have one.
+// rowsFile is a vectors.bin that is open for reading evicted vectors. It stays open as long as it is
+// referenced, even after the file has been replaced or removed. Only large collections need a rowsFile, so
+// few are open at a time.
 type rowsFile struct {
 	*os.File
-	mapped *mapped // nil = not supported
+	mapped *mapped // nil if the file could not be memory-mapped
 }
 
 // openRows opens the file for reading evicted rows, or extends its mapping.
@@ -73,8 +72,8 @@ func (c *chunk) evict(f *file) error {
 	return nil
 }
 
-// evictFull evicts the vectors of full chunks in data that is not in use yet. All frames must
-// have been written. The next chunk reuses their memory.
+// evictFull evicts the vectors of the full chunks that exceed the memory budget, and lets the next chunk
+// reuse their memory. d must not be in use yet, and all its frames must have been flushed.
 func (d *data) evictFull() error {
 	for ; d.checked < len(d.chunks) && d.chunks[d.checked].full(d.rows); d.checked++ {
 		c := d.chunks[d.checked]
@@ -99,7 +98,7 @@ const (
 	readAhead = 256 << 10
 )
 
-// prefetchRows prefetches the evicted ones among rows if the file is cold.
+// prefetchRows starts reading the evicted vectors among rows, if the file is not in the page cache.
 func (t *table) prefetchRows(rows []uint32) {
 	if t.file == nil || !t.file.cold.Load() || len(rows) > maxPrefetch {
 		return
@@ -111,7 +110,7 @@ func (t *table) prefetchRows(rows []uint32) {
 	}
 }
 
-// extent returns the extent of an evicted row.
+// extent returns the location of an evicted row's frame in the file.
 func (t *table) extent(row uint32) extent {
 	number, at := chunkOf(row)
 	return t.chunks[number].extents[at]
@@ -120,18 +119,21 @@ func (t *table) extent(row uint32) extent {
 // rowReader reads rows for one goroutine. The zero value is ready to use.
 type rowReader struct {
 	file   *file
-	start  int64  // of buf in the file
-	end    int64  // of the frame that was read last
-	buf    []byte // a part of the file
+	start  int64  // file position at which buf starts
+	end    int64  // file position at which the last frame read ends
+	buf    []byte // buffered contents of the file
 	vector []float32
 
-	bulk    bool // it reads many rows once, which are not worth mapping
-	inOrder bool // the last row followed the one before it
-	fast    bool // reading it did not wait for the disk
+	// bulk bypasses the memory mapping, which does not pay off when many rows are read only once.
+	bulk bool
+	// inOrder is set if the last read closely followed the previous read in the file.
+	inOrder bool
+	// fast is set if the last read was too quick to have waited for the disk.
+	fast bool
 }
 
-// reset discards the buffer, in which only the frames that were visible when it was filled are
-// valid.
+// reset discards the buffered file contents, which are valid only for frames that were already committed
+// when the buffer was filled.
 func (r *rowReader) reset() {
 	r.file, r.start, r.end, r.buf = nil, 0, 0, r.buf[:0]
 	if cap(r.buf) > 2*readAhead {
@@ -139,7 +141,8 @@ func (r *rowReader) reset() {
 	}
 }
 
-// row returns the first value of a row, which is valid until the next call.
+// row returns a pointer to the row's vector, reading it from disk if necessary. The vector is valid until
+// the next call.
 func (r *rowReader) row(t *table, row uint32) (*float32, error) {
 	if first := t.inMemory(row); first != nil {
 		return first, nil
@@ -150,12 +153,12 @@ func (r *rowReader) row(t *table, row uint32) (*float32, error) {
 	return &r.vector[0], r.read(t, row, r.vector)
 }
 
-// read reads a row that is not in memory to the start of dst.
+// read reads the vector of an evicted row into the start of dst.
 func (r *rowReader) read(t *table, row uint32, dst []float32) error {
 	return r.readFrom(t.file, t.extent(row), dst[:t.dim])
 }
 
-// readFrom reads the vector of a frame, whose dimension is the length of dst.
+// readFrom reads the vector in the frame at p into dst. len(dst) must equal the vector's dimension.
 func (r *rowReader) readFrom(f *file, p extent, dst []float32) error {
 	if r.file != f {
 		r.reset()
@@ -183,7 +186,7 @@ func (r *rowReader) readFrom(f *file, p extent, dst []float32) error {
 	return nil
 }
 
-// fill reads a frame, and what follows it if that will probably be needed.
+// fill reads the frame at p into r.buf. It reads ahead if rows are being read sequentially.
 func (r *rowReader) fill(from *os.File, p extent) error {
 	length := int(p.size)
 	if r.inOrder {
@@ -195,7 +198,8 @@ func (r *rowReader) fill(from *os.File, p extent) error {
 	n, err := from.ReadAt(r.buf[:length], p.start)
 	r.start, r.buf = p.start, r.buf[:n]
 	switch {
-	case n >= int(p.size): // the file may end after the frame
+	// The frame is complete, even if reading ahead has hit the end of the file.
+	case n >= int(p.size):
 		return nil
 	case errors.Is(err, io.EOF):
 		return errors.New("the file ends before it")
@@ -203,8 +207,8 @@ func (r *rowReader) fill(from *os.File, p extent) error {
 	return err
 }
 
-// decode is decodeRow for an extent of the mapping. It recovers from the faults that an I/O
-// error and the end of the file cause.
+// decode calls decodeRow on the mapped frame at p. An I/O error or a read past the end of the file causes a
+// memory fault, which decode returns as an error.
 func (m *mapped) decode(dst []float32, p extent) (err error) {
 	defer runtime.KeepAlive(m)
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))

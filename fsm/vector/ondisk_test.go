@@ -59,7 +59,7 @@ func TestViewsOfOldRows(t *testing.T) {
 		r, want := b.reader("c"), maps.Clone(expected)
 		rnd := rand.New(rand.NewPCG(uint64(round), 2))
 		views.Go(func() {
-			err := compareView(r, want, rnd) // concurrently with the changes
+			err := compareView(r, want, rnd) // This runs concurrently with the changes.
 			<-done
 			if err = errors.Join(err, compareView(r, want, rnd)); err != nil {
 				t.Errorf("view of round %d: %v", round, err)
@@ -134,7 +134,8 @@ func TestCorruptRows(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			const id = "p000900" // in the damaged part, in a full chunk
+			// This point is in the damaged part of the file, and in a full chunk, which is evicted.
+			const id = "p000900"
 			last := func() (p Point) {
 				p, _, _ = b.s.Get("c", id, b.now)
 				return p

@@ -15,9 +15,10 @@ import (
 type openFiles struct {
 	limit int
 
-	mu     sync.Mutex // guards the fields below, and open, busy and element of every file
-	files  list.List  // of *file; most recently used last
-	buffer []byte     // an empty write buffer that no file uses
+	mu sync.Mutex // guards the fields below, and open, busy and element of every file
+	// files lists each open *file, most recently used last.
+	files  list.List
+	buffer []byte // an empty write buffer that no file uses
 }
 
 // swapBuffer replaces the unused write buffer and returns the old one, which may be nil.
@@ -43,7 +44,8 @@ func (o *openFiles) acquire(f *file) (*os.File, error) {
 			return nil, err
 		}
 		opened, err := f.reopen()
-		if durable.OutOfFiles(err) { // close the file of another collection
+		// The process is out of file descriptors, so close another collection's file and retry.
+		if durable.OutOfFiles(err) {
 			if err := o.shrink(o.files.Len() - 1); err != nil {
 				return nil, err
 			}

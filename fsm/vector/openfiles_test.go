@@ -67,8 +67,8 @@ func checkOpenFiles(t *testing.T, b *harness) {
 	}
 }
 
-// TestSnapshotKeepsItsFiles vacuums, drops and replaces the closed files that an unwritten
-// snapshot needs.
+// TestSnapshotKeepsItsFiles checks that a snapshot can still be written after its collection has been
+// vacuumed, dropped or replaced, even if the files were closed.
 func TestSnapshotKeepsItsFiles(t *testing.T) {
 	t.Parallel()
 	for what, meanwhile := range map[string]func(b *harness){

@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// The method of a search depends on how many rows match, and on the cost of each
-// method. The costs are in nanoseconds, measured with 100,000 rows of 100 and 384
-// dimensions, which do not fit into the caches of a core. Only their ratios matter.
+// The search method is chosen from the number of matching rows and the estimated cost of each method. The
+// costs are in nanoseconds, measured with 100,000 rows of 100 and 384 dimensions, which do not fit into a
+// core's caches. Only their ratios matter.
 
 // floatCost returns the cost of comparing consecutive rows in float32.
 func (s *search) floatCost(rows float64) float64 {
@@ -27,30 +27,31 @@ func (s *search) walkCost(steps float64) float64 {
 }
 
 const (
-	// exactRows is how many rows are always compared in float64, because that is
-	// fastest.
+	// exactRows is the number of matching rows up to which scoring them all in float64 is the fastest
+	// method.
 	exactRows = 100
-	// coarseDim is the dimension up to which one-byte codes distinguish too few rows.
+	// coarseDim is the dimension up to which searches do not use codes, because too many rows would have
+	// the same code.
 	coarseDim = 4
 
-	// extraCandidates is how many more than k candidates a graph search must find.
+	// extraCandidates is the number of candidates beyond k that a graph search must find.
 	extraCandidates = 6
 
 	// minLiveShare is the share of live nodes below which dead rows are treated like a filter.
 	minLiveShare = 0.5
 
-	// budgetFactor limits a filtered graph search: it may compare this many times the expected
-	// number of rows. If it needs more, most rows around the query do not match. It is then
-	// retried with widerFactor times the width, if a scan of the matching rows costs
-	// worthFactor times as much.
+	// budgetFactor limits a filtered graph search to this many times the expected number of comparisons. A
+	// search needs more if most rows near the query do not match. It is then retried with widerFactor times
+	// the ef, provided that scanning the matching rows would cost more than worthFactor times as much as
+	// the retry.
 	budgetFactor = 2
 	widerFactor  = 4
 	worthFactor  = 8
-	rowsPerStep  = 13 // approximate number of rows that a step compares
+	rowsPerStep  = 13 // approximate number of rows compared per step of a graph search
 
-	// A filtered graph search gives up when the share of matching rows among those it visits
-	// is this many times lower than in the collection. The factor is lower if a scan of the
-	// matching rows is cheap.
+	// minSkew and maxSkew bound hnsw.Search.MaxSkew. A filtered graph search gives up when matching rows
+	// are that many times rarer among the visited rows than in the collection. It gives up sooner if
+	// scanning the matching rows is cheap.
 	minSkew = 1.5
 	maxSkew = 4
 )
@@ -59,9 +60,12 @@ const (
 type method int
 
 const (
-	exactFloat64     method = iota
-	filteredFloat32         // then in float64, if they may be among the best
-	approximateCodes        // and by graphs; then in float64, if they are probably among the best
+	exactFloat64 method = iota
+	// filteredFloat32 scores all rows in float32, and rescores in float64 every row that could be among the
+	// best.
+	filteredFloat32
+	// approximateCodes finds candidates with codes and graphs, and rescores the most promising in float64.
+	approximateCodes
 )
 
 // chooseMethod returns the method to find the best k rows.
@@ -79,7 +83,7 @@ func (s *search) chooseMethod(k int) method {
 	return approximateCodes
 }
 
-// ef returns the width of a graph search for k hits.
+// ef returns the number of candidates that a graph search for k hits keeps.
 func (s *search) ef(k int) int {
 	if s.query.Ef > 0 {
 		return max(k, min(s.query.Ef, int(s.reader.rows)))
@@ -87,8 +91,8 @@ func (s *search) ef(k int) int {
 	return max(hnsw.DefaultEf, 2*k)
 }
 
-// share returns the approximate share of the indexed and the newer rows that match and are alive.
-// Rows that died before their graph was built do not count, and nodes whose rows were vacuumed do.
+// share estimates the fraction of the searched rows that are alive and match. The searched rows are the
+// nodes of the graphs, including tombstones, plus the rows newer than the graphs.
 func (s *search) share() float64 {
 	r := s.reader
 	total := int(r.rows) - int(r.index.covered)
@@ -102,14 +106,13 @@ func (s *search) share() float64 {
 	return min(1, float64(wanted)/float64(max(total, 1)))
 }
 
-// plan returns the graph searches to try, one after the other, for k hits in a graph
-// with this many nodes. If none succeeds, the codes of all matching rows should be
-// compared.
+// plan returns the graph searches to try in turn for k hits, in a graph with the given number of nodes. If
+// none succeeds, the caller should scan the codes of all matching rows.
 func (s *search) plan(nodes, k int) []hnsw.Search {
 	s.walks = s.walks[:0]
 	if s.matches != nil && s.reader.metric == record.Dot {
-		// With the inner product, long vectors are the neighbours of all others. So a
-		// graph search rarely finds short ones, which may be those that match.
+		// With the inner product, long vectors are the neighbors of all other vectors. A graph search
+		// therefore rarely reaches short vectors, which may be the only vectors that match the filter.
 		return nil
 	}
 	share := s.share()
@@ -120,8 +123,8 @@ func (s *search) plan(nodes, k int) []hnsw.Search {
 		return nil
 	}
 	if s.matches == nil && share >= minLiveShare && (walk.Admit != nil || share < 1) {
-		// Dead rows are removed from the result. The filtered searches below are needed only
-		// where most rows around the query are dead.
+		// First try an unfiltered search and remove the dead rows from its result. The filtered searches
+		// below are needed only if most rows near the query are dead.
 		unfiltered := walk
 		unfiltered.Unfiltered = int(max(steps, float64(k+extraCandidates)/share))
 		s.walks = append(s.walks, unfiltered)

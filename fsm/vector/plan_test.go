@@ -12,7 +12,7 @@ import (
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
-		dim, rows, matches int // matches 0 = no filter
+		dim, rows, matches int // zero matches means no filter
 		q                  Query
 		method             method
 		walks              int
@@ -64,7 +64,7 @@ func TestDeadRowsAreNotAFilter(t *testing.T) {
 	t.Parallel()
 	r, s := openLarge(t), new(search)
 	g := r.index.graphs[0]
-	for row := range uint32(centres) {
+	for row := range uint32(centers) {
 		s.begin(r, &Query{Vector: valuesOf(r, row), K: 10})
 		walk, lookups := s.plan(g.Len(), 10)[0], 0
 		walk.Admit = func(row uint32) bool {
@@ -86,7 +86,7 @@ func TestSearchInDeadCluster(t *testing.T) {
 	r.index = openLarge(t).index // The same seed yields the same vectors.
 	const deadClusters = 10
 	for row := range r.rows {
-		if row%centres < deadClusters {
+		if row%centers < deadClusters {
 			r.markDead(row, 1)
 			r.live--
 		}

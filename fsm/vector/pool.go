@@ -9,13 +9,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// pool keeps the best rows by approximate scores.
+// pool collects the candidate rows with the best approximate scores.
 //
-// Without slack it keeps a fixed number of rows, preferring earlier ones on ties. With slack
-// it also keeps all rows whose score is at most slack below the worst of these.
+// Without slack it retains exactly the best keep rows, preferring earlier rows on ties. With slack it also
+// retains every row whose score is within slack of the worst of those rows.
 type pool struct {
 	keep  int
-	slack float64 // noSlack = none; otherwise not negative
+	slack float64 // a non-negative score margin, or noSlack
 	limit float32 // rows with a lower score, or NaN, are not added
 	full  int     // number of items at which cut is called
 	items []hnsw.Candidate
@@ -24,8 +24,8 @@ type pool struct {
 // noSlack makes a pool keep a fixed number of rows.
 const noSlack = -1
 
-// bufferSize returns how many items to collect before all but the best keep are
-// dropped. It is large enough to make this cheap per item.
+// bufferSize returns how many items to collect before trimming them down to keep. It is large enough to
+// amortize the cost of trimming.
 func bufferSize(keep int) int { return max(4*keep, 128) }
 
 func (p *pool) reset(keep int, slack float64) {
@@ -80,9 +80,8 @@ func floor32(x float64) float32 {
 	return f
 }
 
-// selectBest moves the first k items, in the order of compare, to the front, in any
-// order. It is Hoare's quickselect with the median of three as the pivot. If the pivots
-// are bad, it sorts the rest.
+// selectBest moves the k smallest items according to compare to the front, in no particular order. It uses
+// Hoare's quickselect with a median-of-three pivot, and falls back to sorting after too many bad pivots.
 func selectBest[T any](items []T, k int, compare func(a, b T) int) {
 	for steps := 2 * bits.Len(uint(len(items))); k > 0 && k < len(items); steps-- {
 		if len(items) <= 12 || steps == 0 {
@@ -98,8 +97,8 @@ func selectBest[T any](items []T, k int, compare func(a, b T) int) {
 	}
 }
 
-// partition orders at least three items so that no item before the returned index
-// compares as greater than one from it on. Both parts are not empty.
+// partition rearranges items and returns an index i such that no element of items[:i] is greater than any
+// element of items[i:]. Both parts are non-empty. There must be at least three items.
 func partition[T any](items []T, compare func(a, b T) int) int {
 	first, middle, last := 0, len(items)/2, len(items)-1
 	swap := func(a, b int) {

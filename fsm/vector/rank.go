@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// rank computes the final scores of up to batch rows into s.exact, and ranks the live ones.
+// rank computes the final scores of rows into s.exact, and adds the live rows to the ranking. len(rows)
+// must not exceed batch.
 func (s *search) rank(rows []uint32) {
 	if s.scoreExactly(rows); s.err != nil {
 		return
@@ -21,8 +22,8 @@ func (s *search) rank(rows []uint32) {
 	}
 }
 
-// scoreExactly computes the final scores of up to batch rows into s.exact. After an error, it
-// sets s.err.
+// scoreExactly computes the final scores of rows into s.exact. len(rows) must not exceed batch. A read
+// error is stored in s.err.
 func (s *search) scoreExactly(rows []uint32) {
 	r, compare := s.reader, kernel.DotExact
 	if r.metric == record.Euclidean {
@@ -85,16 +86,15 @@ func (s *search) rankCandidates(candidates []hnsw.Candidate) {
 }
 
 const (
-	// firstRanked is how many candidates more than k rankLikely ranks first, and
-	// nextRanked how many at a time after that.
+	// rankLikely first rescores k+firstRanked candidates, and then nextRanked candidates at a time.
 	firstRanked     = 6
 	nextRanked      = 8
-	errorDeviations = 2.5 // see rankLikely
+	errorDeviations = 2.5 // rankLikely's safety margin, in standard deviations
 )
 
-// rankLikely ranks the rows of the pool, best first, as long as the next one may be among the
-// best k. It estimates the quantization error from the rows ranked so far. That error is a sum
-// of many small ones, so it rarely exceeds errorDeviations standard deviations.
+// rankLikely rescores and ranks the pool's candidates, best first, until the next candidate is unlikely to
+// be among the best k. It estimates the quantization error from the rows rescored so far. That error is a
+// sum of many small rounding errors, so it rarely exceeds errorDeviations standard deviations.
 func (s *search) rankLikely(ctx context.Context, k int) error {
 	candidates := s.pool.sorted()
 	s.ids = s.ids[:0]
@@ -102,7 +102,7 @@ func (s *search) rankLikely(ctx context.Context, k int) error {
 		s.ids = append(s.ids, c.Row)
 	}
 	s.reader.prefetchRows(s.ids)
-	var squaredSum float64 // of the errors
+	var squaredSum float64 // sum of the squared quantization errors
 	for n := 0; n < len(candidates); {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -15,20 +15,22 @@ import (
 // memory of its rows alive.
 type Reader struct {
 	table
-	stats // at offset
+	stats // the collection's counters as of offset
 
-	collection *collection // for immutable properties and maintenance
+	collection *collection // used only for immutable properties and maintenance state
 	name       string
 	offset     uint64
-	now        uint64 // points with a deadline up to now have expired; 0 = none has
-	bytes      int64  // of the file
-	records    uint64 // in the file
-	index      *index
-	metadata   *metadataIndex
-	where      *filter.Filter // of the points that exist for the reader
+	// now is the time at which expiry is evaluated. It is zero if no point has expired.
+	now      uint64
+	bytes    int64  // size of vectors.bin
+	records  uint64 // number of frames in vectors.bin
+	index    *index
+	metadata *metadataIndex
+	// where selects the points that are visible to the reader. Nil means all points.
+	where *filter.Filter
 }
 
-// metadataIndex is what searches derive from the metadata of the rows.
+// metadataIndex holds the indexes that filters and text searches build over the rows' metadata.
 type metadataIndex struct {
 	filter.Index
 	vocabulary textsearch.Vocabulary
@@ -37,20 +39,22 @@ type metadataIndex struct {
 // index is the set of graphs of a collection. It is immutable.
 type index struct {
 	graphs []*hnsw.Graph
-	// Every live row below covered is in exactly one graph; later rows are in none.
+	// covered is the number of leading rows that have been indexed. Each indexable row below it belongs to
+	// exactly one graph, and later rows belong to none.
 	covered uint32
-	// quantizer encodes the full chunks from covered on; nil = there are too few rows.
+	// quantizer encodes the full chunks that no graph covers yet. It is nil until there are enough rows to
+	// train it.
 	quantizer *sq8.Quantizer
 }
 
 // codes holds the quantized vectors of a chunk, with one byte per dimension.
 type codes struct {
 	quantizer *sq8.Quantizer
-	bytes     []byte   // rows x quantizer.Stride()
-	outliers  []uint32 // rows that their codes do not represent
+	bytes     []byte   // quantizer.Stride() bytes per row
+	outliers  []uint32 // rows that the quantizer cannot represent
 }
 
-// Within limits r to the points in a scope, and returns it. r may be nil.
+// Within limits r to the points in scope, and returns r, which may be nil.
 func (r *Reader) Within(scope *filter.Scope) *Reader {
 	if r != nil {
 		r.where = scope.Of(record.Vectors, r.name)
@@ -58,10 +62,10 @@ func (r *Reader) Within(scope *filter.Scope) *Reader {
 	return r
 }
 
-// Len returns the number of points, including expired ones and those outside the scope.
+// Len returns the number of points, including points that have expired or are outside the reader's scope.
 func (r *Reader) Len() int { return int(r.live) }
 
-// matching returns the rows in the reader's scope that match f, dead ones included, in the memory
+// matching returns the rows in the reader's scope that match f, including dead rows. It reuses the memory
 // of dst.
 func (r *Reader) matching(dst filter.Bitmap, f *filter.Filter) filter.Bitmap {
 	dst = r.metadata.Rows(dst, cmp.Or(f, r.where), r.rows, r.meta)

@@ -7,13 +7,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// Nodes of dead rows stay in a graph until it is rebuilt. Searches use the old graph during
-// the rebuild, so without memory for both, the old one stays for as long as possible. When
-// memory runs out, the collection drops its graphs and is indexed again from scratch.
+// The nodes of dead rows stay in a graph until it is rebuilt. Searches use the old graph during a rebuild,
+// so the rebuild is postponed while there is not enough memory for both graphs. If memory runs out
+// entirely, the collection drops its graphs and is indexed again from scratch.
 const (
 	// A graph is rebuilt when 1/deadShare of its nodes are dead.
 	deadShare = 4
-	// Without memory, graphs are dropped when 1/dropShare of their nodes are dead.
+	// When memory has run out, graphs are dropped if 1/dropShare of their nodes are dead.
 	dropShare = 16
 )
 
@@ -25,8 +25,8 @@ func (s *Store) SetHeadroom(bytes int64) {
 	}
 }
 
-// planRebuild plans to replace a graph with many dead nodes. It returns nil if there is none,
-// or not enough memory.
+// planRebuild returns a plan to rebuild a graph that has many dead nodes. It returns nil if there is no
+// such graph, or not enough memory to rebuild it.
 func (k *maintainer) planRebuild(r *Reader) *plan {
 	for slot, g := range r.index.graphs {
 		dead := r.deadNodes(g)
@@ -66,9 +66,9 @@ func (k *maintainer) mustDropGraphs(r *Reader) bool {
 	return dead > 0 && dead*dropShare >= nodes
 }
 
-// dropGraphs removes the graphs of a collection. It is called with maintenance.job held. A vacuum
-// must follow, because dead rows that are in no graph would get codes too. It does not come first, since
-// writes are refused until the memory of the graphs is free.
+// dropGraphs removes the graphs of a collection. The caller must hold maintenance.job. A vacuum must
+// follow, or else the dead rows would be encoded again as part of their chunks. The graphs are dropped
+// before the vacuum because writes are refused until their memory has been freed.
 func (k *maintainer) dropGraphs(c *collection) error {
 	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; "+
 		"raise GOMEMLIMIT or the limit of the container",

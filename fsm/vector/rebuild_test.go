@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestRebuildAndMemory checks that a graph with many dead nodes stays while a second one does
-// not fit, and is replaced when one does or when memory runs out.
+// TestRebuildAndMemory checks that a graph with many dead nodes is kept while there is no memory for a
+// second graph, and is replaced when memory either becomes available or runs out entirely.
 func TestRebuildAndMemory(t *testing.T) {
 	t.Parallel()
 	for name, headroom := range map[string]int64{"more": math.MaxInt64, "none": 0} {
@@ -46,7 +46,7 @@ func TestRebuildAndMemory(t *testing.T) {
 			frozen := b.s.Freeze(b.offset, true) // keeps the old files for a while
 			b.s.SetHeadroom(headroom)
 			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
-			b.build("c") // waits until it is saved
+			b.build("c") // Wait until the graph is saved.
 			if share := (&search{reader: b.reader("c")}).share(); share != 1 {
 				t.Errorf("a search expects %v of the nodes to be alive, and is wider for that", share)
 			}

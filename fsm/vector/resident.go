@@ -7,9 +7,9 @@ import (
 	"unsafe"
 )
 
-// All vectors are in files, but searches are faster on those that are also resident in memory.
-// The node sets a budget for them, which changes with its other data and is divided among the
-// collections. Each keeps the vectors of its first rows resident.
+// All vectors are stored in files, but searches are faster if the vectors are also resident in memory. The
+// node sets a budget for resident vectors, which varies with the size of its other data and is divided
+// among the collections. Each collection keeps the vectors of its earliest rows resident.
 
 // SetResident sets how many bytes of vectors stay in memory. The maintainer evicts or loads
 // vectors accordingly.
@@ -18,8 +18,8 @@ func (s *Store) SetResident(bytes int64) {
 	s.maintainer.wake()
 }
 
-// Evict is SetResident(0), but evicts the vectors before it returns. It does not wait for the
-// maintainer, which may be busy.
+// Evict is like SetResident(0), but evicts the vectors itself before it returns, instead of leaving that to
+// the maintainer, which may be busy.
 func (s *Store) Evict() error {
 	s.resident.Store(0)
 	s.mu.Lock()
@@ -52,7 +52,7 @@ func (s *Store) Resident() (size int64) {
 	return size
 }
 
-// vectorBytes returns how much memory the vectors of some rows take.
+// vectorBytes returns the memory needed for the vectors of the given number of rows.
 func (t *table) vectorBytes(rows uint32) int64 { return 4 * int64(rows) * int64(t.stride) }
 
 // isResident reports whether the vectors of a chunk stay in memory.
@@ -63,12 +63,12 @@ func (t *table) isResident(c *chunk) bool {
 // partlyOnDisk reports whether the vectors exceed their memory budget.
 func (t *table) partlyOnDisk() bool { return t.vectorBytes(t.rows) > t.file.residentBytes.Load() }
 
-// minGarbage is the number of bytes that are worth a forced garbage collection.
+// minGarbage is the amount of garbage, in bytes, that justifies a forced garbage collection.
 const minGarbage = 32 << 20
 
-// addGarbage records that a build has replaced a graph and codes of about this size, in a collection
-// that is partly on disk. Searches need that memory as page cache, but they allocate too little for
-// the runtime to return it soon.
+// addGarbage records that a graph build has left about this many bytes of garbage, so that the maintainer
+// returns them to the operating system. Searches of a collection that is partly on disk need that memory as
+// page cache, but allocate too little for the runtime to return it soon.
 func (k *maintainer) addGarbage(bytes int64) {
 	k.garbage.Add(bytes)
 	k.wake()
@@ -82,8 +82,8 @@ func (k *maintainer) releaseGarbage(bytes int64) {
 	}
 }
 
-// shareMemory divides the budget for vectors equally among the collections. What small ones do
-// not need goes to the others.
+// shareMemory divides the budget for resident vectors equally among the collections. Whatever a small
+// collection does not need goes to the larger collections.
 func (k *maintainer) shareMemory(all []*collection) {
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()

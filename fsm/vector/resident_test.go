@@ -28,7 +28,7 @@ func TestResident(t *testing.T) {
 	// The first chunk, and chunks that are not full, are always resident.
 	for _, step := range []struct {
 		bytes        int64
-		large, small uint32 // rows in memory from the first on
+		large, small uint32 // expected number of leading rows in memory
 	}{
 		{1 << 30, 5000, 1100},
 		{160_000, 2048, 1100},
@@ -54,7 +54,7 @@ func TestResident(t *testing.T) {
 	if got, want := b.s.Resident(), int64((5000+1100-2*minChunk)*rowBytes); got < want {
 		t.Errorf("%d bytes are in memory, want at least %d", got, want)
 	}
-	b.s.maintainer.close() // Evict does not depend on it
+	b.s.maintainer.close() // Evict must work without the maintainer.
 	if err := b.s.Evict(); err != nil || b.s.Resident() != 2*maxChunk*rowBytes {
 		t.Errorf("%d bytes are in memory after Evict: %v", b.s.Resident(), err)
 	}

@@ -13,20 +13,21 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Restore reads the collections of a snapshot without changing the store: first its blocks,
-// then, unless Local returns true, the attached files. Commit installs them, Discard drops
-// them. It is used by the writer, which applies nothing meanwhile.
+// Restore reads the collections of a snapshot without changing the store. The caller passes each block to
+// Add and then, unless Local returns true, passes the attached files to Read. Commit installs the
+// collections, and Discard drops them. Only the writer may use a Restore, and it must not apply log entries
+// meanwhile.
 type Restore struct {
 	s           *Store
 	collections []*restored
 	closed      bool
-	resident    int64 // bytes of vectors that may still stay in memory
+	resident    int64 // remaining memory budget for vectors, in bytes
 }
 
 // lazyBytes is the file size from which the vectors of a collection are loaded lazily.
 const lazyBytes = 32 << 20
 
-// restored is a collection of a snapshot.
+// restored is a collection that is being restored from a snapshot.
 type restored struct {
 	c        *collection
 	attached bool
@@ -36,18 +37,21 @@ type restored struct {
 	chain   uint64
 	records uint64
 	covered uint32
-	graphs  []int64 // sizes
+	graphs  []int64 // sizes of the attached graph files
 
-	data    *data  // nil = not read yet
-	local   bool   // from the store's own files
-	tempDir string // its directory until Commit
+	data    *data  // nil until the collection is read
+	local   bool   // whether data was loaded from the store's own files
+	tempDir string // the collection's directory until Commit
 
-	deferred bool   // its points are only in its file
-	earliest uint64 // if so, none expires before this; 0 = none expires
+	// deferred is set if the points have not been loaded from the file. See Config.Deferred.
+	deferred bool
+	// earliest is a lower bound on the expiry times of a deferred collection's points, or zero if no point
+	// expires.
+	earliest uint64
 }
 
-// NewRestore starts a restore. It keeps no more vectors in memory than at a start, because the size
-// of the other data is not known yet.
+// NewRestore starts a restore. The restore keeps at most Config.Resident bytes of vectors in memory,
+// because the size of the node's other data is not known yet.
 func (s *Store) NewRestore() *Restore {
 	return &Restore{s: s, resident: min(s.resident.Load(), s.cfg.Resident)}
 }
@@ -58,7 +62,7 @@ func (x *Restore) Done() bool { return x.closed }
 // Add reads the next block, which it does not retain.
 func (x *Restore) Add(block []byte) error {
 	if x.closed {
-		return corrupt("a block after the end")
+		return corrupt("unexpected block after the end block")
 	}
 	r := record.NewReader(block)
 	switch r.Byte("kind of block") {
@@ -72,7 +76,7 @@ func (x *Restore) Add(block []byte) error {
 			return err
 		}
 		if n != uint64(len(x.collections)) {
-			return corrupt("%d collections where there are %d", len(x.collections), n)
+			return corrupt("found %d collections, expected %d", len(x.collections), n)
 		}
 		x.closed = true
 		return x.checkFrames()
@@ -92,7 +96,7 @@ func (x *Restore) addCollection(r *record.Reader, block []byte) error {
 	}
 	if r.Failed() || !record.CollectionName(name) || len(name) > maxNameLen ||
 		dim == 0 || dim > record.MaxDim || metric.String() == "" {
-		return corrupt("a collection of a snapshot")
+		return corrupt("invalid collection block in the snapshot")
 	}
 	if n := len(x.collections); n > 0 && name <= x.collections[n-1].c.name {
 		return corrupt("collections out of order")
@@ -130,12 +134,12 @@ func (rc *restored) parseSource(r *record.Reader) error {
 		return err
 	}
 	if rc.size < headerBytes || uint64(rc.covered) > rc.records {
-		return corrupt("a file of %d bytes, %d frames", rc.size, rc.records)
+		return corrupt("invalid file size %d or frame count %d", rc.size, rc.records)
 	}
 	return nil
 }
 
-// open creates empty data for a collection in the directory of the restore.
+// open creates empty data for rc, with a new file in its temporary directory if the store is on disk.
 func (x *Restore) open(rc *restored) error {
 	f := newMemoryFile(rc.header)
 	if rc.c.directory != nil {
@@ -156,9 +160,9 @@ func (x *Restore) makeTempDir(rc *restored) error {
 	return os.MkdirAll(rc.tempDir, 0o700)
 }
 
-// setFile creates empty data on f. Its vectors may use the budget that the earlier collections
-// have left. Those of a large collection are loaded later, by the maintainer: faulting in that
-// memory would take a third of the startup time.
+// setFile gives rc empty data that is backed by f. Its vectors may use the memory budget that earlier
+// collections have left. The vectors of a large collection are instead loaded later by the maintainer,
+// because faulting in that memory would take a third of the startup time.
 func (x *Restore) setFile(rc *restored, f *file) {
 	f.residentBytes.Store(0)
 	if rc.size < lazyBytes || rc.records < 2*minTrain {
@@ -168,14 +172,14 @@ func (x *Restore) setFile(rc *restored, f *file) {
 	rc.data = newData(rc.c.dim, rc.c.metric, f, rc.c.cfg.Cache)
 }
 
-// addFrames reads points of the last collection.
+// addFrames reads a block of points, which belong to the most recently added collection.
 func (x *Restore) addFrames(r *record.Reader) error {
 	if len(x.collections) == 0 {
-		return corrupt("points of no collection")
+		return corrupt("block of points precedes the first collection")
 	}
 	rc := x.collections[len(x.collections)-1]
 	if rc.attached {
-		return corrupt("points in a block, and attached")
+		return corrupt("collection has both a block of points and an attached file")
 	}
 	for r.Len() > 0 {
 		payload := r.Bytes("point")
@@ -203,8 +207,8 @@ func (d *data) applyFrame(f *frame, from extent) error {
 	case f.kind == framePut:
 		p := newPoint(f.id, f.meta)
 		row, norm := d.add(p, f.vector, f.expiresAt, from)
-		if !(norm < math.Inf(1)) { // also NaN
-			return corrupt("a vector that is not finite")
+		if !(norm < math.Inf(1)) { // The negated comparison also catches NaN.
+			return corrupt("vector has a non-finite value")
 		}
 		if existed {
 			d.markDead(old, max(f.offset, 1))
@@ -214,12 +218,13 @@ func (d *data) applyFrame(f *frame, from extent) error {
 		d.markDead(old, max(f.offset, 1))
 		delete(d.ids, string(f.id))
 	default:
-		return corrupt("the end of a point that is not there")
+		return corrupt("frame deletes a point that does not exist")
 	}
 	return nil
 }
 
-// checkFrames checks the collections whose points were in blocks.
+// checkFrames verifies and publishes the collections whose points came in snapshot blocks instead of
+// attached files.
 func (x *Restore) checkFrames() error {
 	for _, rc := range x.collections {
 		if !rc.attached {
@@ -235,7 +240,7 @@ func (x *Restore) checkFrames() error {
 func (rc *restored) finish() error {
 	d := rc.data
 	if uint64(len(d.ids)) != rc.c.stats.live {
-		return corrupt("collection %s has %d points where there are %d", rc.c.name, len(d.ids), rc.c.stats.live)
+		return corrupt("collection %s has %d points, expected %d", rc.c.name, len(d.ids), rc.c.stats.live)
 	}
 	if d.expiring {
 		for id, row := range d.ids {
@@ -246,16 +251,16 @@ func (rc *restored) finish() error {
 	return nil
 }
 
-// Local loads the collections from the store's own files, as after a restart, and reports
-// whether that succeeded for all, so that the attached files are not needed. A file is
-// truncated to its size in the snapshot; replaying the log writes the rest again.
+// Local tries to load the collections from the store's own files, as after a restart. It returns true if
+// all collections were loaded, in which case the attached files are not needed. Each file is truncated to
+// its size in the snapshot; replaying the log writes the rest again.
 func (x *Restore) Local() (all bool) {
 	all = true
 	for _, rc := range x.collections {
 		if !rc.attached {
 			continue
 		}
-		err := errors.New("it is memory only")
+		err := errors.New("the store is in memory or already has collections")
 		if rc.c.path != "" && len(x.s.collections) == 0 {
 			err = x.loadLocal(rc)
 		}
@@ -275,10 +280,12 @@ func (x *Restore) loadLocal(rc *restored) error {
 	}
 	defer x.s.files.release(file)
 	x.setFile(rc, file)
-	maxPoints := rc.size / int64(frameHead+4*rc.c.dim) // the number in the snapshot may be wrong
+	// Bound the allocation by the file size, because the number of points in the snapshot may be corrupt.
+	maxPoints := rc.size / int64(frameHead+4*rc.c.dim)
 	rc.data.ids = make(map[string]uint32, min(rc.c.stats.live, uint64(maxPoints)))
 	graphs := make(chan struct{})
-	go func() { // concurrently with the points
+	// Load the graphs concurrently with the points.
+	go func() {
 		defer close(graphs)
 		x.s.loadGraphs(rc.c, rc.data)
 	}()
@@ -314,14 +321,15 @@ func (rc *restored) read(r io.Reader) error {
 	return rc.finish()
 }
 
-// scan passes the frames of vectors.bin in r to visit, and compares the file with the snapshot.
+// scan reads a vectors.bin from r and calls visit for each frame. It returns an error if the file's header,
+// hash or number of frames differs from what the snapshot recorded.
 func (rc *restored) scan(r io.Reader, visit func(*frame, extent) error) error {
 	h, err := readHeader(r)
 	if err != nil {
 		return err
 	}
 	if h != rc.header {
-		return fmt.Errorf("%s is another file", fileName)
+		return fmt.Errorf("the header of %s does not match the snapshot", fileName)
 	}
 	var f frame
 	chain, records, err := readFrames(r, rc.size-headerBytes, func(payload []byte, from extent) (err error) {
@@ -331,7 +339,7 @@ func (rc *restored) scan(r io.Reader, visit func(*frame, extent) error) error {
 		return visit(&f, from)
 	})
 	if err == nil && (chain != rc.chain || records != rc.records) {
-		return corrupt("%s is not what the snapshot was made of", fileName)
+		return corrupt("the contents of %s do not match the snapshot", fileName)
 	}
 	return err
 }
@@ -358,7 +366,7 @@ func (x *Restore) Read(r io.Reader) error {
 	return nil
 }
 
-// skip passes over attached files of these sizes.
+// skip discards attached files of the given sizes from r.
 func skip(r io.Reader, sizes ...int64) error {
 	for _, size := range sizes {
 		if _, err := io.CopyN(io.Discard, r, size); err != nil {
@@ -368,7 +376,8 @@ func skip(r io.Reader, sizes ...int64) error {
 	return nil
 }
 
-// readFile passes the file of a collection to read, and links or copies it to the directory of the restore.
+// readFile passes the contents of a collection's vectors.bin to the callback read, and links or copies the
+// file into rc.tempDir.
 func (x *Restore) readFile(rc *restored, r io.Reader, read func(io.Reader) error) error {
 	if rc.c.directory != nil {
 		if err := x.makeTempDir(rc); err != nil {
@@ -388,14 +397,14 @@ func (x *Restore) readFile(rc *restored, r io.Reader, read func(io.Reader) error
 			return err
 		}
 		defer f.files.release(f)
-		f.buf = nil // r contains the header, too
+		// Drop the buffered header, because the data copied from r includes it.
+		f.buf = nil
 		r = io.TeeReader(r, durable.Steady(opened))
 	}
 	return read(io.LimitReader(r, rc.size))
 }
 
-// readAttached reads the file and the graphs of a collection, and puts them into the directory of
-// the restore.
+// readAttached reads a collection's vectors.bin and graphs from r, and stores them in rc.tempDir.
 func (x *Restore) readAttached(rc *restored, r io.Reader) error {
 	if err := x.readFile(rc, r, rc.read); err != nil {
 		return err
@@ -421,8 +430,8 @@ func (x *Restore) readAttached(rc *restored, r io.Reader) error {
 	return rc.c.writeManifest(rc.tempDir, rc.data)
 }
 
-// readGraph reads and copies a graph. It returns nil for a corrupt one, which is rebuilt
-// later, so that the snapshot remains usable.
+// readGraph reads a graph and stores its file. For a corrupt graph it returns nil without an error, so that
+// the snapshot remains usable; the graph is rebuilt later.
 func (x *Restore) readGraph(rc *restored, file graphFile, r io.Reader) (*hnsw.Graph, error) {
 	var g *hnsw.Graph
 	read := func(r io.Reader) error {
@@ -438,7 +447,7 @@ func (x *Restore) readGraph(rc *restored, file graphFile, r io.Reader) (*hnsw.Gr
 	return g, err
 }
 
-// decodeGraph returns nil for a corrupt graph.
+// decodeGraph decodes a graph of the snapshot. If the graph is corrupt, it logs a warning and returns nil.
 func (x *Restore) decodeGraph(rc *restored, file graphFile, r io.Reader) *hnsw.Graph {
 	g, err := decodeGraph(r, file.Bytes, rc.c.dim, rc.covered)
 	if err != nil {

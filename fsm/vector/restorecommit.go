@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Commit replaces the collections of the store. The caller excludes readers. After an
-// error, the store cannot be used; restarting from the same snapshot works.
+// Commit replaces the store's collections with the restored collections. The caller must lock out readers.
+// After an error the store is unusable, but the node can restart from the same snapshot.
 func (x *Restore) Commit() error {
 	s := x.s
 	s.mu.Lock()
@@ -63,7 +63,9 @@ func (x *Restore) move() error {
 		}
 		d := &directory{path: x.s.dirOf(e.Name())}
 		if c := x.s.collections[e.Name()]; c != nil {
-			d = c.directory // the maintainer may still use it, and a snapshot may need it
+			// Use the collection's own directory object, because the maintainer or a snapshot may still be
+			// using it.
+			d = c.directory
 		}
 		if err := d.move(x.s.dirOf(fmt.Sprintf("%s%d", droppedPrefix, rand.Uint64()))); err != nil {
 			return err

@@ -15,17 +15,18 @@ import (
 // Rows are stored in chunks that never move. Up to maxChunk, each chunk doubles the
 // capacity, so that a collection takes at most twice the memory of its rows.
 const (
-	minChunk = 1    // rows of the first chunk
-	maxChunk = 1024 // rows of each chunk from row maxChunk on
+	minChunk = 1    // number of rows in the first chunk
+	maxChunk = 1024 // maximum number of rows in a chunk
 
-	// slabChunks is how many full chunks share an allocation for their vectors, up to
-	// slabBytes, so that they are on huge pages.
+	// slabChunks is the number of full-size chunks whose vectors share one allocation of at most slabBytes.
+	// Such large allocations can use huge pages.
 	slabChunks = 16
 	slabBytes  = 32 << 20
 
 	minChunkBits = 0
 	maxChunkBits = 10
-	smallChunks  = maxChunkBits - minChunkBits // number of chunks after the first one that are below row maxChunk
+	// smallChunks is the number of chunks with fewer than maxChunk rows, not counting chunk 0.
+	smallChunks = maxChunkBits - minChunkBits
 )
 
 // Rows whose norm is outside these bounds are only compared in float64: sums of their float32
@@ -38,15 +39,29 @@ const (
 // chunk is a block of rows. The writer fills rows that are not visible to readers yet. Visible
 // rows never change, except for died and codes.
 type chunk struct {
-	first   uint32                  // number of its first row
-	vectors atomic.Pointer[float32] // as written, each padded with zeros to the stride; nil = evicted
-	extents []extent                // of the rows in the file; nil = the vectors are never evicted
-	scale   []float32               // of float32 products: 1/norm for cosine, else 1; 0 = all are 0, NaN = float64Only
-	norm    []float64               // Euclidean, from kernel.DotExact; only for cosine
-	died    []atomic.Uint64         // offset at which a row died; 0 = it is alive
-	points  []point
-	expires atomic.Pointer[[]uint64] // when each row expires, in Unix ms; 0 = never; nil = no row does
-	codes   atomic.Pointer[codes]    // nil = the chunk is not full or encoded yet, or completely in graphs
+	// first is the number of the chunk's first row.
+	first uint32
+	// vectors points to the vectors as they were written, each padded with zeros to the stride. It is nil
+	// while they are evicted.
+	vectors atomic.Pointer[float32]
+	// extents holds the location of each row in the file. It is nil if the vectors are never evicted.
+	extents []extent
+	// scale holds the factor that turns each row's float32 dot product into its score: 1/norm for cosine,
+	// and otherwise 1. It is NaN for a float64Only row, and 0 for a zero vector unless the metric is
+	// Euclidean.
+	scale []float32
+	// norm holds the Euclidean norm of each row, computed with kernel.DotExact. It is nil unless the metric
+	// is cosine.
+	norm []float64
+	// died holds the offset at which each row was deleted or replaced, or zero if the row is alive.
+	died   []atomic.Uint64
+	points []point
+	// expires holds the expiry time of each row in Unix milliseconds, where zero means never. It is nil if
+	// no row of the chunk expires.
+	expires atomic.Pointer[[]uint64]
+	// codes holds the quantized vectors. It is nil until the chunk is full and has been encoded, and again
+	// once graphs cover all its rows.
+	codes atomic.Pointer[codes]
 }
 
 type point struct {
@@ -93,7 +108,7 @@ func (t *table) newChunk() *chunk {
 	return c
 }
 
-// full reports whether all rows of the chunk are below rows.
+// full reports whether the chunk lies entirely within the row range [0, rows).
 func (c *chunk) full(rows uint32) bool { return uint64(c.first)+uint64(len(c.points)) <= uint64(rows) }
 
 // chunkOf returns the chunk of a row and the row's index in it.
@@ -125,17 +140,19 @@ type table struct {
 	dim    int
 	stride int // float32s per row: dim, rounded up to a multiple of 8
 	metric record.Metric
-	file   *file // holds the evicted vectors
+	file   *file // the file from which evicted vectors are read
 
-	rows        uint32   // number of rows
-	text        int64    // length of all ids and metadata
-	deadText    int64    // the part of it in dead rows
-	chunks      []*chunk // enough for them
-	expiring    bool     // a row has a deadline
-	float64Only []uint32 // rows whose norm is out of range for float32 products
-	maxNorm     float64  // upper bound of the norm of all other rows
+	rows     uint32   // number of rows
+	text     int64    // total length of all ids and metadata
+	deadText int64    // length of the ids and metadata in dead rows
+	chunks   []*chunk // the chunks that store the rows
+	expiring bool     // whether any row has an expiry time
+	// float64Only lists the rows whose norm is too large or too small for float32 dot products.
+	float64Only []uint32
+	// maxNorm is an upper bound on the norm of all rows that are not in float64Only.
+	maxNorm float64
 
-	// For the vectors of new chunks; used by the writer.
+	// slab and recycled provide memory for the vectors of new chunks. Only the writer uses them.
 	slab     slab
 	recycled []float32 // the memory of an evicted chunk
 }
@@ -183,7 +200,7 @@ func (t *table) setExpiry(c *chunk, at uint32, expiresAt uint64) {
 	t.expiring = t.expiring || expiresAt != 0
 }
 
-// expiresAt returns when a row expires, in Unix ms; 0 = never.
+// expiresAt returns when a row expires, in Unix milliseconds, or zero if it never does.
 func (t *table) expiresAt(row uint32) uint64 {
 	number, at := chunkOf(row)
 	if expires := t.chunks[number].expires.Load(); expires != nil {
@@ -198,14 +215,15 @@ func (t *table) expired(row uint32, now uint64) bool {
 	return at != 0 && at <= now
 }
 
-// slab is memory for the vectors of the next chunks.
+// slab is preallocated memory for the vectors of future chunks.
 type slab []float32
 
 // take returns memory for the vectors of a chunk.
 func (s *slab) take(number, stride int) []float32 {
 	_, rows := chunkRows(number)
 	size := int(rows) * stride
-	if number < smallChunks+slabChunks { // a small collection
+	// Allocate the first chunks individually, so that a small collection does not pay for a whole slab.
+	if number < smallChunks+slabChunks {
 		return make([]float32, size)
 	}
 	if len(*s) < size {
@@ -272,14 +290,14 @@ func (t *table) inMemory(row uint32) *float32 {
 	return (*float32)(unsafe.Add(unsafe.Pointer(first), 4*int(at)*t.stride))
 }
 
-// Rows returns a function that reads rows for one goroutine. It returns the first of
-// stride values, which are valid until the next call.
+// Rows returns a function that reads rows, for use by a single goroutine. That function returns a pointer
+// to the row's padded vector, which is valid until the next call.
 func (t *table) Rows() func(row uint32) (*float32, error) {
 	r := &rowReader{bulk: true}
 	return func(row uint32) (*float32, error) { return r.row(t, row) }
 }
 
-// Scale returns the factor of float32 products with a row.
+// Scale returns the factor that turns a float32 dot product with row into a score. See chunk.scale.
 func (t *table) Scale(row uint32) float32 {
 	number, at := chunkOf(row)
 	return t.chunks[number].scale[at]
@@ -294,7 +312,7 @@ func (t *table) values(row uint32) ([]float32, error) {
 	return unsafe.Slice(first, t.dim), nil
 }
 
-// get returns the point in a row, which may have to be loaded.
+// get returns the point in row. If its vector is evicted, Point.Load reads it.
 func (t *table) get(row uint32) Point {
 	p := t.point(row)
 	found := Point{ID: p.id, Meta: p.meta, ExpiresAt: t.expiresAt(row)}

@@ -15,8 +15,8 @@ import (
 // errDropped ends the maintenance of a dropped collection.
 var errDropped = errors.New("the collection was dropped")
 
-// withDirectory runs fn unless the collection was dropped. The writer is excluded
-// meanwhile, so the directory does not change.
+// withDirectory calls fn, or returns errDropped if the collection has been dropped. The writer is locked
+// out during the call, so the collection's directory cannot be renamed.
 func (k *maintainer) withDirectory(c *collection, fn func() error) error {
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()
@@ -38,8 +38,8 @@ func (k *maintainer) write(c *collection, name string, fill func(io.Writer) erro
 	return err
 }
 
-// save writes a graph of the index and the manifest, and then removes the file that the
-// graph replaces.
+// save writes g, the graph at position slot of the index, to a new file. It then updates the manifest and
+// removes the graph's previous file.
 func (k *maintainer) save(c *collection, d *data, slot int, g *hnsw.Graph) error {
 	if c.path == "" {
 		return nil

@@ -2,8 +2,8 @@ package vector
 
 // savepoint is the undo log of the entry's writes and deletes since Savepoint.
 type savepoint struct {
-	collections []savedCollection // those that have changed since
-	points      []savedPoint      // one per change, in order
+	collections []savedCollection // the collections changed since Savepoint
+	points      []savedPoint      // one entry per change, in order
 }
 
 // savedCollection is the state of a collection before its first change.
@@ -11,10 +11,11 @@ type savedCollection struct {
 	collection *collection
 	staged     stats
 	table      table
-	size       int64 // of the file, like the next three
-	chain      uint64
-	records    uint64
-	buffer     int
+	// size, chain, records and buffer record the state of the collection's file.
+	size    int64
+	chain   uint64
+	records uint64
+	buffer  int
 }
 
 // savedPoint is the state of a point before a change.
@@ -22,9 +23,9 @@ type savedPoint struct {
 	data           *data
 	id             string
 	row            uint32
-	existed        bool // in row
+	existed        bool // whether the point existed; row is valid only if it did
 	change         change
-	alreadyChanged bool // by an earlier record of the entry
+	alreadyChanged bool // whether the point already had a staged change
 }
 
 // Savepoint returns a function that undoes all later writes and deletes of points,

@@ -60,7 +60,7 @@ func tryWrites(s *Store, c *record.Change, writes []pointWrite) {
 	c.Undo(events)
 }
 
-// pointWrite is a put, or without a vector a delete.
+// pointWrite describes a put or, if it has no vector, a delete.
 type pointWrite struct {
 	collection, id string
 	vector         []float32
@@ -74,7 +74,7 @@ func randomWrites(rnd *rand.Rand) []pointWrite {
 		switch rnd.IntN(12) {
 		case 0, 1, 2:
 		case 3:
-			w.vector = []float32{math.MaxFloat32, 0, 1} // float64Only
+			w.vector = []float32{math.MaxFloat32, 0, 1} // The norm is too large for float32 products.
 		default:
 			w.vector = randomVector(rnd, 3)
 		}

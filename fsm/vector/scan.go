@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// eachBatch calls fn with the matching rows, starting at from, in ascending order, up
-// to batch at a time. Some may be dead.
+// eachBatch calls fn with batches of the matching rows, in ascending order, starting at row from. The
+// batches may include dead rows.
 func (s *search) eachBatch(ctx context.Context, from uint32, fn func(rows []uint32)) error {
 	ids := s.ids[:0]
 	words := int((uint64(s.reader.rows) + 63) / 64)
@@ -37,7 +37,8 @@ func (s *search) eachBatch(ctx context.Context, from uint32, fn func(rows []uint
 	return nil
 }
 
-// word returns which of the rows 64*i to 64*i+63 exist, match and are not below from.
+// word returns a bit mask for the rows 64*i to 64*i+63. A bit is set if its row exists, matches the filter,
+// and is >= from.
 func (s *search) word(i int, from uint32) uint64 {
 	word := ^uint64(0)
 	if s.matches != nil {
@@ -56,8 +57,8 @@ func (s *search) word(i int, from uint32) uint64 {
 	return word
 }
 
-// inBatches calls fn with those of rows that exist and match, up to batch at a time.
-// Some may be dead.
+// inBatches calls fn with batches of the given rows, omitting rows that do not match or are newer than the
+// reader. The batches may include dead rows.
 func (s *search) inBatches(ctx context.Context, rows []uint32, fn func(rows []uint32)) error {
 	for len(rows) > 0 {
 		if err := ctx.Err(); err != nil {
@@ -79,7 +80,8 @@ func (s *search) inBatches(ctx context.Context, rows []uint32, fn func(rows []ui
 	return nil
 }
 
-// eachChunk calls fn with each chunk from a row on, and with the range of its rows.
+// eachChunk calls fn for each chunk, starting at row from. [at, end) is the range of rows to process,
+// relative to the chunk.
 func (s *search) eachChunk(ctx context.Context, from uint32, fn func(c *chunk, at, end uint32)) error {
 	r := s.reader
 	for number, at := chunkOf(from); number < len(r.chunks); number, at = number+1, 0 {
@@ -98,15 +100,15 @@ func (s *search) eachChunk(ctx context.Context, from uint32, fn func(c *chunk, a
 	return nil
 }
 
-// poolRow adds a row to the pool if its score is high enough and it is alive. Scores of
-// float64Only rows are NaN and never added.
+// poolRow adds row to the pool unless it is dead or float64Only. The caller has checked that score reaches
+// the pool's limit.
 func (s *search) poolRow(row uint32, score float32) {
 	if scale := s.reader.Scale(row); scale == scale && s.reader.alive(row) {
 		s.pool.add(row, score)
 	}
 }
 
-// poolScores adds consecutive rows to the pool.
+// poolScores offers consecutive rows, starting at first, to the pool with the given scores.
 func (s *search) poolScores(first uint32, scores []float32) {
 	for i, score := range scores {
 		if score >= s.pool.limit {
@@ -115,7 +117,7 @@ func (s *search) poolScores(first uint32, scores []float32) {
 	}
 }
 
-// poolScoresOf adds rows to the pool.
+// poolScoresOf offers each rows[i] to the pool with the score scores[i].
 func (s *search) poolScoresOf(rows []uint32, scores []float32) {
 	for i, score := range scores {
 		if score >= s.pool.limit {
@@ -124,8 +126,9 @@ func (s *search) poolScoresOf(rows []uint32, scores []float32) {
 	}
 }
 
-// load reads rows and calls compare for as many of them at a time as fit into the buffer.
-// Their vectors are s.rows[from:to]. After an error, it sets s.err.
+// load stores pointers to the vectors of rows in s.rows, reading evicted vectors into a buffer. Whenever
+// the buffer is full, and at the end, it calls compare to process s.rows[from:to]. A read error is stored
+// in s.err.
 func (s *search) load(rows []uint32, compare func(from, to int)) {
 	t, from, used := &s.reader.table, 0, 0
 	t.prefetchRows(rows)
@@ -150,7 +153,9 @@ func (s *search) load(rows []uint32, compare func(from, to int)) {
 			return
 		}
 		if first && s.reading.fast && !s.reading.inOrder && t.file.cold.Load() {
-			t.file.cold.Store(false) // this read did not benefit from an earlier one
+			// This read was fast without the help of an earlier read, so the file is in the page cache
+			// again.
+			t.file.cold.Store(false)
 		}
 		first = false
 		s.rows[i] = &vector[0]
@@ -158,7 +163,7 @@ func (s *search) load(rows []uint32, compare func(from, to int)) {
 	compare(from, len(rows))
 }
 
-// poolFloats compares rows of a chunk in float32.
+// poolFloats scores the rows [at, end) of chunk c by their vectors, and offers them to the pool.
 func (s *search) poolFloats(c *chunk, at, end uint32) {
 	first := c.vectors.Load()
 	if first == nil || s.reader.metric == record.Euclidean {
@@ -178,7 +183,8 @@ func (s *search) poolFloats(c *chunk, at, end uint32) {
 	s.poolScores(c.first+at, scores)
 }
 
-// poolFloatsOf compares rows in float32, or by their exact distances.
+// poolFloatsOf scores the given rows by their vectors, and offers them to the pool. Dot products are
+// computed in float32, and Euclidean distances exactly.
 func (s *search) poolFloatsOf(rows []uint32) {
 	scores := s.scores[:len(rows)]
 	if s.reader.metric == record.Euclidean {
@@ -198,7 +204,8 @@ func (s *search) poolFloatsOf(rows []uint32) {
 	s.poolScoresOf(rows, scores)
 }
 
-// poolCodes compares rows of a chunk by their codes, and outliers in float32.
+// poolCodes scores the rows [at, end) of chunk c by their codes, and offers them to the pool. Outliers are
+// scored by their vectors.
 func (s *search) poolCodes(c *chunk, codes *codes, at, end uint32) {
 	query := s.prepare(codes.quantizer)
 	products, scores := s.products[:end-at], s.scores[:end-at]
@@ -216,8 +223,7 @@ func (s *search) poolCodes(c *chunk, codes *codes, at, end uint32) {
 	s.poolFloatsOf(outliers)
 }
 
-// poolCodesOf compares some rows of a chunk, in ascending order, by their codes, and
-// outliers in float32.
+// poolCodesOf is like poolCodes, but scores the given rows of c, which must be in ascending order.
 func (s *search) poolCodesOf(c *chunk, codes *codes, rows []uint32) {
 	query := s.prepare(codes.quantizer)
 	products, scores := s.products[:len(rows)], s.scores[:len(rows)]

@@ -13,14 +13,14 @@ type scored struct {
 	score float64
 }
 
-// round24 rounds to 24 significant bits, half to even. In the range of float32, the
-// result is a float32. It never returns -0.
+// round24 rounds x to 24 significant bits, half to even. Within the range of float32, the result is exactly
+// representable as a float32. It never returns -0.
 func round24(x float64) float64 {
 	const dropped = 53 - 24
 	bits := math.Float64bits(x)
 	bits += 1<<(dropped-1) - 1 + bits>>dropped&1
 	bits &^= 1<<dropped - 1
-	return math.Float64frombits(bits) + 0 // -0 + 0 = 0
+	return math.Float64frombits(bits) + 0 // Adding 0 turns -0 into 0.
 }
 
 // similarity returns the cosine of the angle between a query and a row, given their product
@@ -33,7 +33,7 @@ func similarity(product, queryNorm, rowNorm float64) float64 {
 	return min(1, max(-1, product/(queryNorm*rowNorm)))
 }
 
-// ranking keeps the best rows by their final scores, and by id where those are equal.
+// ranking collects the rows with the best final scores, breaking ties by id.
 type ranking struct {
 	reader *Reader
 	keep   int
@@ -73,11 +73,10 @@ func (k *ranking) cut() {
 	k.limit = slices.MaxFunc(k.items, k.compare).score
 }
 
-// complete reports whether there are enough rows.
+// complete reports whether the ranking has at least k.keep rows.
 func (k *ranking) complete() bool { return len(k.items) >= k.keep }
 
-// last returns the lowest score of the best rows. ok is false if there are not enough
-// yet.
+// last returns the score of the worst of the best k.keep rows. ok is false if the ranking has fewer rows.
 func (k *ranking) last() (score float64, ok bool) {
 	if !k.complete() {
 		return 0, false

@@ -15,18 +15,18 @@ import (
 
 func TestRound24(t *testing.T) {
 	t.Parallel()
-	ulp := math.Ldexp(1, -23) // of 24 bits, at 1
+	ulp := math.Ldexp(1, -23) // the spacing of float32 values just above 1
 	cases := []struct{ x, want float64 }{
 		{0, 0},
 		{math.Copysign(0, -1), 0},
 		{1, 1},
 		{1 + ulp, 1 + ulp},
-		{1 + ulp/2, 1},                 // half, to even
-		{1 + ulp*3/2, 1 + 2*ulp},       // half, to even
-		{1 + ulp/2 + 1e-15, 1 + ulp},   // above half
-		{1 + ulp*3/2 - 1e-15, 1 + ulp}, // below half
+		{1 + ulp/2, 1},                 // a tie rounds down to even
+		{1 + ulp*3/2, 1 + 2*ulp},       // a tie rounds up to even
+		{1 + ulp/2 + 1e-15, 1 + ulp},   // just above a tie
+		{1 + ulp*3/2 - 1e-15, 1 + ulp}, // just below a tie
 		{2 - ulp/4, 2},                 // carries into the exponent
-		{-1 - ulp*3/2, -1 - 2*ulp},     // by magnitude
+		{-1 - ulp*3/2, -1 - 2*ulp},     // negative numbers round symmetrically
 		{math.Ldexp(1+ulp/2, 250), math.Ldexp(1, 250)},
 		{math.Ldexp(1+ulp*3/2, -250), math.Ldexp(1+2*ulp, -250)},
 	}
@@ -139,7 +139,7 @@ func TestSelectBest(t *testing.T) {
 	}
 }
 
-// TestPool compares a pool with sorting.
+// TestPool checks that a pool keeps the same rows as sorting all rows would.
 func TestPool(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(4, 5))

@@ -21,14 +21,13 @@ func (r *Reader) Dim() int { return r.dim }
 // Metric returns how vectors are compared.
 func (r *Reader) Metric() record.Metric { return r.metric }
 
-// Offset returns the offset of the reader.
+// Offset returns the event offset as of which the reader shows the collection.
 func (r *Reader) Offset() uint64 { return r.offset }
 
-// Search returns the points nearest to q.Vector, best first, and by id for equal scores. It
-// returns exactly min(q.K, matches) points, unless groups or q.MinScore exclude some. With
-// q.Exact, they are the nearest ones, and the same on every machine; without, they nearly
-// always are. It fails with a *fault.Error if q is invalid for the collection, or with the
-// error of ctx.
+// Search returns the points nearest to q.Vector, best first, breaking ties by id. It returns exactly
+// min(q.K, matches) points, unless grouping or q.MinScore excludes some. With q.Exact, the result is exact
+// and the same on every machine; otherwise it is approximate, with high recall. Search fails with a
+// *fault.Error if q is invalid for the collection. It also fails if ctx is done or a vector cannot be read.
 func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	if err := r.check(q); err != nil {
 		return nil, err
@@ -56,7 +55,7 @@ func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	return hits, nil
 }
 
-// meta is the filter.Source of the rows.
+// meta returns the id and the metadata of row. It serves as a filter.Source.
 func (r *Reader) meta(row uint32) (id, meta string) {
 	p := r.point(row)
 	return p.id, p.meta
@@ -92,19 +91,22 @@ const batch = maxChunk
 // searches pools the buffers of searches.
 var searches = sync.Pool{New: func() any { return new(search) }}
 
-// search is the state of a query.
+// search holds the state and the buffers of one vector search.
 type search struct {
 	reader  *Reader
 	query   *Query
-	matches filter.Bitmap // nil = all rows match
-	count   int           // number of matching rows, including dead ones
+	matches filter.Bitmap // the rows that match the filter; nil means all rows
+	count   int           // number of matching rows, including dead rows
 
 	vector []float32 // the query, padded to the stride
-	norm   float64   // its norm
-	unit   []float32 // the padded query for approximate scores; normalized, except for Euclidean
-	factor float64   // factor that turns scores of unit into those of vector
+	norm   float64   // the Euclidean norm of vector
+	// unit is the query used for approximate scores. It is vector normalized to length 1, or unchanged for
+	// the Euclidean metric.
+	unit []float32
+	// factor converts a score computed with unit to the scale of the final scores.
+	factor float64
 
-	quantizer *sq8.Quantizer // of codes
+	quantizer *sq8.Quantizer // the quantizer for which codes was prepared
 	codes     sq8.Query
 
 	pool    pool
@@ -113,11 +115,11 @@ type search struct {
 	found   []hnsw.Candidate
 	bitmap  filter.Bitmap
 	nodes   []uint32
-	parts   map[uint32]ScoreParts // by row, in a hybrid search
+	parts   map[uint32]ScoreParts // each row's vector and text scores in a hybrid search
 
-	// For the current batch.
+	// The following buffers hold the batch of rows being scored.
 	ids       []uint32
-	positions [batch]uint32 // in a chunk
+	positions [batch]uint32 // row or node indexes
 	outliers  []uint32
 	rows      [batch]*float32
 	products  [batch]int32
@@ -125,8 +127,8 @@ type search struct {
 	exact     [batch]float64
 
 	reading rowReader
-	vectors []float32 // rows that are not in memory
-	err     error     // of reading them; it ends the search
+	vectors []float32 // buffer for vectors read from disk
+	err     error     // a read error, which ends the search
 }
 
 // maxKept is the maximum length of a buffer that is retained for the next search.
@@ -165,7 +167,8 @@ func (s *search) begin(r *Reader, q *Query) {
 	}
 	inverse := 1.0
 	if s.norm > 0 && r.metric != record.Euclidean {
-		inverse = 1 / s.norm // a float64 has the necessary range
+		// The inverse is computed in float64, because it could be out of range for a float32.
+		inverse = 1 / s.norm
 	}
 	s.unit = s.unit[:0]
 	for _, x := range s.vector {

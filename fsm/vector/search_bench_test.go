@@ -22,16 +22,16 @@ import (
 // float32, little endian).
 const dataEnv = "KISSVDB_VECTOR_DATA"
 
-// topics is the number of clusters into which the rows of a benchmark are divided, each around
-// one of its rows.
+// topics is the number of clusters into which the rows of a benchmark are divided. Each cluster is centered
+// on a row of the data set.
 const topics = 100
 
 // benchSet is a data set in a collection with one graph.
 type benchSet struct {
 	reader        *Reader
 	queries       [][]float32
-	topics        []int // of the queries
-	recallQueries int   // number of queries whose recall is measured; 0 = 200
+	topics        []int // the topic of each query
+	recallQueries int   // number of queries whose recall is measured; zero means 200
 }
 
 var benchSets = map[string]func(tb testing.TB) *benchSet{
@@ -72,7 +72,8 @@ func loadSet(tb testing.TB, name string) *benchSet {
 // permilles are the shares of rows that the benchmarks' filters match.
 var permilles = []int{1, 10, 50, 100, 200, 500, 900}
 
-// benchMeta returns metadata with the row's topic and its membership in each share.
+// benchMeta returns metadata that holds the row's topic and says which of the permilles filters match the
+// row.
 func benchMeta(rng *rand.Rand, topic int) string {
 	meta, draw := fmt.Sprintf(`{"t":%d`, topic), rng.IntN(1000)
 	for _, permille := range permilles {
@@ -81,7 +82,7 @@ func benchMeta(rng *rand.Rand, topic int) string {
 	return meta + "}"
 }
 
-// topicOf returns the number of the nearest of some rows.
+// topicOf returns the topic whose center is nearest to v.
 func topicOf(base [][]float32, v []float32) int {
 	best, nearest := math.Inf(-1), 0
 	for t := range topics {

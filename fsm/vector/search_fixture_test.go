@@ -25,11 +25,11 @@ type fixture struct {
 	dim            int
 	rows           int
 	vector         func(rng *rand.Rand, row int) []float32
-	meta           func(rng *rand.Rand, row int) string // nil = metaOf
+	meta           func(rng *rand.Rand, row int) string // nil means metaOf
 	dead           float64                              // share of dead rows
 	graphs         []int                                // rows of each graph
 	codes          bool                                 // full chunks after the graphs have codes
-	efConstruction int                                  // of the graphs; 0 = 80
+	efConstruction int                                  // the graphs' EfConstruction; zero means 80
 }
 
 // readAt is the offset of a fixture's reader: rows die before and after it.
@@ -75,13 +75,13 @@ func rowOf(r *Reader, id string) (row uint32, ok bool) {
 	return uint32(n), err == nil && n < int(r.rows) && r.point(uint32(n)).id == id
 }
 
-// metaOf gives rows values that 1 %, 10 %, 50 % and so on of them share, and
-// the number of their cluster.
+// metaOf returns metadata with the row's cluster number, and with fields that let filters select 1%, 10%,
+// 50% and other fractions of the rows.
 func metaOf(rng *rand.Rand, row int) string {
 	if row%17 == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`{"n":%d,"p":%d,"g":{"a":%d},"c":%d}`, row, rng.IntN(1000), rng.IntN(5), row%centres)
+	return fmt.Sprintf(`{"n":%d,"p":%d,"g":{"a":%d},"c":%d}`, row, rng.IntN(1000), rng.IntN(5), row%centers)
 }
 
 // index builds the fixture's graphs and codes.
@@ -150,7 +150,7 @@ func plainOrder(r *Reader, vector []float32) []Hit {
 	return all
 }
 
-// answer selects the hits of a query from all points in order.
+// answer selects the hits of q from order, which lists all points, best first.
 func answer(order []Hit, q *Query) []Hit {
 	var hits []Hit
 	sizes := map[string]int{}
@@ -201,7 +201,8 @@ func plainDot(a, b []float32) float64 {
 func plainSum(a, b []float32, term func(x, y float64) float64) float64 {
 	var s [8]float64
 	for j := range a {
-		s[j%8] += float64(term(float64(a[j]), float64(b[j]))) // the conversion prevents fusing
+		// The conversion prevents a fused multiply-add.
+		s[j%8] += float64(term(float64(a[j]), float64(b[j])))
 	}
 	return ((s[0] + s[4]) + (s[2] + s[6])) + ((s[1] + s[5]) + (s[3] + s[7]))
 }
@@ -265,19 +266,19 @@ func extreme(dim int) func(*rand.Rand, int) []float32 {
 	}
 }
 
-// centres is how many clusters there are.
-const centres = 50
+// centers is how many clusters there are.
+const centers = 50
 
-// clustered generates rows around some centres. The cluster of a row is row % centres.
+// clustered generates rows around some centers. The cluster of a row is row % centers.
 func clustered(dim int) func(*rand.Rand, int) []float32 {
 	rng := rand.New(rand.NewPCG(3, 3))
-	var around [centres][]float32
+	var around [centers][]float32
 	for i := range around {
 		around[i] = draw(rng, dim)
 	}
 	return func(rng *rand.Rand, row int) []float32 {
 		v := draw(rng, dim)
-		for j, x := range around[row%centres] {
+		for j, x := range around[row%centers] {
 			v[j] = v[j]*0.6 + x
 		}
 		return v

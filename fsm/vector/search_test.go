@@ -133,8 +133,8 @@ func TestApproximate(t *testing.T) {
 	}
 }
 
-// TestEuclideanRecall searches rows that are hard for codes: far from the origin, and in clusters
-// of every tightness. Some rows are in a graph, some have codes, and some have neither.
+// TestEuclideanRecall searches rows that are hard to quantize: far from the origin, and in clusters that
+// range from tight to loose. Some rows are in a graph, some have codes, and some have neither.
 func TestEuclideanRecall(t *testing.T) {
 	t.Parallel()
 	const dim = 48
@@ -151,7 +151,8 @@ func TestEuclideanRecall(t *testing.T) {
 			f := fixture{metric: record.Euclidean, dim: dim, rows: 4000, vector: vector, graphs: []int{2000}, codes: true, efConstruction: 40}
 			r, rng, found := f.reader(t, 1), rand.New(rand.NewPCG(2, 2)), 0
 			for i := range 30 {
-				q := &Query{Vector: vector(rng, i), K: 10, Filter: parseFilter(t, `{}`)} // without one, a collection this small is scanned
+				// Without a filter, a collection this small would be searched exactly.
+				q := &Query{Vector: vector(rng, i), K: 10, Filter: parseFilter(t, `{}`)}
 				got := nearest(t, r, q)
 				q.Exact = true
 				found += common(got, nearest(t, r, q))
@@ -210,7 +211,7 @@ func testApproximate(t *testing.T, r *Reader, vector func(*rand.Rand, int) []flo
 	return recall
 }
 
-// common counts the hits that are in both.
+// common counts the hits that are in both got and want.
 func common(got, want []Hit) (n int) {
 	in := map[string]bool{}
 	for _, h := range want {
@@ -254,7 +255,7 @@ func TestCorrelatedFilters(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 8))
 	texts := []string{`{"c":{"$lt":1}}`, `{"c":{"$lt":10}}`, `{"c":{"$lt":30}}`, `{"c":{"$gte":1}}`, `{"c":{"$gte":20}}`}
 	found, wanted := make([]int, len(texts)), make([]int, len(texts))
-	for cluster := range centres {
+	for cluster := range centers {
 		v := largeFixture.vector(rng, cluster)
 		order := plainOrder(r, v)
 		for i, text := range texts {

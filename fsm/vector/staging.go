@@ -1,6 +1,6 @@
 package vector
 
-// begin excludes the maintainer until the entry is committed or aborted.
+// begin locks out the maintainer until the current log entry is committed or aborted.
 func (s *Store) begin() {
 	if !s.locked {
 		s.mu.Lock()
@@ -15,7 +15,7 @@ func (s *Store) end() {
 	}
 }
 
-// latest returns a collection, including changes by earlier records of the entry.
+// latest returns the named collection, taking the staged changes of the current log entry into account.
 func (s *Store) latest(name []byte) (*collection, bool) {
 	if len(s.staged) > 0 {
 		if c, ok := s.staged[string(name)]; ok {
@@ -29,8 +29,8 @@ func (s *Store) latest(name []byte) (*collection, bool) {
 	return c, ok
 }
 
-// Flush writes the staged changes to the files. It must be called before Commit.
-// Readers need not be excluded.
+// Flush writes the staged changes to the files. It must be called before Commit, and may run concurrently
+// with readers.
 func (s *Store) Flush() error {
 	for _, c := range s.touched {
 		if err := c.data.Load().file.flush(); err != nil {
@@ -40,7 +40,7 @@ func (s *Store) Flush() error {
 	return s.loadErr
 }
 
-// Commit makes the staged changes visible. The caller excludes readers.
+// Commit makes the staged changes visible. The caller must lock out readers.
 func (s *Store) Commit() {
 	if !s.locked {
 		return
@@ -74,5 +74,5 @@ func (s *Store) Commit() {
 	s.end()
 }
 
-// Abort releases the store after an error. It can then only be closed.
+// Abort releases the store's lock after a fatal error. Afterward, only Close may be called.
 func (s *Store) Abort() { s.end() }

@@ -20,24 +20,28 @@ import (
 
 // Config holds the settings of the store.
 type Config struct {
-	Dir     string // contains a directory for each collection; empty = in memory
-	Workers int    // goroutines that build a graph; 0 = one per core, up to 4
-	// OpenFiles is how many collections may have an open file; 0 = 256.
-	OpenFiles    int
-	MinGraphRows int // minimum number of rows for a graph; 0 = 4096
+	// Dir contains a directory for each collection. If it is empty, the store is kept in memory only.
+	Dir string
+	// Workers is the number of goroutines that build a graph. Zero means one per core, up to 4.
+	Workers int
+	// OpenFiles is the number of collections whose file may be open at a time. Zero means 256.
+	OpenFiles int
+	// MinGraphRows is the minimum number of rows for which a graph is built. Zero means 4096.
+	MinGraphRows int
 	// NoIndex is for a store that is never searched: it builds no codes and no graphs, but
 	// keeps the graphs that it restores.
 	NoIndex bool
-	// Deferred is for a store in a Dir, with NoIndex, that only its writer uses and that takes no
-	// snapshot. It loads restored collections when they are needed, without their graphs.
+	// Deferred makes the store load restored collections only when they are needed, and without their
+	// graphs. It requires Dir and NoIndex. Such a store may be used only by its writer, and must not take
+	// snapshots.
 	Deferred bool
-	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
-	// read from the files. 0 = 768 MiB.
+	// Resident is the initial memory budget for vectors, in bytes; SetResident changes it. Vectors beyond
+	// the budget are read from the files. Zero means 768 MiB.
 	Resident int64
-	// Cache holds the indexes of metadata; nil = there is no limit.
+	// Cache limits the memory of the metadata indexes. Nil means no limit.
 	Cache *cache.Cache
-	// CheckSpace is called before an optional file of this size is written; an error postpones
-	// that. frees is set if the file replaces a larger one. nil = no check.
+	// CheckSpace, if not nil, is called before a graph or a vacuumed file of the given size is written. If
+	// it returns an error, the write is postponed. frees is set if the new file replaces a larger file.
 	CheckSpace func(bytes int64, frees bool) error
 	// OnGraphSaved is called after a graph was written to disk. A new snapshot then lets the
 	// next start load the graph. It must not block. It may be nil.
@@ -48,13 +52,13 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// Store holds all collections of a node.
+// Store holds all vector collections of a node.
 //
-// Create, Drop, Put, Update, Delete, the batches, DeleteMatching, Expire, RequestVacuum,
-// Savepoint, Flush, Commit, Abort, Freeze and NewRestore must be called by the writer, the
-// goroutine that applies entries. Commit and Restore.Commit must be called with readers
-// excluded by a lock; Reader, Readers and Get with the same lock held for reading. All other
-// methods are safe for concurrent use.
+// Create, Drop, Put, Update, Delete, the batch methods, DeleteMatching, Expire, RequestVacuum, Savepoint,
+// Flush, Commit, Abort, Freeze and NewRestore must be called by the writer, the goroutine that applies log
+// entries. The caller provides a read-write lock, which it must hold for writing around Commit and
+// Restore.Commit, and for reading around Reader, Readers and Get. All other methods are safe for concurrent
+// use.
 type Store struct {
 	cfg        Config
 	log        *slog.Logger
@@ -63,24 +67,32 @@ type Store struct {
 	resident   atomic.Int64 // bytes of vectors that stay in memory
 	headroom   atomic.Int64 // bytes that graphs may still allocate
 
-	// mu excludes the maintainer from the first change of an entry to its commit, and the
-	// writer while the maintainer installs new data.
-	mu     sync.Mutex
-	locked bool // by the current entry; used by the writer
+	// mu synchronizes the writer and the maintainer. The writer holds it from the first change of a log
+	// entry until the commit, and the maintainer holds it while it installs new data.
+	mu sync.Mutex
+	// locked is true while the writer holds mu. Only the writer uses it.
+	locked bool
 
-	// collections is what readers see. It changes only with mu held and readers
-	// excluded, so either lock is sufficient to read it.
+	// collections holds the committed collections. It changes only while both mu and the caller's write
+	// lock are held, so either lock is sufficient to read it.
 	collections map[string]*collection
 
-	staged  map[string]*collection // created or, if nil, dropped by the current entry
-	touched []*collection          // changed by the current entry
-	dropped []*collection          // by the current entry
+	// staged holds the collections that the current log entry has created. A nil value marks a dropped
+	// collection.
+	staged map[string]*collection
+	// touched lists the collections that the current log entry has changed.
+	touched []*collection
+	// dropped lists the collections that the current log entry has dropped.
+	dropped []*collection
 
-	deferred map[string]*restored // see Config.Deferred
-	loadErr  error                // of loading one of them
+	deferred map[string]*restored // collections not loaded yet; see Config.Deferred
+	loadErr  error                // the error from loading a deferred collection
 
-	expiring *btree.BTreeG[*collection] // published ones with deadlines; used by the writer
-	saved    *savepoint                 // nil = there is no savepoint
+	// expiring holds the committed collections that have points with an expiry time. Only the writer uses
+	// it.
+	expiring *btree.BTreeG[*collection]
+	// saved is the current savepoint, or nil if there is none.
+	saved *savepoint
 }
 
 const (
@@ -88,8 +100,8 @@ const (
 	defaultResident  = 768 << 20
 )
 
-// Names in Config.Dir that are not collections. Names of collections have no leading
-// dot.
+// These names are used for temporary directories in Config.Dir. They cannot collide with collection names,
+// which never begin with a dot.
 const (
 	restoreDir    = ".restore"
 	droppedPrefix = ".dropped-"
@@ -172,8 +184,8 @@ func (s *Store) Close() error {
 	return first
 }
 
-// Reader returns a collection at offset, which must be that of the store. now is the
-// store's time: points that have expired are left out.
+// Reader returns a view of the named collection. offset must be the store's current offset. The view hides
+// the points that have expired by now, the store's time.
 func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
 	c, ok := s.collections[name]
 	if !ok {
@@ -197,7 +209,7 @@ func (s *Store) Get(name, id string, now int64) (p Point, collection, found bool
 	return d.published.get(row), true, true
 }
 
-// Readers returns all collections, by name. See Reader.
+// Readers returns a Reader for each collection, sorted by name. offset and now are as in Store.Reader.
 func (s *Store) Readers(offset uint64, now int64) []*Reader {
 	readers := make([]*Reader, 0, len(s.collections))
 	for _, name := range slices.Sorted(maps.Keys(s.collections)) {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// threadWait returns a function that reports how long the calling thread has waited on a run
-// queue, and one that releases it. The first returns false if the kernel does not keep this
-// statistic.
+// threadWait returns a function, waited, that reports the total time that the calling thread has spent
+// waiting on a run queue, or false if the kernel does not keep this statistic. done closes the file that
+// waited reads.
 func threadWait() (waited func() (time.Duration, bool), done func()) {
 	f, err := os.Open("/proc/thread-self/schedstat")
 	if err != nil {
@@ -17,7 +17,8 @@ func threadWait() (waited func() (time.Duration, bool), done func()) {
 	}
 	var buf [64]byte
 	return func() (time.Duration, bool) {
-		n, _ := f.ReadAt(buf[:], 0) // after an error, there are too few fields
+		// A read error is caught below, because it leaves too few fields.
+		n, _ := f.ReadAt(buf[:], 0)
 		fields := bytes.Fields(buf[:n])
 		if len(fields) < 2 {
 			return 0, false

@@ -5,7 +5,8 @@ import "unsafe"
 // idBytes is the approximate memory of an entry of data.ids.
 const idBytes = 40
 
-// Memory estimates the memory of the collection with its graphs, without the entries of the cache.
+// Memory estimates the memory used by the collection's rows and graphs. It excludes the cached metadata
+// indexes.
 func (r *Reader) Memory() int64 {
 	size := r.rowMemory()
 	for _, g := range r.index.graphs {
@@ -14,7 +15,7 @@ func (r *Reader) Memory() int64 {
 	return size
 }
 
-// memory estimates the memory of the collection without its graphs.
+// memory estimates the memory used by the collection's rows and metadata indexes. It excludes the graphs.
 func (r *Reader) memory() int64 {
 	return r.rowMemory() + r.metadata.Bytes() + r.metadata.vocabulary.Bytes()
 }

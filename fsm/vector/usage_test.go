@@ -18,7 +18,7 @@ func TestSmallCollections(t *testing.T) {
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()
-		runtime.GC() // empties pools
+		runtime.GC() // The second collection empties the sync.Pools.
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
@@ -29,7 +29,8 @@ func TestSmallCollections(t *testing.T) {
 			b.create(name, dim, record.Cosine)
 			b.put(name, batch...)
 		}
-		fill(fmt.Sprint("first", count)) // allocates what all share
+		// Allocate the memory that all collections share before measuring.
+		fill(fmt.Sprint("first", count))
 		before := heap()
 		for i := range collections {
 			fill(fmt.Sprint(count, "-", i))

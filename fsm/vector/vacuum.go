@@ -11,26 +11,26 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A vacuum copies the live rows of a collection to new data with a new file, while writes and
-// reads continue. Then it briefly excludes the writer, copies the latest changes and installs
-// the new data. Graphs are kept: their nodes get the new row numbers, and nodes of removed
-// rows remain as tombstones that searches pass through.
+// A vacuum copies the live rows of a collection to a new table and a new file, while writes and reads
+// continue. Then it briefly locks out the writer, copies the latest changes and installs the copy. Graphs
+// are kept: their nodes get the new row numbers, and the nodes of removed rows remain as tombstones that
+// searches pass through.
 
 const (
 	newFilePrefix = fileName + ".new-"
 	oldFilePrefix = fileName + ".old-" // a replaced file that a snapshot still needs
-	// autoVacuum and autoVacuumBytes are the minimum number and size of the dead rows for an
-	// automatic vacuum; one of them suffices.
+	// An automatic vacuum requires at least autoVacuum dead rows, or autoVacuumBytes of data in dead rows.
 	autoVacuum      = 8192
 	autoVacuumBytes = 4 << 20
 	// copyBuffer is how many bytes of copied rows are buffered before they are written.
 	copyBuffer = 4 << 20
-	// catchUpRows is how many new rows may be copied while the writer is excluded.
+	// catchUpRows is the number of uncopied rows at which a vacuum locks out the writer and copies the
+	// rest.
 	catchUpRows = 256
 )
 
-// Vacuum vacuums a collection outside the log, for offline use. It returns how many bytes the
-// file has shrunk by.
+// Vacuum vacuums a collection without going through the Raft log, for offline use. It returns the number of
+// bytes by which the file shrank.
 func (s *Store) Vacuum(ctx context.Context, name string) (reclaimed int64, err error) {
 	c, err := s.find(name)
 	if err != nil {
@@ -97,18 +97,18 @@ type vacuumRun struct {
 	k        *maintainer
 	c        *collection
 	from, to *data
-	rows     []uint32 // new number of each old row; noRow = it was not copied
-	copied   uint32   // old rows below it were handled
+	rows     []uint32 // new number of each old row, or noRow if it has no live copy
+	copied   uint32   // number of old rows processed so far
 }
 
 const noRow = ^uint32(0)
 
-// vacuum vacuums a collection, and may drop its graphs before. It is called with maintenance.job held.
+// vacuum vacuums c, first dropping its graphs if dropGraphs is set. The caller must hold maintenance.job.
 func (k *maintainer) vacuum(c *collection, dropGraphs bool) (reclaimed int64, err error) {
 	d, r := k.current(c)
 	clean := r.records == r.live
 	if c.path != "" && !clean {
-		// Dead rows are not copied.
+		// Only the live rows need space in the new file.
 		if err := k.s.cfg.CheckSpace(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
 			return 0, err
 		}
@@ -117,7 +117,8 @@ func (k *maintainer) vacuum(c *collection, dropGraphs bool) (reclaimed int64, er
 		if err := k.dropGraphs(c); err != nil {
 			return 0, err
 		}
-		_, r = k.current(c) // without the graphs, which the old reader would retain
+		// Take a new reader, because the old reader would keep the dropped graphs in memory.
+		_, r = k.current(c)
 	}
 	if clean {
 		return 0, nil
@@ -158,7 +159,7 @@ func (m *vacuumRun) begin() error {
 	return nil
 }
 
-// newName returns the name of the new file until it is complete.
+// newName returns the temporary name under which a vacuum writes its file.
 func newName(h header) string { return fmt.Sprintf("%s%d", newFilePrefix, h.id) }
 
 // abandon removes the new data.
@@ -202,7 +203,8 @@ func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 	return nil
 }
 
-// copyRow copies a row. There must be no other copy with the same id.
+// copyRow copies row to the new data and returns its new number. The new data must not have a live row with
+// the same id.
 func (m *vacuumRun) copyRow(r *Reader, row uint32, values []float32) uint32 {
 	p := r.point(row)
 	vector := record.AppendVector(nil, values)
@@ -216,7 +218,7 @@ func (m *vacuumRun) copyRow(r *Reader, row uint32, values []float32) uint32 {
 	return to
 }
 
-// finish excludes the writer, copies the latest changes and installs the new data.
+// finish locks out the writer, copies the latest changes and installs the new data.
 func (m *vacuumRun) finish() (reclaimed int64, err error) {
 	k, c := m.k, m.c
 	k.s.mu.Lock()
@@ -245,8 +247,8 @@ func (m *vacuumRun) finish() (reclaimed int64, err error) {
 	return reclaimed, m.from.file.close()
 }
 
-// markDead marks copies of rows that have died meanwhile. It must be called before
-// newer rows are copied, because those may have the same ids.
+// markDead deletes the copies of rows that have died since they were copied. It must be called before newer
+// rows are copied, because the newer rows may have the same ids.
 func (m *vacuumRun) markDead(r *Reader) {
 	for row, to := range m.rows {
 		if to == noRow || r.alive(uint32(row)) {

@@ -1,15 +1,17 @@
 // Package vector stores collections of points, each with an id, a float32 vector and optional
 // JSON metadata, and searches them by similarity.
 //
-// One goroutine writes: the one that applies entries. Points are stored in append-only rows;
-// replacing or deleting a point marks its row as dead from an offset on. A Reader therefore
-// shows a collection at one offset for as long as it is used, and a search holds no lock.
+// All writes come from the writer, the goroutine that applies log entries. Points are stored in
+// append-only rows; replacing or deleting a point marks its row as dead as of an event offset.
+// A Reader therefore shows a collection at one offset for as long as it is used, and a search
+// holds no lock.
 //
-// New rows are scanned. When there are enough, a copy of the graph is extended with them in
-// the background and replaces it. Graphs are local to a node and are part of no checksum. A
-// search chooses the cheapest method for the number of matching rows, finds candidates by
-// codes of one byte per dimension, and rescores the best exactly. Vectors that do not fit into
-// memory are read from the file for that; only their codes stay resident.
+// New rows are scanned. When there are enough of them, they are added in the background to a
+// copy of the HNSW graph, which then replaces the old graph. Graphs are local to a node and are
+// not part of any checksum. A search chooses the cheapest method for the number of matching rows,
+// finds candidates by their codes (vectors quantized to one byte per dimension), and rescores
+// the best candidates exactly. Vectors that do not fit into memory are read from the file for
+// rescoring; only their codes stay resident.
 //
 //	store.go, apply.go, staging.go, savepoint.go    collections, and the effect of each record
 //	expiry.go                                       which points expire, and when
@@ -41,69 +43,82 @@ type Info struct {
 	Name      string
 	Dim       int
 	Metric    record.Metric
-	CreatedMS int64 // store time, Unix ms
+	CreatedMS int64 // store time of the creation, in Unix milliseconds
 	UpdatedMS int64
 
 	Live    uint64 // number of points
 	Records uint64 // writes and deletes in the file, since the last vacuum
 	Upserts uint64 // writes of points since the collection was created
-	Offset  uint64 // of the newest event of the collection
+	Offset  uint64 // offset of the collection's newest event
 
-	Deleted    uint64 // dead rows
-	Segments   int    // graphs, plus one for rows without a graph
-	Unindexed  uint64 // live points that wait for a graph
+	Deleted    uint64 // number of dead rows that a vacuum would remove
+	Segments   int    // number of graphs, plus one if any rows are in no graph
+	Unindexed  uint64 // live points waiting to be added to a graph
 	FileBytes  int64  // size of vectors.bin
 	IndexBytes int64  // size of the graphs
 	Memory     int64  // approximate bytes in memory
 
-	// Scanned is the number of live points for which no graph is planned, and ScannedReason
-	// explains why to users.
+	// Scanned is the number of live points that searches scan and that are not waiting to be added to a
+	// graph. ScannedReason explains the cause to users.
 	Scanned       uint64
 	ScannedReason string
 
-	Builds       uint64  // graphs built since the start
-	BuildSeconds float64 // total duration of these builds
+	Builds       uint64  // graphs built since the node started
+	BuildSeconds float64 // total time spent building graphs
 }
 
 // Point is a stored point. It must not be modified.
 type Point struct {
 	ID     string
-	Vector []float32 // as it was written
-	Meta   string    // compact JSON; empty = null
+	Vector []float32 // the vector as it was written
+	Meta   string    // metadata as compact JSON; empty means null
 
-	ExpiresAt uint64 // Unix ms; 0 = never
+	ExpiresAt uint64 // expiry time in Unix milliseconds; zero means never
 
-	lazyVector *lazyVector // until Load; nil = Vector is complete
+	// lazyVector locates an evicted vector for Load. It is nil once Vector is set.
+	lazyVector *lazyVector
 }
 
 // Query searches for the points nearest to a vector.
 type Query struct {
-	Vector []float32      // of the collection's dimension
-	K      int            // number of hits, at least 1
-	Filter *filter.Filter // on the metadata; nil = all points
-	Exact  bool           // compare with every point instead of using graphs
-	Ef     int            // number of candidates in a graph; 0 = depends on K
+	// Vector is the query vector. It must have the collection's dimension.
+	Vector []float32
+	// K is the number of hits to return. It must be at least 1.
+	K int
+	// Filter selects points by their metadata. Nil means all points.
+	Filter *filter.Filter
+	// Exact compares Vector with every point instead of using graphs.
+	Exact bool
+	// Ef is the number of candidates that a graph search keeps. Zero selects a default based on K.
+	Ef int
 
-	// Text, if it is not nil and Ranks, also ranks points by the relevance of their metadata. Hits
-	// are then the best of both rankings, and their scores are fused ones.
+	// Text makes the search hybrid, unless it is nil or Text.Ranks is false. Points are then also ranked by
+	// the relevance of their metadata, and the two rankings are combined by reciprocal rank fusion.
 	Text *textsearch.Query
 	// TextWeight is the share of the text ranking in fused scores, from 0 to 1. The default is 0.5.
 	TextWeight *float64
 
-	MinScore *float64 // leave out points whose score for Vector is lower; nil = none
+	// MinScore, if not nil, excludes points with a lower score from the vector ranking.
+	MinScore *float64
 
-	GroupBy    string // path in the metadata; empty = no groups
-	GroupLimit int    // maximum number of hits with the same value of GroupBy
+	// GroupBy is the path of the metadata field by which hits are grouped. Empty means no grouping.
+	GroupBy string
+	// GroupLimit is the maximum number of hits with the same value of the GroupBy field.
+	GroupLimit int
 
-	WithVectors bool // return the vectors of the hits
+	// WithVectors includes the vectors in the hits.
+	WithVectors bool
 }
 
 // Hit is a result of a search.
 type Hit struct {
-	ID     string
-	Score  float64   // has 24 significant bits: a float32, if it is in range
-	Meta   string    // compact JSON; empty = null
-	Vector []float32 // nil without Query.WithVectors; it must not be modified
+	ID string
+	// Score is rounded to the precision of a float32, but may be outside its range.
+	Score float64
+	// Meta is the point's metadata as compact JSON. Empty means null.
+	Meta string
+	// Vector is nil unless Query.WithVectors is set. It must not be modified.
+	Vector []float32
 	Parts  ScoreParts
 }
 

@@ -6,30 +6,31 @@ import (
 	"time"
 )
 
-// workers are goroutines for background work, each locked to its own thread. If the process
-// has enough additional Ps, the operating system schedules them. A worker pauses when other
-// threads need its core.
+// workers is a set of goroutines for background work, each locked to its own thread. If GOMAXPROCS leaves
+// enough spare processors for them, they are scheduled by the operating system instead of the Go runtime. A
+// worker pauses when other threads need its core.
 type workers struct {
 	list []*worker
 	wg   sync.WaitGroup
 }
 
-// worker is one of these goroutines.
+// worker is a background goroutine that is locked to its own thread.
 type worker struct {
 	jobs   chan func()
 	waited func() (time.Duration, bool) // total time for which the thread has waited for a core
 	at     time.Time                    // time of the last check
-	wait   time.Duration                // waited at the last check
+	wait   time.Duration                // result of waited at the last check
 }
 
 const (
 	// checkInterval is how long a worker runs before it checks if other threads need
 	// the core.
 	checkInterval = 2 * time.Millisecond
-	// They do if it has waited for a core for 1/busyShare of that time.
+	// A worker considers the machine busy if it has spent more than 1/busyShare of the time since the last
+	// check waiting for a core.
 	busyShare = 10
-	// pauseFactor is the ratio of pause to work in that case. On a busy machine, a worker
-	// therefore continues with a ninth of a core.
+	// pauseFactor is the ratio of pausing to working on a busy machine, where a worker therefore uses about
+	// a ninth of a core.
 	pauseFactor = 8
 	maxPause    = 100 * time.Millisecond
 )
@@ -70,7 +71,7 @@ func (c *workers) run(count int, work func(worker int)) {
 	wg.Wait()
 }
 
-// throttle is called by a worker between two pieces of work.
+// throttle pauses the given worker if the machine is busy. The worker calls it between pieces of work.
 func (c *workers) throttle(worker int) { c.list[worker].throttle() }
 
 func (m *worker) throttle() {

@@ -125,7 +125,7 @@ type reranker struct {
 	result []uint32
 }
 
-// best returns the best k rows of the best 2k candidates found, 20 at least.
+// best rescores the first max(20, 2k) candidates exactly, and returns the best k rows.
 func (r *reranker) best(s *dataSet, query []float32, k int) []uint32 {
 	found := r.found[:min(len(r.found), max(20, 2*k))]
 	r.rows, r.order, r.result = r.rows[:0], r.order[:0], r.result[:0]

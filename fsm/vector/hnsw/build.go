@@ -8,12 +8,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// Params are the parameters of a graph. An extended graph keeps those of the old one.
+// Params are the parameters of a graph. They do not change when the graph is extended.
 type Params struct {
-	Dim            int // of the vectors
-	Metric         sq8.Metric
-	M              int // links of a node per layer, twice as many in the lowest layer; 0 = 16
-	EfConstruction int // candidates for the links of a node; 0 = 200
+	// Dim is the dimension of the vectors.
+	Dim    int
+	Metric sq8.Metric
+	// M is the maximum number of links per node in each layer; the lowest layer allows twice as many. Zero
+	// means 16.
+	M int
+	// EfConstruction is the number of candidates from which a new node's links are chosen. Zero means 200.
+	EfConstruction int
 	Seed           uint64
 }
 
@@ -31,9 +35,10 @@ func (p Params) withDefaults() Params {
 
 // Workers run the parallel parts of a build.
 type Workers struct {
-	Count int // 0 = 1
-	// Run runs work(0) to work(count-1) concurrently and waits for them; nil = in new
-	// goroutines.
+	// Count is the number of workers. Zero means one.
+	Count int
+	// Run runs work(0) to work(count-1) concurrently and waits for them. If Run is nil, Build starts its
+	// own goroutines.
 	Run func(count int, work func(worker int))
 	// Throttle is called by a worker between two pieces of work, which take less than a
 	// millisecond each. It may be nil.
@@ -43,15 +48,14 @@ type Workers struct {
 	KeepQuantizer bool
 }
 
-// Build returns a graph with the nodes of prev, which may be nil, and new nodes for
-// rows. Each row must occur once and not be in prev, which must have the same
-// dimension. prev does not change and may remain in use. An error is that of ctx or of
-// reading a row.
+// Build returns a graph that contains the nodes of prev, which may be nil, and new nodes for rows. The rows
+// must be distinct and not in prev, and prev must have the same dimension. prev is not modified and may
+// remain in use. Build fails only if ctx is done or a row cannot be read.
 //
-// Rows are only read for their codes, once. Links are chosen by the codes.
+// Vectors are read only to compute their quantized codes. Links are chosen from the codes.
 //
-// For the same input, the graph is the same for any number of workers, on machines that
-// compute the same float32 products.
+// The same input yields the same graph for any number of workers, on machines that compute the same float32
+// products.
 func Build(ctx context.Context, p Params, prev *Graph, rows []uint32, v Vectors, workers Workers) (*Graph, error) {
 	if prev == nil {
 		prev = &Graph{params: p.withDefaults()}
@@ -79,24 +83,24 @@ func Build(ctx context.Context, p Params, prev *Graph, rows []uint32, v Vectors,
 // reads what no other worker changes meanwhile.
 type builder struct {
 	ctx     context.Context
-	fail    context.CancelCauseFunc // ends the build
+	fail    context.CancelCauseFunc // aborts the build with an error
 	v       Vectors
 	workers Workers
 	states  []*worker
 
-	prev  *Graph // has no nodes, layers and quantizer if there is none
-	graph *Graph // under construction
+	prev  *Graph // the graph to extend; an empty Graph for a new build
+	graph *Graph // the graph under construction
 
-	todo   []uint32 // nodes to insert, in order
-	layers []*layer // with space for all nodes; graph.layers are those in use
+	todo []uint32 // nodes to insert, in order
+	// layers has room for all nodes. graph.layers is the prefix of it that is in use so far.
+	layers []*layer
 
-	// peers are the positions of the nodes that are inserted at the same time, by
-	// layer.
+	// peers holds, for each layer, the positions of the nodes in the batch being inserted.
 	peers [maxLayers][]uint32
 }
 
-// parallel makes the workers process all numbers below count, in pieces of up to size,
-// which take less than a millisecond. It returns early if ctx ends.
+// parallel divides [0, count) into ranges of at most size, and has the workers call piece for each range. A
+// piece should take less than a millisecond. parallel returns early if b.ctx is done.
 func (b *builder) parallel(count, size int, piece func(w *worker, start, end int)) {
 	var next atomic.Int64
 	run := func(number int) {
@@ -126,7 +130,8 @@ func (b *builder) parallel(count, size int, piece func(w *worker, start, end int
 	}
 }
 
-// copyTo copies from to the start of to and fills the rest with value.
+// copyTo copies the slice from into the start of the slice to, and fills the remainder with value, using
+// all workers.
 func copyTo[T byte | uint32](b *builder, to, from []T, value T) {
 	b.parallel(len(to), 1<<17, func(_ *worker, start, end int) {
 		if start < len(from) {

@@ -104,7 +104,8 @@ func TestExtendOutOfRange(t *testing.T) {
 	t.Parallel()
 	for name, w := range map[string]*corpus{"cosine": cosineCorpus(7, 800, 8), "dot": dotCorpus(8, 800, 8)} {
 		t.Run(name, func(t *testing.T) {
-			for row := 400; row < 800; row++ { // all of them on one side
+			// Move all new rows far out in the same direction.
+			for row := 400; row < 800; row++ {
 				w.base.at(row)[0] = 20
 				if w.metric == sq8.Cosine {
 					w.base.scales[row] = 1 / length(w.base.at(row))
@@ -132,7 +133,7 @@ func TestExtendOutOfRange(t *testing.T) {
 	}
 }
 
-// cancelingVectors cancels after a number of rows were read.
+// cancelingVectors cancels a build after a given number of rows has been read.
 type cancelingVectors struct {
 	*table
 	left   atomic.Int64
@@ -154,7 +155,8 @@ func TestCancel(t *testing.T) {
 	all := rowNumbers(0, w.base.Len())
 	prev := mustBuild(t, w.params(), nil, all[:300], w.base, Workers{})
 	before := encoded(t, prev)
-	for _, after := range []int64{1, 2, 100, 600, 700, 720, 1000, 1300} { // pieces of work
+	// Cancel after this many pieces of work.
+	for _, after := range []int64{1, 2, 100, 600, 700, 720, 1000, 1300} {
 		ctx, cancel := context.WithCancel(context.Background())
 		var mu sync.Mutex
 		var pieces int64
@@ -174,7 +176,8 @@ func TestCancel(t *testing.T) {
 		}
 		cancel()
 	}
-	for _, after := range []int64{1, 300, 999} { // rows looked up
+	// Cancel after this many rows have been read.
+	for _, after := range []int64{1, 300, 999} {
 		ctx, cancel := context.WithCancel(context.Background())
 		v := &cancelingVectors{table: w.base, cancel: cancel}
 		v.left.Store(after)
@@ -239,7 +242,8 @@ func TestRowsInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestKeepQuantizer extends a graph by enough rows to cause retraining otherwise.
+// TestKeepQuantizer checks that Workers.KeepQuantizer prevents retraining when a graph grows enough to
+// trigger it.
 func TestKeepQuantizer(t *testing.T) {
 	t.Parallel()
 	w := newCorpus(1, 1000, 16)

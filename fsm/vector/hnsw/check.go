@@ -14,8 +14,8 @@ func width(p Params, i int) int {
 	return p.M
 }
 
-// check returns an error if a decoded graph refers to something that does not exist.
-// Searching a valid graph is safe.
+// check returns an error if a decoded graph refers to a row, node or position that does not exist. A graph
+// that passes is safe to search.
 func (g *Graph) check(rows uint32) error {
 	if err := g.checkRows(rows); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (g *Graph) checkRows(rows uint32) error {
 				continue
 			}
 			if row >= rows || seen[row/64]>>(row%64)&1 == 1 {
-				return corrupt("row %d of %d, or twice", row, rows)
+				return corrupt("row %d is repeated or out of range (%d rows)", row, rows)
 			}
 			seen[row/64] |= 1 << (row % 64)
 		}
@@ -53,8 +53,8 @@ func (g *Graph) checkRows(rows uint32) error {
 	return nil
 }
 
-// checkDuplicates returns which nodes follow another one in a list of duplicates. It
-// verifies that all lists end.
+// checkDuplicates verifies that the lists of duplicates are valid and have no cycles. followers marks the
+// nodes that are in such a list but are not its head.
 func (g *Graph) checkDuplicates() (followers []bool, err error) {
 	if g.duplicates == nil {
 		return nil, nil
@@ -66,7 +66,7 @@ func (g *Graph) checkDuplicates() (followers []bool, err error) {
 			continue
 		}
 		if int(next) >= len(followers) || followers[next] {
-			return nil, corrupt("twin %d of %d, or twice", next, len(followers))
+			return nil, corrupt("duplicate node %d is listed twice or out of range (%d nodes)", next, len(followers))
 		}
 		followers[next] = true
 		count++
@@ -79,7 +79,7 @@ func (g *Graph) checkDuplicates() (followers []bool, err error) {
 		}
 	}
 	if count != 0 {
-		return nil, corrupt("twins in a circle")
+		return nil, corrupt("a list of duplicates has a cycle")
 	}
 	return followers, nil
 }
@@ -88,14 +88,14 @@ func (g *Graph) checkLayer(i int, l *layer, followers []bool) error {
 	positions := uint32(l.count())
 	for _, kept := range l.kept {
 		if int(kept) > l.width {
-			return corrupt("%d links kept", kept)
+			return corrupt("%d kept links exceed the width of the layer", kept)
 		}
 	}
 	if i > 0 {
 		for at, node := range l.nodes {
 			below := l.below[at]
 			if int(node) >= g.Len() || int(below) >= g.layers[i-1].count() || g.layers[i-1].node(below) != node {
-				return corrupt("node %d at position %d in the layer below", node, below)
+				return corrupt("node %d is not at position %d in the layer below", node, below)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (g *Graph) checkLayer(i int, l *layer, followers []bool) error {
 			continue
 		}
 		if link >= positions || followers != nil && followers[l.node(link)] {
-			return corrupt("link to position %d of %d", link, positions)
+			return corrupt("invalid link to position %d of %d", link, positions)
 		}
 	}
 	return nil

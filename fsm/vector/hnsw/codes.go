@@ -2,14 +2,15 @@ package hnsw
 
 import "github.com/kissvdb/kissvdb/fsm/vector/memory"
 
-// The codes are most of a graph's memory, so a large graph shares them with the graph that it
-// extends: they are in a region where the new ones follow the old ones.
+// The codes take most of a graph's memory, so a large graph shares them with the graph that it extends.
+// They are stored in a memory.Region, where new codes are appended in place.
 const (
 	minRegion   = 1 << 20 // minimum size of codes that are stored in a region
-	regionNodes = 1 << 22 // nodes for which a region has space
+	regionNodes = 1 << 22 // minimum number of nodes for which a region reserves space
 )
 
-// newCodes returns memory for the codes of count nodes, and their region.
+// newCodes allocates memory for the codes of count nodes. The region is nil if the memory is on the Go
+// heap.
 func newCodes(count, stride int) ([]byte, *memory.Region) {
 	if size := count * stride; size >= minRegion {
 		if region := memory.Reserve(max(regionNodes, 2*count) * stride); region != nil {
@@ -21,7 +22,8 @@ func newCodes(count, stride int) ([]byte, *memory.Region) {
 	return memory.Make[byte](count * stride), nil
 }
 
-// makeCodes allocates the codes of all nodes. The first kept ones are those of the old graph.
+// makeCodes allocates the codes of all nodes. The codes of the nodes [0, kept) are taken over from the old
+// graph.
 func (g *Graph) makeCodes(b *builder, kept int) {
 	stride := g.quantizer.Stride()
 	old := b.prev.codes[:kept*stride]
@@ -44,7 +46,7 @@ func (g *Graph) trimCodes() {
 	g.codes = g.codes[:used]
 }
 
-// dropCodes releases the codes that an incomplete graph does not share with prev.
+// dropCodes releases the codes that an aborted build has appended to prev's region.
 func (g *Graph) dropCodes(prev *Graph) {
 	if g.region != nil && g.region == prev.region {
 		g.region.Truncate(len(g.codes), len(prev.codes))

@@ -18,7 +18,7 @@ type table struct {
 	dim    int
 	stride int
 	values []float32
-	scales []float32 // nil = all 1
+	scales []float32 // nil means that all scales are 1
 }
 
 func newTable(count, dim int) *table {
@@ -52,13 +52,13 @@ func rowNumbers(first, count int) []uint32 {
 	return rows
 }
 
-// dataSet is a set of vectors and queries, with the true neighbours of each query.
+// dataSet is a set of vectors and queries, with the true neighbors of each query.
 type dataSet struct {
 	base, queries *table
 	truth         [][]uint32
 }
 
-// newDataSet finds the topK true neighbours of the queries by their products.
+// newDataSet finds the topK true neighbors of the queries by their products.
 func newDataSet(base, queries *table) *dataSet {
 	const block = 128 // rows that stay in the cache for all queries
 	best, scores := make([][]Candidate, queries.Len()), make([]float32, block)
@@ -91,7 +91,7 @@ func newDataSet(base, queries *table) *dataSet {
 // k; then u32 row numbers), all little endian.
 const dataDir = "KISSVDB_VECTOR_DATA"
 
-// openDataSet generates a synthetic set, or reads another one from dataDir.
+// openDataSet generates the named data set if it is synthetic, and otherwise reads it from dataDir.
 func openDataSet(t testing.TB, name string) *dataSet {
 	if generate := synthetic[name]; generate != nil {
 		return generate()

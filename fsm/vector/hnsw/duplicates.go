@@ -12,8 +12,8 @@ import (
 // were linked to each other, a search could not leave such a group, so only one of them has
 // links.
 
-// findDuplicates creates lists of nodes with equal codes, each starting with the one
-// that has links, and sets todo to the nodes that need links.
+// findDuplicates chains nodes with equal codes into lists. Only the head of each list gets links in the
+// graph. It sets b.todo to the nodes that still need links.
 func (b *builder) findDuplicates() {
 	g := b.graph
 	linked := b.prev.linked()
@@ -52,7 +52,8 @@ func (b *builder) findDuplicates() {
 	}
 }
 
-// linked returns which nodes have links.
+// linked reports for each node whether it has links, which is true unless it follows another node in a list
+// of duplicates.
 func (g *Graph) linked() []bool {
 	linked := make([]bool, g.Len())
 	for i := range linked {
@@ -72,7 +73,7 @@ type hashed struct {
 	node uint32
 }
 
-// sameCodes returns the groups of nodes with equal codes, in order.
+// sameCodes returns the groups of nodes with equal codes. Each group is sorted by node number.
 func (b *builder) sameCodes() [][]uint32 {
 	all := make([]hashed, b.graph.Len())
 	b.parallel(len(all), 1024, func(_ *worker, start, end int) {
@@ -99,7 +100,8 @@ func (b *builder) sameCodes() [][]uint32 {
 	return groups
 }
 
-// distribute puts nodes into buckets by their hashes, in order.
+// distribute divides nodes into buckets by the top bits of their hashes, preserving their order within each
+// bucket.
 func distribute(all []hashed) [][]hashed {
 	const bits = 10
 	var ends [1 << bits]int
@@ -125,7 +127,8 @@ func distribute(all []hashed) [][]hashed {
 	return buckets
 }
 
-// appendGroups appends the groups among nodes with the same hash.
+// appendGroups divides same, a list of nodes with equal hashes, by their actual codes, and appends each
+// group of two or more nodes.
 func (b *builder) appendGroups(groups [][]uint32, same []hashed) [][]uint32 {
 	for len(same) > 1 {
 		code := b.graph.code(same[0].node)

@@ -10,16 +10,21 @@ import (
 )
 
 const (
-	sampleRows    = 8192     // number of rows to train a quantizer
-	sampleBytes   = 64 << 20 // maximum memory of that sample, if it has more than minSample rows
-	minSample     = 1024
-	probeRows     = 1024           // number of new rows that are checked before the old quantizer is used for them
-	retrainGrowth = 4              // a graph that has grown by this factor is trained again,
-	matureRows    = 8 * sampleRows // unless it was trained for this many rows
+	// sampleRows is the maximum number of rows sampled to train a quantizer.
+	sampleRows = 8192
+	// sampleBytes limits the memory of the training sample, but never reduces it below minSample rows.
+	sampleBytes = 64 << 20
+	minSample   = 1024
+	// probeRows is roughly how many new rows are tested to decide whether the old quantizer suits them.
+	probeRows = 1024
+	// retrainGrowth is the factor by which a graph must grow for its quantizer to be retrained.
+	retrainGrowth = 4
+	// matureRows is the graph size at training time from which growth alone no longer causes retraining.
+	matureRows = 8 * sampleRows
 
-	// maxOutOfRange is the share of values out of range above which a new quantizer is
-	// trained. All values of an outlier count. For the rows of the training, the share
-	// is about 0.002.
+	// maxOutOfRange is the fraction of out-of-range values in new rows above which the quantizer is
+	// retrained. All values of an outlier row count as out of range. In the training sample itself, the
+	// fraction is about 0.002.
 	maxOutOfRange = 0.02
 )
 
@@ -67,15 +72,16 @@ func (b *builder) mustTrain(rows []uint32) bool {
 	return outOfRange > maxOutOfRange*probed
 }
 
-// encode creates the codes of all nodes. It keeps those of prev if the quantizer is the
-// same. A row that does not fit becomes an outlier, and its node has no row.
+// encode computes the codes of all nodes, reusing prev's codes if the quantizer is unchanged. A row that
+// the quantizer cannot represent becomes an outlier, and its node's row is set to None.
 func (b *builder) encode() {
 	g, start := b.graph, b.prev.Len()
 	if g.quantizer == nil {
 		g.quantizer, g.trained, start = b.train(), uint32(g.Len()), 0
 	}
 	g.makeCodes(b, start)
-	order := make([]uint64, 0, g.Len()-start) // rows may be in a file, so read them sequentially
+	// Sort the nodes by row, so that vectors on disk are read sequentially.
+	order := make([]uint64, 0, g.Len()-start)
 	for node := start; node < g.Len(); node++ {
 		order = append(order, uint64(g.rows[node])<<32|uint64(node))
 	}

@@ -51,7 +51,8 @@ func TestEuclidean(t *testing.T) {
 	}
 }
 
-// TestEuclideanHubs uses rows without clusters, among which the short ones are near to all others.
+// TestEuclideanHubs checks the recall on unclustered rows, where short vectors are near to all other
+// vectors.
 func TestEuclideanHubs(t *testing.T) {
 	t.Parallel()
 	const count, dim = 2000, 96
@@ -71,7 +72,8 @@ func TestEuclideanHubs(t *testing.T) {
 	}
 }
 
-// euclideanRecall returns the recall of a graph of the first count rows for the other rows.
+// euclideanRecall returns the recall of g, a graph of the first count rows of t, using the remaining rows
+// as queries.
 func euclideanRecall(g *Graph, t *table, count, ef int) float64 {
 	rows, squares := make([]*float32, count), make([]float64, count)
 	for row := range rows {

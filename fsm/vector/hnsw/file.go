@@ -21,7 +21,7 @@ import (
 //
 //	header: magic, u32 version, u32 flags, u32 dim, u32 M, u32 efConstruction,
 //	        u64 seed, u32 nodes, u32 outliers, u32 trained, u32 entry, u32 layers,
-//	        then for each of 32 layers its u32 positions, 0 for those above
+//	        then the u32 number of positions in each of 32 layers, 0 if unused
 //	quantizer: see sq8
 //	codes: nodes x stride bytes
 //	rows: nodes x u32
@@ -40,7 +40,7 @@ const (
 	flagDuplicates = 2
 )
 
-// metricFlags are the flags of each metric.
+// metricFlags maps each metric to its flags in the file header.
 var metricFlags = []uint32{sq8.Dot: 0, sq8.Cosine: 1, sq8.Euclidean: 4}
 
 var errCorrupt = errors.New("hnsw: the file of a graph is damaged")
@@ -49,7 +49,7 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errCorrupt, fmt.Sprintf(format, args...))
 }
 
-// header contains the sizes of all parts.
+// header is the header of a graph file. It determines the sizes of all sections.
 type header struct {
 	params     Params
 	duplicates bool
@@ -57,7 +57,7 @@ type header struct {
 	outliers   uint32
 	trained    uint32
 	entry      uint32
-	positions  []uint32 // of each layer
+	positions  []uint32 // the number of nodes in each layer
 }
 
 func (g *Graph) header() *header {
@@ -94,7 +94,7 @@ func (h *header) encode() []byte {
 
 func decodeHeader(b []byte) (*header, error) {
 	if string(b[:len(magic)]) != magic {
-		return nil, corrupt("it does not start as one")
+		return nil, corrupt("wrong magic number")
 	}
 	b = b[len(magic):]
 	next := func() uint32 {
@@ -114,7 +114,7 @@ func decodeHeader(b []byte) (*header, error) {
 	h.nodes, h.outliers, h.trained, h.entry = next(), next(), next(), next()
 	layers := next()
 	if metric < 0 || layers > maxLayers {
-		return nil, corrupt("%d layers, flags %x", layers, flags)
+		return nil, corrupt("invalid layer count %d or flags %x", layers, flags)
 	}
 	for i := range uint32(maxLayers) {
 		positions := next()
@@ -130,7 +130,7 @@ func decodeHeader(b []byte) (*header, error) {
 func (h *header) check() error {
 	p := h.params
 	if p.Dim < 1 || p.Dim > maxDim || p.M < minM || p.M > maxM || p.EfConstruction < 1 || p.EfConstruction > maxEf {
-		return corrupt("dimension %d, M %d, efConstruction %d", p.Dim, p.M, p.EfConstruction)
+		return corrupt("invalid parameters: dimension %d, M %d, efConstruction %d", p.Dim, p.M, p.EfConstruction)
 	}
 	if h.nodes > maxNodes || (h.nodes == 0) != (len(h.positions) == 0) {
 		return corrupt("%d nodes in %d layers", h.nodes, len(h.positions))
@@ -143,7 +143,7 @@ func (h *header) check() error {
 		before = positions
 	}
 	if h.nodes > 0 && h.entry >= before {
-		return corrupt("entry %d of %d", h.entry, before)
+		return corrupt("entry point %d is out of range (%d positions)", h.entry, before)
 	}
 	return nil
 }
@@ -177,7 +177,8 @@ func (h *header) size() int64 {
 
 // Encode writes the graph.
 func (g *Graph) Encode(w io.Writer) error {
-	defer runtime.KeepAlive(g) // and its codes
+	// Keep g alive, because codes outside the Go heap are freed with it.
+	defer runtime.KeepAlive(g)
 	s := sectionWriter{w: w}
 	s.bytes(g.header().encode())
 	s.bytes(g.quantizer.AppendBinary(nil))
@@ -198,13 +199,13 @@ func (g *Graph) Encode(w io.Writer) error {
 	return s.err
 }
 
-// Decode reads a graph of size bytes over rows below rows. It returns an error if the
-// file is incomplete or refers to something that does not exist. Its memory is
+// Decode reads a graph file of size bytes. All row numbers in it must be less than rows. Decode returns an
+// error if the file is damaged or refers to a row or node that does not exist. Its memory use is
 // proportional to size and rows.
 func Decode(r io.Reader, size int64, rows uint32) (*Graph, error) {
 	s := sectionReader{r: r}
 	if size < int64(headerSize+hashSize) {
-		return nil, corrupt("%d bytes", size)
+		return nil, corrupt("%d bytes are too few for a header", size)
 	}
 	b := s.bytes(headerSize)
 	if s.err != nil {
@@ -215,7 +216,7 @@ func Decode(r io.Reader, size int64, rows uint32) (*Graph, error) {
 		return nil, err
 	}
 	if h.size() != size {
-		return nil, corrupt("%d bytes where %d are due", size, h.size())
+		return nil, corrupt("size is %d bytes, expected %d", size, h.size())
 	}
 	g := &Graph{params: h.params, trained: h.trained, entry: h.entry}
 	ranges := s.bytes(sq8.BinarySize(h.params.Dim, h.params.Metric))

@@ -187,7 +187,7 @@ func TestCorrupt(t *testing.T) {
 	}
 }
 
-// fullDisk is a writer that accepts this many bytes.
+// fullDisk is a writer that fails when it is full. Its value is the number of bytes left.
 type fullDisk int
 
 var errFull = errors.New("the disk is full")

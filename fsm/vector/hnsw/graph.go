@@ -27,16 +27,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// None is the row of a node without one, and the end of a list.
+// None marks a missing row or node, and the end of a list.
 const None = ^uint32(0)
 
-// Vectors are the rows of a graph. They are read concurrently.
+// Vectors provides the vectors of the rows to index. It must be safe for concurrent use.
 type Vectors interface {
-	// Rows returns a function that reads rows for one goroutine. It returns the first
-	// value of a row, which is padded with zeros to a multiple of kernel.FloatLane
-	// values and is valid until the next call.
+	// Rows returns a function that reads rows, for use by a single goroutine. That function returns a
+	// pointer to the row's first value. The row is padded with zeros to a multiple of kernel.FloatLane
+	// values, and is valid until the next call.
 	Rows() func(row uint32) (*float32, error)
-	// Scale returns the factor of products with the row. The graph uses the row x Scale.
+	// Scale returns the factor by which the row's vector is multiplied before it is indexed.
 	Scale(row uint32) float32
 }
 
@@ -45,26 +45,32 @@ type Vectors interface {
 type Graph struct {
 	params    Params
 	quantizer *sq8.Quantizer
-	trained   uint32 // number of nodes when the quantizer was trained
+	// trained is the number of nodes that the graph had when the quantizer was trained.
+	trained uint32
 
-	codes  []byte         // Len() x quantizer.Stride()
-	region *memory.Region // holds the codes, with space for larger graphs; nil = the codes are on the heap
-	layers []*layer       // from the lowest, which has all nodes, to the highest
-	entry  uint32         // position in the highest layer where each search starts
-	hub    uint32         // a further entry point of the lowest layer, or None; see findHub
+	// codes holds the quantized vectors, quantizer.Stride() bytes per node.
+	codes []byte
+	// region holds the codes, with room to extend them. It is nil if the codes are on the Go heap.
+	region *memory.Region
+	// layers begins with the lowest layer, which contains all nodes.
+	layers []*layer
+	// entry is the position in the highest layer at which each search starts.
+	entry uint32
+	// hub is an additional entry point into the lowest layer, or None. See findHub.
+	hub uint32
 
-	// duplicates contains lists of nodes with equal codes: the next node for each, or
-	// None. Only the first one of a list has links; a search that finds it has found
-	// all. nil = there are none.
+	// duplicates chains nodes with equal codes into lists: it holds each node's successor, or None. Only
+	// the head of a list has links, and a search that finds the head finds the whole list. duplicates is
+	// nil if all codes are distinct.
 	duplicates []uint32
 
 	rows  []uint32 // row of each node, or None
-	first uint32   // lowest row of a node
-	nodes []uint32 // node of each row from first on, or None
+	first uint32   // lowest row number in the graph
+	nodes []uint32 // nodes[row-first] is the node of row, or None
 
-	outliers []uint32 // rows that codes do not represent, ascending
+	outliers []uint32 // rows that the quantizer cannot represent, in ascending order
 
-	noTombstones bool // all nodes have a row
+	noTombstones bool // whether every node has a row
 	scratch      *sync.Pool
 }
 
@@ -74,7 +80,7 @@ func (g *Graph) Len() int { return len(g.rows) }
 // Dim returns the dimension of the vectors.
 func (g *Graph) Dim() int { return g.params.Dim }
 
-// Row returns the row of a node; None = it has none.
+// Row returns the row that node represents, or None if the node is a tombstone.
 func (g *Graph) Row(node uint32) uint32 { return g.rows[node] }
 
 // Node returns the node of a row. ok is false if there is none, because the row was not
@@ -87,15 +93,14 @@ func (g *Graph) Node(row uint32) (node uint32, ok bool) {
 	return node, node != None
 }
 
-// Outliers returns the rows that are not in the graph, because codes do not represent
-// them, in ascending order. The caller must compare them exactly and not change the
-// slice.
+// Outliers returns, in ascending order, the rows that were left out of the graph because the quantizer
+// cannot represent them. The caller must search these rows itself, and must not modify the slice.
 func (g *Graph) Outliers() []uint32 { return g.outliers }
 
 // Quantizer returns the quantizer of the codes.
 func (g *Graph) Quantizer() *sq8.Quantizer { return g.quantizer }
 
-// Bytes returns the memory of the graph.
+// Bytes returns the approximate memory used by the graph.
 func (g *Graph) Bytes() int64 {
 	words := len(g.rows) + len(g.nodes) + len(g.outliers) + len(g.duplicates)
 	for _, l := range g.layers {
@@ -112,9 +117,9 @@ func (g *Graph) OffHeapBytes() int64 {
 	return int64(len(g.codes))
 }
 
-// Renumber returns the graph with the row numbers given by to. If to returns false, the row no
-// longer exists: its node remains as a tombstone that searches pass through. The graphs share
-// their memory.
+// Renumber returns a copy of the graph in which each row number is mapped through the function to. If that
+// function returns false, the row no longer exists, and its node remains as a tombstone that searches pass
+// through. The copy shares its codes and links with g.
 func (g *Graph) Renumber(to func(old uint32) (row uint32, ok bool)) *Graph {
 	renumbered := *g
 	renumbered.rows = make([]uint32, len(g.rows))
@@ -142,7 +147,7 @@ func renumber(row uint32, to func(uint32) (uint32, bool)) uint32 {
 	return None
 }
 
-// index sets nodes to the inverse of rows.
+// index computes g.nodes, the mapping from rows to nodes, from g.rows.
 func (g *Graph) index() {
 	first, last := None, uint32(0)
 	g.noTombstones = true
@@ -173,8 +178,8 @@ func (g *Graph) code(node uint32) []byte {
 	return g.codes[int(node)*stride : (int(node)+1)*stride]
 }
 
-// release returns the memory of a search to the pool. Deferring it also keeps the graph, and
-// so its codes, alive.
+// release returns the scratch memory of a search to the pool. Deferring this call also keeps the graph
+// alive, so that its codes are not freed during the search.
 func (g *Graph) release(s *scratch) { g.scratch.Put(s) }
 
 func fill(s []uint32, value uint32) {

@@ -10,24 +10,24 @@ import (
 const (
 	maxLayers = 32
 
-	// The size of a batch is limited by the number of earlier nodes, so that most
-	// neighbours of a node are already in the graph.
+	// A batch has at most maxBatch nodes, and at most 1/batchShare as many as the build has already
+	// inserted, so that most neighbors of a new node are already in the graph.
 	batchShare = 8
 	maxBatch   = 1024
 )
 
-// levelOf returns the highest layer of a row's node. One in M nodes of a layer is also
-// in the next one.
+// levelOf returns the highest layer that contains the row's node. On average, 1/M of the nodes in a layer
+// are also in the layer above.
 func levelOf(p Params, row uint32) int {
 	z := p.Seed + (uint64(row)+1)*0x9e3779b97f4a7c15 // splitmix64
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	z ^= z >> 31
-	u := (float64(z>>11) + 1) / (1 << 53) // in (0, 1]
+	u := (float64(z>>11) + 1) / (1 << 53) // u is uniform in (0, 1].
 	return min(int(-math.Log(u)/math.Log(float64(p.M))), maxLayers-1)
 }
 
-// growLayers copies the layers of prev and adds space for todo.
+// growLayers copies the layers of b.prev and adds space for the new nodes.
 func (b *builder) growLayers() {
 	g := b.graph
 	counts := make([]int, maxLayers)
@@ -66,12 +66,12 @@ func (b *builder) grow(old *layer, number, count int) *layer {
 type item struct {
 	node  uint32
 	level int
-	top   uint32 // position in its highest layer
+	top   uint32 // the node's position in its highest layer
 }
 
-// insert links the nodes of todo in batches. The links of all nodes in a batch are
-// found in parallel, in the graph as it was before and among the batch. Then the links
-// back are added, in parallel by the node where they start.
+// insert links the nodes of b.todo into the graph in batches. First the neighbors of all nodes in a batch
+// are found in parallel, among the existing nodes and the batch itself. Then the reverse links are added in
+// parallel, with each source node handled by a single worker.
 func (b *builder) insert() {
 	for done := 0; done < len(b.todo) && b.ctx.Err() == nil; {
 		batch := b.take(b.todo[done:], max(1, min(done/batchShare, maxBatch)))
@@ -107,7 +107,7 @@ func (b *builder) take(todo []uint32, size int) []item {
 	return batch
 }
 
-// setPeers sets peers to the nodes of a batch.
+// setPeers fills b.peers with the positions of the batch's nodes in each layer.
 func (b *builder) setPeers(batch []item) {
 	for i := range b.peers {
 		b.peers[i] = b.peers[i][:0]
@@ -122,7 +122,7 @@ func (b *builder) setPeers(batch []item) {
 	}
 }
 
-// linkBack adds a link back for each link that the workers have found.
+// linkBack adds the reverse of each link that the workers have created for the current batch.
 func (b *builder) linkBack() {
 	for i, l := range b.graph.layers {
 		var edges []uint64
@@ -131,7 +131,8 @@ func (b *builder) linkBack() {
 			w.edges[i] = w.edges[i][:0]
 		}
 		slices.Sort(edges)
-		var starts []int // first edge of each position
+		// starts holds the index of the first edge of each source position.
+		var starts []int
 		for at := range edges {
 			if at == 0 || edges[at]>>32 != edges[at-1]>>32 {
 				starts = append(starts, at)

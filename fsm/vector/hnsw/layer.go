@@ -2,22 +2,23 @@ package hnsw
 
 import "slices"
 
-// layer contains the links between the nodes of a layer, by position. In the lowest
-// layer, a node's position is its number. Higher layers have the nodes of at least
-// their level, in the order of insertion.
+// layer holds the links of one layer of the graph. Links refer to nodes by their position within the layer.
+// In the lowest layer, a node's position equals its number. A higher layer contains only the nodes whose
+// level reaches it, in order of insertion.
 type layer struct {
-	width int      // maximum number of links of a node
-	lists []uint32 // count x width positions; a list ends at None or after width
+	width int // maximum number of links of a node
+	// lists holds width link slots for each position. A shorter list is terminated by None.
+	lists []uint32
 
-	// kept is how many links at the start of each list were chosen because they lead in
-	// different directions. Each is known to be far from those before it.
+	// kept holds, for each list, the number of leading links that the selector chose because they point in
+	// different directions. These links need not be tested against each other again.
 	kept []uint8
 
 	nodes []uint32 // node of each position; nil in the lowest layer
 	below []uint32 // position of each node in the layer below; nil in the lowest layer
 }
 
-// list returns the list of a position, including what follows its end.
+// list returns all link slots of a position, including the unused slots.
 func (l *layer) list(position uint32) []uint32 {
 	start := int(position) * l.width
 	return l.lists[start : start+l.width : start+l.width]

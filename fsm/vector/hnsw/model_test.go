@@ -15,7 +15,7 @@ import (
 // corpus is a table of clustered points, with queries from the same distribution.
 type corpus struct {
 	base, queries *table
-	cluster       []int // of each row
+	cluster       []int // the cluster of each row
 	metric        sq8.Metric
 }
 
@@ -109,8 +109,8 @@ func (t *table) product(query []float32, row uint32) float64 {
 	return sum * float64(t.Scale(row))
 }
 
-// nearest is the reference implementation of a search: it returns the best k products among
-// the rows that admit accepts; nil = all.
+// nearest is the reference implementation of a search: it returns the best k products among the rows that
+// admit accepts. A nil admit accepts all rows.
 func (t *table) nearest(query []float32, admit func(uint32) bool, k int) []float64 {
 	var products []float64
 	for row := range uint32(t.Len()) {
@@ -122,8 +122,8 @@ func (t *table) nearest(query []float32, admit func(uint32) bool, k int) []float
 	return products[:min(k, len(products))]
 }
 
-// hits counts how many of the k nearest rows are among the found ones and the graph's
-// outliers, which callers compare too. Ties with the k-th row count as hits.
+// hits counts how many of the k nearest rows are in found or among the graph's outliers, which real callers
+// also search. Ties with the k-th row count as hits.
 func (t *table) hits(g *Graph, query []float32, admit func(uint32) bool, k int, found []Candidate) (hits, of int) {
 	truth := t.nearest(query, admit, k)
 	near := func(row uint32) bool {

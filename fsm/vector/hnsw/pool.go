@@ -5,15 +5,15 @@ import (
 	"math/bits"
 )
 
-// pool holds the best positions, best first, and which of them were expanded. It is
-// both the list of candidates of a search and its result.
+// pool holds the best positions found so far, best first, and records which have been expanded (had their
+// neighbors visited). It serves as both the candidate list of a search and its result.
 //
-// An entry is a single number: the product, inverted so that better ones sort first,
-// then the position, then a flag for expanded entries.
+// An entry is packed into one integer. From the highest bits down, it holds the product with the query,
+// inverted so that better entries sort first, then the position, then the expanded flag.
 type pool struct {
 	entries    []uint64
 	limit      int   // maximum number of entries
-	minProduct int32 // only higher products are added
+	minProduct int32 // the product that a new entry must exceed
 	next       int   // all entries before this index were expanded
 }
 
@@ -35,10 +35,10 @@ func (p *pool) reset(limit int) {
 	p.next = 0
 }
 
-// full reports whether adding an entry removes another one.
+// full reports whether the pool has reached its limit, so that an insertion evicts the worst entry.
 func (p *pool) full() bool { return len(p.entries) == p.limit }
 
-// offer adds positions that are better than the worst one in a full pool.
+// offer inserts each position whose product exceeds minProduct.
 func (p *pool) offer(positions []uint32, products []int32) {
 	products = products[:len(positions)]
 	for i, position := range positions {
@@ -48,8 +48,8 @@ func (p *pool) offer(positions []uint32, products []int32) {
 	}
 }
 
-// maxShortPool is the size up to which rewriting all entries without a branch is faster than
-// finding the place of a new one and moving the rest.
+// maxShortPool is the pool size up to which a branch-free pass over all entries inserts faster than a
+// binary search followed by a copy.
 const maxShortPool = 64
 
 // insert adds an entry with a product above minProduct. If the pool is full, it removes

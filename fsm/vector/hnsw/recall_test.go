@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// TestRecallOfDataSets checks the recall of graphs with the default parameters against
-// floors, by ef. The larger sets only run if dataDir is set, and glove100 must be there.
+// TestRecallOfDataSets checks that graphs with the default parameters reach a minimum recall for each ef.
+// The larger sets run only if the variable named by dataDir is set, and that directory must contain
+// glove100.
 func TestRecallOfDataSets(t *testing.T) {
 	t.Parallel()
 	t.Run("generated", func(t *testing.T) {
@@ -43,7 +44,7 @@ func checkRecall(t *testing.T, s *dataSet, floors map[int]float64) {
 	}
 }
 
-// generateDataSet returns random unit vectors and queries, with their true neighbours.
+// generateDataSet returns random unit vectors and queries, with their true neighbors.
 // They have no clusters, which makes the recall sensitive to the quality of the graph.
 func generateDataSet(rows, queries, dim int) *dataSet {
 	random := rand.New(rand.NewPCG(30, 1))

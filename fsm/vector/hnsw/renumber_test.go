@@ -48,7 +48,7 @@ func testRenumber(t *testing.T, w *corpus) {
 	}
 	checkAnswers(t, w, r, moved, rows)
 
-	// It can be decoded and extended like any other graph.
+	// A renumbered graph can be decoded and extended like any other graph.
 	data := encoded(t, r)
 	read, err := Decode(bytes.NewReader(data), int64(len(data)), uint32(len(rows)))
 	if err != nil {
@@ -75,7 +75,8 @@ func testRenumber(t *testing.T, w *corpus) {
 	checkAnswers(t, w, again, moved, rows)
 }
 
-// checkAnswers checks that searches and scans find only rows, and the near ones.
+// checkAnswers checks that searches and scans return only existing rows, and that they find the nearest
+// rows.
 func checkAnswers(t *testing.T, w *corpus, g *Graph, base *table, rows []uint32) {
 	t.Helper()
 	isRow := func(row uint32) bool { return row < uint32(len(rows)) }

@@ -13,8 +13,8 @@ func (g *Graph) Compare(query *sq8.Query, nodes []uint32, out []int32) {
 	runtime.KeepAlive(g) // The codes may be outside the Go heap.
 }
 
-// Scan appends the best keep of the given nodes to dst, best first. It is fastest if
-// nodes are in ascending order.
+// Scan scores the given nodes against vector, and appends up to keep of the best to dst, best first. It is
+// fastest if nodes is in ascending order.
 func (g *Graph) Scan(vector []float32, nodes []uint32, keep int, dst []Candidate) []Candidate {
 	if keep < 1 || len(nodes) == 0 {
 		return dst
@@ -31,8 +31,7 @@ func (g *Graph) Scan(vector []float32, nodes []uint32, keep int, dst []Candidate
 	return g.candidates(sc, &sc.admitted, dst)
 }
 
-// ScanAll appends the best keep nodes whose rows admit accepts to dst, best first; nil
-// = all rows.
+// ScanAll is like Scan, but scores all nodes whose rows admit accepts. A nil admit accepts all rows.
 func (g *Graph) ScanAll(vector []float32, admit func(row uint32) bool, keep int, dst []Candidate) []Candidate {
 	if keep < 1 || g.Len() == 0 {
 		return dst

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// scores returns the score of each node, one product of codes after another.
+// scores returns the approximate score of every node, computed one node at a time.
 func (g *Graph) scores(vector []float32) []float32 {
 	var query sq8.Query
 	g.quantizer.Query(&query, vector)
@@ -21,8 +21,8 @@ func (g *Graph) scores(vector []float32) []float32 {
 	return scores
 }
 
-// checkScan compares the result of a scan with the best keep of nodes. The order of ties is
-// unspecified.
+// checkScan checks that found holds the best-scoring of the given nodes, up to keep of them. The order of
+// ties is unspecified.
 func checkScan(t *testing.T, g *Graph, scores []float32, nodes []uint32, keep int, found []Candidate) {
 	t.Helper()
 	checkFound(t, found, keep, nil)
@@ -47,7 +47,7 @@ func testScan(t *testing.T, w *corpus, g *Graph) {
 	query := w.queries.at(0)
 	scores := g.scores(query)
 	step := uint32(g.Len()/1000 + 1)
-	var all []uint32 // in a mixed order
+	var all []uint32 // all nodes, in interleaved order
 	for start := range step {
 		for node := start; node < uint32(g.Len()); node += step {
 			all = append(all, node)

@@ -8,43 +8,44 @@ import (
 )
 
 const (
-	minM     = 4        // minimum number of links of a node above the lowest layer
-	maxM     = 64       // maximum number
-	maxWidth = 2 * maxM // maximum number in the lowest layer
+	minM     = 4        // minimum value of Params.M
+	maxM     = 64       // maximum value of Params.M
+	maxWidth = 2 * maxM // maximum number of links per node in the lowest layer
 
-	// beam is how many candidates are expanded at a time, so that the cache misses of
-	// their lists and of their neighbours' codes overlap. This scores a few more nodes
-	// than one at a time, and finds slightly more.
+	// beam is the number of candidates that are expanded at a time, so that the cache misses on their link
+	// lists and their neighbors' codes overlap. Compared with expanding one at a time, this scores a few
+	// more nodes and has slightly better recall.
 	beam = 4
-	// upperBeam is beam above the lowest layer, where the codes are more often in the cache.
+	// upperBeam replaces beam in the upper layers, whose codes are more often in the CPU cache.
 	upperBeam = 2
 
-	// entryPoints is how many nodes a search of the lowest layer starts from at most. A narrow
-	// search has fewer, because finding them would take a third of its time.
+	// entryPoints is the maximum number of nodes from which a search of the lowest layer starts. A search
+	// with a small ef uses fewer, because finding them would take a third of its time.
 	entryPoints     = 8
 	efPerEntryPoint = 6
 
-	// batch is how many nodes are scored at a time at most.
+	// batch is the maximum number of nodes that are scored at a time.
 	batch = beam * maxWidth
 )
 
-// scratch is the memory of a search.
+// scratch holds the reusable buffers of a search.
 type scratch struct {
 	query sq8.Query
 
-	pool        pool                    // candidates
+	pool        pool                    // candidates to expand
 	admitted    pool                    // results of a filtered search
-	entryPoints [entryPoints + 1]uint32 // with the hub
+	entryPoints [entryPoints + 1]uint32 // the extra element is for Graph.hub
 
-	marks []uint8 // epoch in which a position was last visited
+	// marks holds, for each position, the epoch in which it was last visited. Each walk has a new epoch.
+	marks []uint8
 	epoch uint8
 
-	positions [batch]uint32 // links that were not visited before
-	nodes     [batch]uint32 // their nodes, if the numbers differ
+	positions [batch]uint32 // newly reached positions, to be scored
+	nodes     [batch]uint32 // the node numbers of positions in an upper layer
 	products  [batch]int32
 }
 
-// startWalk marks all of count positions as not visited.
+// startWalk begins a walk over a layer with count positions, marking them all as unvisited.
 func (s *scratch) startWalk(count int) {
 	if len(s.marks) < count {
 		s.marks = slices.Grow(s.marks[:0], count)[:count]
@@ -52,14 +53,15 @@ func (s *scratch) startWalk(count int) {
 		s.epoch = 0
 	}
 	s.epoch++
-	if s.epoch == 0 { // marks from 256 searches ago would be valid
+	// The epoch has wrapped around, so old marks would be mistaken for current marks.
+	if s.epoch == 0 {
 		clear(s.marks)
 		s.epoch = 1
 	}
 }
 
-// addUnvisited appends the positions of list that were not visited to the first n of
-// s.positions, and returns the new number.
+// addUnvisited appends the unvisited positions in list to s.positions[:n], marks them as visited, and
+// returns the new length.
 func (s *scratch) addUnvisited(list []uint32, n int) int {
 	marks, epoch := s.marks, s.epoch
 	for _, position := range list {
@@ -76,15 +78,15 @@ func (s *scratch) addUnvisited(list []uint32, n int) int {
 	return n
 }
 
-// offer adds positions to the pool. It first prefetches the lists of those that are good enough,
-// because most of them are expanded soon. It overwrites its arguments.
+// offer offers positions to the pool. It first prefetches the link lists of the positions that qualify,
+// because most of them will be expanded soon. It overwrites positions and products.
 func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
 	n, least := 0, s.pool.minProduct
 	products = products[:len(positions)]
 	for i, position := range positions {
 		product := products[i]
 		positions[n], products[n] = position, product
-		if product > least { // compiles without a branch
+		if product > least { // This compiles to branch-free code.
 			n++
 		}
 	}
@@ -92,8 +94,8 @@ func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
 	s.pool.offer(positions[:n], products)
 }
 
-// next expands the best entries of the pool and returns their neighbours that were not
-// visited. ok is false if no entry with a product of at least least is left.
+// next expands the best entries of the pool and returns their unvisited neighbors. ok is false if no
+// unexpanded entry has a product >= least.
 func (s *scratch) next(l *layer, least int32) (positions []uint32, ok bool) {
 	var from [beam]uint32
 	count, limit := 0, beam

@@ -9,35 +9,39 @@ import (
 // which are harder than most embeddings.
 const DefaultEf = 144
 
-// Candidate is a row that may be near.
+// Candidate is a row that may be among the nearest to the query.
 type Candidate struct {
-	Row   uint32
-	Score float32 // approximate: the product of the query with row x scale, or their negative distance
+	Row uint32
+	// Score approximates the dot product of the query and the scaled row or, for the Euclidean metric,
+	// their negated distance.
+	Score float32
 }
 
 // Search describes a graph search.
 type Search struct {
-	Vector []float32 // the query: padded with zeros; for products, its norm must not be 0
-	Ef     int       // number of candidates to find; more are slower and more exact
+	// Vector is the query, padded with zeros. Unless the metric is Euclidean, its norm must not be zero.
+	Vector []float32
+	// Ef is the number of candidates to find. A larger value is slower but has better recall.
+	Ef int
 
-	// Admit reports whether a row may be a result; nil = all.
+	// Admit reports whether a row may be a result. A nil Admit accepts all rows.
 	Admit func(row uint32) bool
-	// Share is the known share of rows that Admit accepts; 0 = unknown. If it is set, the
-	// search gives up when the share among the first visited rows is lower by the factor
-	// MaxSkew (0 = 4), because the query is then far from the accepted rows.
+	// Share is the fraction of all rows that Admit accepts, or zero if it is unknown. The search gives up
+	// if the fraction accepted among the first rows that it visits is below Share/MaxSkew, because the
+	// query is then far from the accepted rows. A zero MaxSkew means 4.
 	Share   float64
 	MaxSkew float64
-	// Budget is how many nodes may be scored; 0 = no limit.
+	// Budget is the maximum number of nodes to score. Zero means no limit.
 	Budget int
 
-	// Unfiltered, if positive, is the width of a walk that treats all nodes alike. Admit is applied
-	// only to the nodes that it finds, which is much faster if most rows are accepted. The search
-	// gives up if few of those nodes are. Share and Budget are ignored.
+	// Unfiltered, if positive, selects post-filtering: the search finds this many nodes (at least Ef)
+	// without regard to Admit, and applies Admit only to them. That is much faster if most rows are
+	// accepted. The search gives up if too few results remain. Share and Budget are ignored.
 	Unfiltered int
 }
 
-// Search appends up to s.Ef candidates to dst, best first. done is false if it gave up.
-// The caller should then compare all rows; dst contains what was found so far.
+// Search appends up to s.Ef candidates to dst, best first. done is false if the search gave up. The result
+// then holds the candidates found so far, and the caller should fall back to a scan.
 func (g *Graph) Search(s *Search, dst []Candidate) (found []Candidate, done bool) {
 	if g.Len() == 0 || s.Ef < 1 {
 		return dst, true
@@ -55,11 +59,12 @@ func (g *Graph) Search(s *Search, dst []Candidate) (found []Candidate, done bool
 	return g.candidates(sc, &sc.admitted, dst), done
 }
 
-// An unfiltered walk gives up if it yields less than 1/minAdmittedShare of the candidates.
+// A search with Search.Unfiltered gives up if fewer than 1/minAdmittedShare of the requested candidates
+// remain after filtering.
 const minAdmittedShare = 2
 
-// admitFound appends up to s.Ef accepted rows of the nodes that a walk has found, and of their
-// duplicates.
+// admitFound appends up to s.Ef candidates from the nodes in sc.pool and their duplicates, skipping rows
+// that s.Admit rejects.
 func (g *Graph) admitFound(sc *scratch, s *Search, dst []Candidate) []Candidate {
 	end := len(dst) + s.Ef
 	for _, e := range sc.pool.entries {
@@ -89,10 +94,11 @@ func (g *Graph) candidates(sc *scratch, p *pool, dst []Candidate) []Candidate {
 }
 
 const (
-	// A filtered search checks after checkAfter nodes, or later if few are accepted,
-	// whether to give up.
-	checkAfter       = 200
-	checkMinAdmitted = 8 // expected number of accepted nodes at that time
+	// checkAfter is the minimum number of nodes that a filtered search scores before it decides whether to
+	// give up.
+	checkAfter = 200
+	// checkMinAdmitted delays the decision to give up until this many accepted nodes are expected.
+	checkMinAdmitted = 8
 
 	// maxPoolFactor limits the pool of a filtered search to this many times ef.
 	maxPoolFactor = 16
@@ -132,10 +138,9 @@ func (g *Graph) filteredWalk(sc *scratch, s *Search, from []uint32) (done bool) 
 	return true
 }
 
-// width returns how many candidates to keep. With a filter that is independent of the
-// query, ef divided by the square root of the share finds as much as ef without a
-// filter (measured; ef divided by the share would find the ef-th row as reliably as the
-// first).
+// width returns the size of the candidate pool for a filtered search. In measurements with filters that are
+// independent of the query, Ef/sqrt(Share) gives the same recall as Ef does without a filter. The larger
+// Ef/Share would find the Ef-th result as reliably as the first.
 func (s *Search) width() int {
 	if s.Admit != nil && s.Share > 0 {
 		return int(math.Ceil(float64(s.Ef) * max(1, min(maxPoolFactor, 1/math.Sqrt(s.Share)))))
@@ -151,9 +156,9 @@ func (s *Search) firstCheck() int {
 	return max(checkAfter, int(checkMinAdmitted/s.Share))
 }
 
-// admit adds the scored positions whose rows are accepted, and their duplicates.
-// Without all, it only checks those that are good enough. It returns how many of the
-// checked ones are accepted.
+// admit offers the scored positions and their duplicates to sc.admitted if s.Admit accepts their rows.
+// Unless all is set, it skips positions that score too low to become results. It returns the number of rows
+// that were checked and accepted.
 func (g *Graph) admit(sc *scratch, s *Search, positions []uint32, products []int32, all bool) (admitted int) {
 	for i, node := range positions {
 		product := products[i]

@@ -57,8 +57,7 @@ func testRecall(t *testing.T, w *corpus, g *Graph) {
 	}
 }
 
-// testFilters searches with filters that are independent of the vectors, with and without
-// their known share.
+// testFilters searches with filters that are independent of the vectors, with and without Search.Share.
 func testFilters(t *testing.T, w *corpus, g *Graph) {
 	for _, share := range []float64{.001, .01, .1, .5} {
 		random := rand.New(rand.NewPCG(3, 3))
@@ -91,9 +90,9 @@ func testFilters(t *testing.T, w *corpus, g *Graph) {
 	}
 }
 
-// filterFloor returns the minimum recall with a filter that admits a share of the rows. If
-// norms differ, few links lead to short rows, which are the nearest only if a filter leaves
-// few others.
+// filterFloor returns the minimum recall for a filter that admits the given fraction of the rows. Selective
+// filters have lower recall if the norms differ: few links lead to short vectors, which become the nearest
+// when the filter leaves few other rows.
 func (w *corpus) filterFloor(share float64) float64 {
 	switch {
 	case share < .1:
@@ -186,7 +185,9 @@ func TestSearchAllocates(t *testing.T) {
 		"scan":     func() { g.Scan(w.queries.at(0), nodes, 20, found) },
 		"scan all": func() { g.ScanAll(w.queries.at(0), admit, 20, found) },
 	} {
-		least := math.Inf(1) // a sync.Pool drops items, deliberately so under the race detector
+		// Take the best of many runs, because a sync.Pool drops items, deliberately so under the race
+		// detector.
+		least := math.Inf(1)
 		for range 50 {
 			least = min(least, testing.AllocsPerRun(1, search))
 		}

@@ -7,10 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// selector chooses the links of a node. A candidate becomes a link unless it is nearer
-// to a better link than to the node, so that links lead in all directions (Malkov and
-// Yashunin, algorithm 4, with pruned connections kept). It uses the products of codes,
-// so that the rows need not be in memory.
+// selector chooses the links of a node. A candidate becomes a link unless it is nearer to an already chosen
+// neighbor than to the node, so that the links point in all directions (Malkov and Yashunin, algorithm 4,
+// with pruned connections kept). It compares quantized codes, so the vectors need not be in memory.
 type selector struct {
 	b          *builder
 	layer      *layer
@@ -18,7 +17,7 @@ type selector struct {
 	candidates []linkCandidate
 	chosen     []linkCandidate
 
-	vector   []float32 // what the code of a node represents
+	vector   []float32 // buffer for decoding a node's code
 	query    sq8.Query
 	nodes    []uint32
 	products []int32
@@ -29,16 +28,20 @@ type selector struct {
 type linkCandidate struct {
 	position uint32
 	node     uint32
-	product  float32 // with the node
-	kept     bool    // was chosen before, so it need not be tested against others that were
-	ruledOut bool    // nearer to a better candidate than to the node
+	// product is the candidate's similarity to the node being linked.
+	product float32
+	// kept is set if an earlier selection chose the candidate. Two such candidates need not be tested
+	// against each other.
+	kept bool
+	// ruledOut is set if the candidate is nearer to a chosen neighbor than to the node.
+	ruledOut bool
 }
 
-// blockSize is how many candidates are checked at a time. Often there are enough links
-// among the first.
+// blockSize is the number of candidates that are examined at a time. The first block often yields enough
+// links.
 const blockSize = 64
 
-// start starts to choose the links of a node in a layer.
+// start resets the selector to choose the links of node in layer l.
 func (s *selector) start(l *layer, node uint32) {
 	s.layer, s.node = l, node
 	s.candidates, s.chosen = s.candidates[:0], s.chosen[:0]
@@ -49,11 +52,10 @@ func (s *selector) add(position uint32, kept bool) {
 	s.candidates = append(s.candidates, linkCandidate{position: position, node: s.layer.node(position), kept: kept})
 }
 
-// choose returns up to limit candidates, best first. If there are fewer than least, the
-// best of those ruled out are added, because rows of very different norms rule out
-// nearly all others. The first kept ones were chosen. Candidates are processed in
-// blocks; those of a block must be better than later ones. The result is valid until
-// the next start.
+// choose selects up to limit links, best first, and returns their number as kept. If kept < least, it pads
+// the result with the best rejected candidates, because rows of very different norms can rule out nearly
+// all others. Candidates are processed in groups of size block, and each group must be better than the
+// later groups. The result is valid until the next call of start.
 func (s *selector) choose(limit, least, block int) (links []linkCandidate, kept int) {
 	s.selectLinks(limit, block)
 	kept = len(s.chosen)
@@ -88,7 +90,7 @@ func (s *selector) selectLinks(limit, block int) {
 	}
 }
 
-// measure computes the products of a block with the node and sorts the block.
+// measure scores each candidate in block against s.node, and sorts the block, best first.
 func (s *selector) measure(block []linkCandidate) {
 	s.nodes = s.nodes[:0]
 	for i := range block {
@@ -105,7 +107,7 @@ func (s *selector) measure(block []linkCandidate) {
 	})
 }
 
-// test rules out candidates that are nearer to a chosen one than to the node.
+// test rules out the candidates in block that are nearer to chosen than to s.node.
 func (s *selector) test(chosen *linkCandidate, block []linkCandidate) {
 	s.nodes, s.tested = s.nodes[:0], s.tested[:0]
 	for i := range block {
@@ -124,7 +126,7 @@ func (s *selector) test(chosen *linkCandidate, block []linkCandidate) {
 	}
 }
 
-// multiply computes the products of a node with s.nodes, for s.query.Score.
+// multiply returns the raw products of node with each of s.nodes. s.query.Score converts them to scores.
 func (s *selector) multiply(node uint32) []int32 {
 	s.products = slices.Grow(s.products[:0], len(s.nodes))[:len(s.nodes)]
 	g := s.b.graph

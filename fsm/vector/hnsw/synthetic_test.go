@@ -22,9 +22,9 @@ func embeddings(seed uint64, rows, dim int) *dataSet {
 	m := newSpectrum(rand.New(rand.NewPCG(seed, 2)), dim)
 	mean := m.draw(1, 1).values
 	multiply(mean, .35/length(mean))
-	var centres, bases, parts [topics]*table
+	var centers, bases, parts [topics]*table
 	for t := range topics {
-		centres[t], bases[t], parts[t] = m.draw(1, .5), transpose(m.draw(latent, .6/math.Sqrt(latent))), m.draw(subtopics, .4)
+		centers[t], bases[t], parts[t] = m.draw(1, .5), transpose(m.draw(latent, .6/math.Sqrt(latent))), m.draw(subtopics, .4)
 	}
 	rotation := randomRotation(m.random, dim)
 	topic, subtopic := zipf(m.random, topics), zipf(m.random, subtopics)
@@ -36,7 +36,7 @@ func embeddings(seed uint64, rows, dim int) *dataSet {
 		gaussian(m.random, point[:], 1)
 		kernel.DotFloatRows(point[:], bases[t].values, sum)
 		for j := range sum {
-			sum[j] += mean[j] + centres[t].values[j] + part[j] + noise[j]
+			sum[j] += mean[j] + centers[t].values[j] + part[j] + noise[j]
 		}
 		kernel.DotFloatRows(sum, rotation.values, all.at(i))
 		multiply(all.at(i), 1/length(all.at(i)))
@@ -46,10 +46,11 @@ func embeddings(seed uint64, rows, dim int) *dataSet {
 	return newDataSet(&base, &rest)
 }
 
-// spectrum is a Gaussian whose deviations fall with a power of the dimension.
+// spectrum is a Gaussian distribution whose standard deviations decrease from one dimension to the next by
+// a power law.
 type spectrum struct {
 	random     *rand.Rand
-	deviations []float32 // of norm 1
+	deviations []float32 // standard deviation per dimension, scaled to a norm of 1
 }
 
 func newSpectrum(random *rand.Rand, dim int) spectrum {
@@ -61,7 +62,7 @@ func newSpectrum(random *rand.Rand, dim int) spectrum {
 	return spectrum{random, deviations}
 }
 
-// draw returns count vectors of about this norm.
+// draw returns count random vectors with approximately the given norm.
 func (s spectrum) draw(count int, norm float64) *table {
 	t := newTable(count, len(s.deviations))
 	for i := range count {
@@ -72,7 +73,7 @@ func (s spectrum) draw(count int, norm float64) *table {
 	return t
 }
 
-// zipf returns a function that draws numbers below n, the low ones more often.
+// zipf returns a function that draws random numbers below n, favoring small numbers.
 func zipf(random *rand.Rand, n int) func() int {
 	sums, sum := make([]float64, n), 0.0
 	for i := range sums {

@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// score returns the products of the query with the nodes at positions, up to batch of
-// them. They are valid until the next call.
+// score returns the products of the query with the nodes at the given positions. len(positions) must not
+// exceed batch. The result is valid until the next call.
 func (g *Graph) score(s *scratch, l *layer, positions []uint32) []int32 {
 	nodes, products := positions, s.products[:len(positions)]
 	if l.nodes != nil {
@@ -20,8 +20,8 @@ func (g *Graph) score(s *scratch, l *layer, positions []uint32) []int32 {
 	return products
 }
 
-// descend searches greedily from the entry down to a layer and returns the position
-// where it arrives.
+// descend searches greedily from the graph's entry point down to layer number to, and returns the position
+// that it reaches in that layer.
 func (g *Graph) descend(s *scratch, to int) uint32 {
 	position := g.entry
 	for i := len(g.layers) - 1; i > to; i-- {
@@ -31,7 +31,7 @@ func (g *Graph) descend(s *scratch, to int) uint32 {
 	return position
 }
 
-// greedy moves from a position to better neighbours until there are none.
+// greedy repeatedly moves from position to its best neighbor, until no neighbor is better.
 func (g *Graph) greedy(s *scratch, l *layer, position uint32) uint32 {
 	best := g.score(s, l, []uint32{position})[0]
 	for {
@@ -48,8 +48,8 @@ func (g *Graph) greedy(s *scratch, l *layer, position uint32) uint32 {
 	}
 }
 
-// entryPoints returns the nodes from which a search of the lowest layer starts: the
-// best ones of the layer above. A single one could be on the wrong side of a gap.
+// entryPoints returns the nodes from which a search of the lowest layer starts: the best nodes found in the
+// layer above. A single entry point could be on the wrong side of a gap in the data.
 func (g *Graph) entryPoints(s *scratch, ef int) []uint32 {
 	if len(g.layers) == 1 {
 		return append(s.entryPoints[:0], g.entry)
@@ -60,11 +60,12 @@ func (g *Graph) entryPoints(s *scratch, ef int) []uint32 {
 	for _, e := range s.pool.entries {
 		nodes = append(nodes, l.nodes[positionOf(e)])
 	}
-	return append(nodes, g.hub) // None ends the list
+	// If there is no hub, g.hub is None, which merely terminates the list.
+	return append(nodes, g.hub)
 }
 
-// walk fills the pool with the best ef positions of a layer that it finds from the
-// given ones. It expands the best positions until all of the best ef are expanded.
+// walk runs a best-first search of layer l, starting at the positions in from, and leaves the best ef
+// positions in s.pool. It ends when all of them have been expanded.
 func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 	s.startWalk(l.count())
 	s.pool.reset(ef)
@@ -75,8 +76,9 @@ func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 	}
 }
 
-// findHub sets hub to the linked node that is nearest to the centre of a Euclidean graph, or to
-// None. It is near to every query, although few nodes link to it; see sq8.Quantizer.QueryCode.
+// findHub sets g.hub to the linked node that is nearest to the center of a Euclidean graph, or to None for
+// other metrics. That node is near to every query, although few nodes link to it; see
+// sq8.Quantizer.QueryCode.
 func (g *Graph) findHub() {
 	g.hub = None
 	if g.params.Metric != sq8.Euclidean {

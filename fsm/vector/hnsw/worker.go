@@ -2,14 +2,16 @@ package hnsw
 
 import "slices"
 
-// worker is the state of a goroutine of a build.
+// worker holds the state of one build goroutine.
 type worker struct {
 	b        *builder
 	row      func(row uint32) (*float32, error)
-	decoded  []float32 // for a vector from its code
+	decoded  []float32 // buffer for a vector decoded from its code
 	scratch  *scratch
 	selector selector
-	edges    [maxLayers][]uint64 // links to add, by layer: the start in the upper bits, the end in the lower ones
+	// edges holds the reverse links to add in each layer, with the source position in the upper 32 bits and
+	// the target in the lower 32 bits.
+	edges    [maxLayers][]uint64
 	outliers []uint32
 }
 
@@ -37,12 +39,12 @@ func (w *worker) read(row, node uint32) (first *float32, scale float32) {
 	return &w.decoded[0], 1
 }
 
-// insert finds the links of a node in all its layers, writes them to its lists, and
-// records the links back.
+// insert chooses and stores the links of a new node in each of its layers, and queues the reverse links in
+// w.edges.
 func (w *worker) insert(it item) {
 	g, s := w.b.graph, w.scratch
 	if len(g.layers) == 0 {
-		return // the first node
+		return // The first node has nothing to link to.
 	}
 	g.quantizer.QueryCode(&s.query, g.code(it.node), w.decoded)
 	at, own := g.entry, it.top
@@ -65,7 +67,8 @@ func (w *worker) insert(it item) {
 	}
 }
 
-// offerPeers adds the peers of position own in layer i to the pool.
+// offerPeers offers the other nodes of the current batch in layer i to the pool. own is the position of the
+// node being inserted.
 func (w *worker) offerPeers(i int, own uint32) {
 	g, s := w.b.graph, w.scratch
 	s.addUnvisited([]uint32{own}, 0) // exclude the node itself
@@ -93,12 +96,13 @@ func (w *worker) link(i int, own, node uint32) {
 	l.kept[own] = uint8(kept)
 }
 
-// linkBack adds links that start at one position. If there is not enough space, they
-// compete with the existing ones.
+// linkBack adds the reverse links in edges, which all start at the same position. If its list overflows,
+// the links are selected again from the old and the new links.
 func (w *worker) linkBack(l *layer, edges []uint64) {
 	from := uint32(edges[0] >> 32)
 	list, links := l.list(from), l.links(from)
-	edges = slices.DeleteFunc(edges, func(edge uint64) bool { // peers that have chosen each other
+	// A link already exists if two nodes of the same batch have chosen each other.
+	edges = slices.DeleteFunc(edges, func(edge uint64) bool {
 		return slices.Contains(links, uint32(edge))
 	})
 	if len(links)+len(edges) <= len(list) {

@@ -8,13 +8,13 @@ import (
 
 const (
 	batch   = 16        // rows per call, about as many as in a step of a graph search
-	hotRows = 64        // rows that stay in the first caches
-	warmSet = 32 << 20  // bytes of a set that only the last cache holds
-	coldSet = 600 << 20 // bytes of a set that no cache holds
+	hotRows = 64        // number of rows that fit in the innermost CPU caches
+	warmSet = 32 << 20  // size of a data set that fits only in the last-level cache
+	coldSet = 600 << 20 // size of a data set that fits in no CPU cache
 )
 
-// benchmark measures the time per row of call, which multiplies the rows of ids, on sets of
-// three sizes.
+// benchmark measures a kernel's time per row on data sets of three sizes. call sets up a data set and
+// returns the function to time.
 func benchmark(b *testing.B, stride, rowBytes int, call func(l level, rows int) func(ids []uint32)) {
 	for _, set := range []struct {
 		name string

@@ -11,7 +11,8 @@ func (l level) dotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 	for len(ids) > 0 {
 		n := min(len(ids), chunk)
 		if !dotCodesSIMD(query, codes, last, ids[:n], out[:n]) {
-			dotCodesGo(query, codes, ids, out) // panics at the row that is out of range
+			// An id is out of range. Let the Go version panic on it.
+			dotCodesGo(query, codes, ids, out)
 		}
 		ids, out = ids[n:], out[n:]
 	}

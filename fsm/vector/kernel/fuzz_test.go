@@ -16,7 +16,7 @@ func FuzzDotCodes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte, lanes, n, shift uint8, seed uint64) {
 		stride := CodeLane * int(lanes%48)
 		c := newCodeCase(rand.New(rand.NewPCG(seed, 1)), stride, int(n%maxFuzzRows))
-		c.codes = append(make([]byte, shift%64), c.codes...)[shift%64:] // unaligned
+		c.codes = append(make([]byte, shift%64), c.codes...)[shift%64:] // Misalign the codes.
 		copy(c.codes, data)
 		for i := range min(len(data), stride) {
 			c.query[i] = int8(int(data[i])%(2*MaxQueryCode+1) - MaxQueryCode)

@@ -10,7 +10,8 @@ import (
 
 func dotCodesGo(query []int8, codes []byte, ids []uint32, out []int32) {
 	stride := len(query)
-	codes = codes[:len(codes):len(codes)] // so that a row cannot extend into the capacity
+	// Limit the capacity, so that slicing a row beyond the length panics.
+	codes = codes[:len(codes):len(codes)]
 	for i, id := range ids {
 		start := int(id) * stride
 		out[i] = dotCodeGo(query, codes[start:start+stride])
@@ -49,7 +50,8 @@ func squaredDistancesGo(query []float32, rows []*float32, out []float64) {
 	}
 }
 
-// largestProductGo returns the bits of the largest magnitude. Those of a NaN are larger than all.
+// largestProductGo returns the bit pattern of the largest |values[j]*factors[j]|. A NaN counts as larger
+// than any number.
 func largestProductGo(values, factors []float32) (largest uint32) {
 	factors = factors[:len(values)]
 	for j, x := range values {
@@ -59,7 +61,9 @@ func largestProductGo(values, factors []float32) (largest uint32) {
 }
 
 func roundProductsGo(values, factors []float32, scale float32, out []int8) (sum int32) {
-	const shift = 128 // makes a value positive, so that truncation rounds it
+	// Adding shift makes every value positive, so that adding 0.5 and truncating rounds to the nearest
+	// integer.
+	const shift = 128
 	factors, out = factors[:len(values)], out[:len(values)]
 	for j, x := range values {
 		code := int32(float32(x*factors[j]*scale)+(shift+0.5)) - shift
@@ -136,5 +140,6 @@ func squaredDistanceGo(query, row []float32) float64 {
 
 func squaredDifference(a, b float32) float64 {
 	d := float64(a) - float64(b)
-	return float64(d * d) // the conversion forbids fusing it with an addition
+	// The explicit conversion prevents a fused multiply-add.
+	return float64(d * d)
 }

@@ -14,10 +14,10 @@ import (
 	"unsafe"
 )
 
-// Strides are multiples of these.
+// Rows and queries are padded to a multiple of these lengths.
 const (
-	FloatLane = 8  // float32s
-	CodeLane  = 32 // bytes
+	FloatLane = 8  // number of float32 values
+	CodeLane  = 32 // number of code bytes
 )
 
 // MaxQueryCode is the maximum magnitude of the values of a quantized query. The sum of two
@@ -37,7 +37,7 @@ func DotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 	active.dotCodes(query, codes, ids, out[:len(ids)])
 }
 
-// DotCodeRows is DotCodes for the first len(out) rows of codes.
+// DotCodeRows is like DotCodes, but uses the first len(out) rows of codes.
 func DotCodeRows(query []int8, codes []byte, out []int32) {
 	checkStride(len(query), CodeLane)
 	checkLen(codes, len(out)*len(query))
@@ -58,44 +58,45 @@ func DotFloats(query []float32, rows []*float32, out []float32) {
 	active.dotFloats(query, rows, out[:len(rows)])
 }
 
-// DotFloatRows is DotFloats for the first len(out) rows of rows.
+// DotFloatRows is like DotFloats, but uses len(out) rows that are stored consecutively in rows.
 func DotFloatRows(query []float32, rows []float32, out []float32) {
 	checkStride(len(query), FloatLane)
 	checkLen(rows, len(out)*len(query))
 	active.dotFloatRows(query, rows, out)
 }
 
-// DotExact is DotFloats in float64, with the same bits on every machine, except for those of a
-// NaN. Product j is added to sum s[j%8], in order; then the sums are added as
-// ((s0+s4)+(s2+s6)) + ((s1+s5)+(s3+s7)). A product of two float32 values is exact in float64,
-// so fused multiply-add does not change the result.
+// DotExact is like DotFloats, but computes in float64 and gives bit-identical results on every machine,
+// except that the bits of a NaN may differ. Product j is added to sum s[j%8], in order; then the sums are
+// added as ((s0+s4)+(s2+s6)) + ((s1+s5)+(s3+s7)). A product of two float32 values is exact in float64, so
+// fused multiply-add does not change the result.
 func DotExact(query []float32, rows []*float32, out []float64) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
 	active.dotExact(query, rows, out[:len(rows)])
 }
 
-// SquaredDistances is DotExact for the squares of the differences between query and row. Each
-// difference and each square is rounded to float64, without fused multiply-add. Nothing cancels,
-// and for finite values nothing overflows or underflows.
+// SquaredDistances is like DotExact, but computes the squared Euclidean distance between query and each
+// row. Each difference and each square is rounded to float64, without fused multiply-add. The sum has no
+// cancellation, and finite inputs cause neither overflow nor underflow.
 func SquaredDistances(query []float32, rows []*float32, out []float64) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
 	active.squaredDistances(query, rows, out[:len(rows)])
 }
 
-// Prefetch starts to load the rows of table that ids give, each of stride values, into the cache.
-// It is only a hint, so the rows may be out of range.
+// Prefetch starts loading the rows of table with the given ids into the CPU cache. Each row has stride
+// values. It is only a hint, so the ids may be out of range.
 func Prefetch(table []uint32, stride int, ids []uint32) {
 	active.prefetch((*byte)(unsafe.Pointer(unsafe.SliceData(table))), 4*stride, ids)
 }
 
-// tinyProduct is the largest product that Quantize takes for zero.
+// tinyProduct is the largest product that Quantize treats as zero.
 const tinyProduct = 1e-30
 
-// Quantize rounds the products values[j]*factors[j] to multiples out[j] of unit, the largest to
-// ±MaxQueryCode, and returns the sum of out. If the products are tiny or one is not finite, all
-// results are zero. len(values) is a stride; factors and out must be at least as long.
+// Quantize computes out and unit such that out[j]*unit approximates values[j]*factors[j], with the largest
+// magnitude mapped to ±MaxQueryCode. It also returns the sum of out. If all products are tiny or any is not
+// finite, all results are zero. len(values) must be a multiple of FloatLane, and factors and out must be at
+// least as long.
 func Quantize(values, factors []float32, out []int8) (unit float64, sum int32) {
 	checkStride(len(values), FloatLane)
 	checkLen(factors, len(values))

@@ -1,31 +1,31 @@
 //go:build !purego
 
-// Each kernel for rows is the macro KERNEL, with a source of rows and an arithmetic. It multiplies
-// four rows at a time, while it prefetches the next four.
+// Each kernel for rows is an instance of the macro KERNEL, whose arguments locate the rows and
+// do the arithmetic. It multiplies four rows at a time, while it prefetches the next four.
 
 #include "textflag.h"
 
 // Arguments.
 #define QUERY  R0
-#define STRIDE R1 // in bytes
+#define STRIDE R1 // length of a row in bytes
 #define ROWS   R2
 #define OUT    R3
-#define COUNT  R4 // of the rows
+#define COUNT  R4 // number of rows
 #define IDS    R5
 #define LIMIT  R6 // offset of the last valid row
 
-// Variables. R11 to R14 point into the rows of a group, R19 to R22 to those of the next.
+// Variables. R11 to R14 point into the rows of a group, R19 to R22 to the rows of the next group.
 #define FIRST  R7  // number of the first row of the group
-#define NEXT   R8  // the same of the next group
-#define LAST   R9  // the same of the last group
-#define OFFSET R10 // of the cache line within the rows
+#define NEXT   R8  // number of the first row of the next group
+#define LAST   R9  // number of the first row of the last group
+#define OFFSET R10 // offset of the current cache line within the rows
 #define LINES  R15 // bytes of a row in whole cache lines
 #define FROM   R23 // cursor in the query
 #define TO     R24 // cursor in the results
 #define TEMP   R25
 
 // V0 to V15 hold four sums for each of four rows. V16 and V17 hold 32 bytes of a row, V20 and V21
-// those of the query.
+// hold 32 bytes of the query.
 
 // Instructions that Go's assembler lacks, or whose registers a macro computes. As in Arm's manual,
 // the destination comes first; registers are given by their numbers.
@@ -145,7 +145,7 @@ loop:                      \
 	BGT  loop          \
 end:
 
-// Sources of rows.
+// These macros locate the rows.
 
 #define BY_POINTER(i, r)  MOVD (ROWS)(i<<3), r
 #define CONSECUTIVE(i, r) MADD i, ROWS, STRIDE, r
@@ -161,7 +161,7 @@ end:
 
 // Codes. Both factors must be signed, so 128 is subtracted from each code by flipping its highest
 // bit. That lowers every result by the same amount, which is the result for a row of zeros. V30
-// holds it, and the sums begin at its negation.
+// holds that amount, and the sums begin at its negation.
 
 #define FLIP VEOR V31.B16, V16.B16, V16.B16; VEOR V31.B16, V17.B16, V17.B16
 
@@ -185,7 +185,7 @@ end:
 	EACH_STEP(bias, biased, LOAD_QUERY(); ZERO(16); ZERO(17); STEP(30)) \
 	KERNEL(ROW, BEGIN_CODES, LOAD_QUERY, STEP, END_CODES, 2)
 
-// Floats.
+// Dot products in float32.
 
 #define BEGIN_FLOATS(s) ZERO(s); ZERO(s+1)
 #define STEP_FLOATS(s)  FMLA_4S(s, 16, 20); FMLA_4S(s+1, 17, 21)
@@ -235,7 +235,7 @@ end:
 	LSL $2, STRIDE \
 	KERNEL(BY_POINTER, BEGIN_EXACT, LOAD_EXACT, STEP, END_EXACT, 3)
 
-// The arguments of all kernels but those that find rows by their numbers.
+// ARGUMENTS loads the arguments of the kernels that do not find rows by their numbers.
 #define ARGUMENTS \
 	MOVD query_base+0(FP), QUERY \
 	MOVD query_len+8(FP), STRIDE \

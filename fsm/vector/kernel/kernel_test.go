@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// eachLevel runs a test for every set of instructions of this machine.
+// eachLevel runs test for every instruction set that this machine supports.
 func eachLevel(t *testing.T, test func(t *testing.T, l level)) {
 	for l := levelGo; l <= active; l++ {
 		t.Run(l.String(), func(t *testing.T) { test(t, l) })
 	}
 }
 
-// shapes calls test with all strides and batch sizes that matter to the loops: odd and even
-// numbers of half lines, every remainder, and more than a chunk.
+// shapes calls test with all strides and batch sizes that matter to the assembly loops: odd and even
+// numbers of half cache lines, every remainder of a group of rows, and more than chunk rows.
 func shapes(lane int, test func(stride, n int)) {
 	most := 70
 	if testing.Short() {
@@ -47,7 +47,7 @@ func TestDotCodes(t *testing.T) {
 	})
 }
 
-// codeCase is a query, rows and the numbers of some of them.
+// codeCase holds the arguments for a call of DotCodes.
 type codeCase struct {
 	query []int8
 	codes []byte
@@ -63,7 +63,7 @@ func newCodeCase(random *rand.Rand, stride, n int) *codeCase {
 		c.codes[i] = byte(random.Uint32())
 	}
 	for i := range c.ids {
-		c.ids[i] = random.Uint32N(uint32(n + 1)) // some more than once
+		c.ids[i] = random.Uint32N(uint32(n + 1)) // Ids may repeat.
 	}
 	return c
 }
@@ -138,7 +138,8 @@ func TestQuantize(t *testing.T) {
 	})
 }
 
-// checkQuantize checks that the results are near the products, and those of the Go version.
+// checkQuantize checks that the quantized values approximate the products and equal the results of the
+// portable Go version.
 func checkQuantize(t *testing.T, l level, values, factors []float32, out []int8) {
 	t.Helper()
 	unit, sum := l.quantize(values, factors, out)
@@ -167,10 +168,10 @@ func TestDotFloats(t *testing.T) {
 	})
 }
 
-// floatCase is a query and rows.
+// floatCase holds the arguments for a call of a floating-point kernel.
 type floatCase struct {
 	query, values []float32
-	rows          []*float32 // of values, in any order
+	rows          []*float32 // pointers into values, in any order
 }
 
 func newFloatCase(random *rand.Rand, stride, n int) *floatCase {
@@ -187,7 +188,7 @@ func newFloatCase(random *rand.Rand, stride, n int) *floatCase {
 	return c
 }
 
-// choose sets n rows.
+// choose fills c.rows with n pointers. Pointer i refers to row number row(i).
 func (c *floatCase) choose(n int, row func(i int) int) {
 	c.rows = make([]*float32, n)
 	for i := range c.rows {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// active is the best level of this machine.
+// active is the best instruction set that this machine supports.
 var active = detect()
 
 func detect() level {
@@ -20,8 +20,8 @@ func detect() level {
 	return levelGo
 }
 
-// vnni reports whether dotCodesSIMD uses AVX-512. The other kernels read consecutive or long
-// rows, and are limited by memory with AVX2 already.
+// vnni reports whether dotCodesSIMD uses AVX-512. The other kernels do not need it: they read consecutive
+// or long rows, and are already memory-bound with AVX2.
 var vnni = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VL && cpu.X86.HasAVX512VNNI
 
 // prefetchBytes is how far dotCodesSIMD prefetches: about as much as a core can request from

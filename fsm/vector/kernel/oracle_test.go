@@ -30,18 +30,17 @@ func (c *canary[T]) check(t *testing.T) {
 	}
 }
 
-// checkFloat compares a float32 product with the one in float64.
+// checkFloat compares a float32 dot product with the same product computed in float64.
 //
-// A sum of n products in any order, whether multiplications are fused or not,
-// is off by at most gamma(n) = n*u/(1-n*u) times the sum of the magnitudes of
-// the products, u = 2^-24 (Higham, Accuracy and Stability of Numerical
-// Algorithms, section 3.1), plus half the smallest number per product that
-// underflows. Where that sum is beyond float32, any order may overflow, and only
-// what is not a number for sure is checked.
+// A sum of n products in any order, whether multiplications are fused or not, is off by at most gamma(n) =
+// n*u/(1-n*u) times the sum of the magnitudes of the products, u = 2^-24 (Higham, Accuracy and Stability of
+// Numerical Algorithms, section 3.1), plus half the smallest number per product that underflows. If the sum
+// of the magnitudes exceeds the range of float32, any order may overflow, so only results that must be NaN
+// are checked.
 func checkFloat(t *testing.T, query []float32, row *float32, got float32) {
 	t.Helper()
-	var sum, magnitude float64 // of the finite products
-	var infinite float64       // sum of the infinite ones, and NaN
+	var sum, magnitude float64 // sums of the finite products and of their magnitudes
+	var infinite float64       // sum of the products that are infinite or NaN
 	for j, v := range unsafe.Slice(row, len(query)) {
 		p := float64(query[j]) * float64(v)
 		if math.IsInf(p, 0) || math.IsNaN(p) {

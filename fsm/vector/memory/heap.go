@@ -21,7 +21,8 @@ type Heap []span
 func Prepare(size int64) Heap {
 	var steps [][]byte
 	var heap Heap
-	limit := debug.SetMemoryLimit(-1) / 2 // beyond it, the collector would run all the time
+	// Stay below half of the memory limit, or the garbage collector would run constantly.
+	limit := debug.SetMemoryLimit(-1) / 2
 	for left := min(size, maxPrepared, limit); left >= prepareStep; left -= prepareStep {
 		step := untouched(prepareStep)
 		pages := hugePagesOf(step)
@@ -32,21 +33,23 @@ func Prepare(size int64) Heap {
 		return nil
 	}
 	runtime.KeepAlive(steps)
-	runtime.GC() // frees them for other allocations
+	// Free the buffers, so that later allocations reuse their addresses.
+	runtime.GC()
 	return heap
 }
 
-// untouched allocates size bytes without clearing them. make clears them all, and so faults in
-// every page, if a single one has been used before.
+// untouched allocates size bytes without zeroing them. The built-in make would zero the whole allocation,
+// and so fault in every page, if any of its pages had been used before.
 func untouched(size int) []byte {
 	var b strings.Builder
 	b.Grow(size)
-	b.WriteByte(0) // an empty string need not point to the buffer
+	// Write one byte, because an empty string need not point to the buffer.
+	b.WriteByte(0)
 	return unsafe.Slice(unsafe.StringData(b.String()), size)
 }
 
-// DisableHugePages is called before memory is returned to the kernel, which would otherwise
-// gradually refill the gaps to form huge pages.
+// DisableHugePages turns off huge pages for h. Call it before returning memory to the kernel, which would
+// otherwise gradually refill the gaps to form huge pages.
 func (h Heap) DisableHugePages() {
 	for _, s := range h {
 		s.advise(false)

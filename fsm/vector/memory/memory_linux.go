@@ -16,8 +16,8 @@ func (s span) advise(huge bool) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, s.start, s.size, advice)
 }
 
-// collapse replaces the small pages in s, on Linux 6.1 and later. It checks the setting first,
-// because MADV_COLLAPSE also acts if the operator has disabled huge pages.
+// collapse merges the small pages in s into huge pages, on Linux 6.1 and later. It checks the system
+// setting first, because MADV_COLLAPSE takes effect even if the operator has disabled huge pages.
 func (s span) collapse() {
 	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if err == nil && !bytes.Contains(setting, []byte("[never]")) {

@@ -2,11 +2,11 @@
 
 package memory
 
-// advise does nothing on other systems.
+// advise does nothing on systems other than Linux.
 func (span) advise(bool) {}
 func (span) collapse()   {}
 
-// reserve returns nil on other systems.
+// reserve always fails on systems other than Linux.
 func reserve(int) []byte { return nil }
 func commit([]byte) bool { return false }
 func free([]byte)        {}

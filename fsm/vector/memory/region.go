@@ -31,8 +31,9 @@ func Reserve(size int) *Region {
 	return r
 }
 
-// Extend grows the content from one size to another and returns all of it. It returns nil if
-// there is no space, or if the current size is not from because another user has extended it.
+// Extend grows the region from size from to size to, and returns its whole content. It returns nil if there
+// is no space, or if the current size differs from the argument from because another user has extended the
+// region.
 func (r *Region) Extend(from, to int) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +51,8 @@ func (r *Region) Extend(from, to int) []byte {
 	return r.all[:to:to]
 }
 
-// Truncate shrinks the content from one size to another, unless its current size is not from.
+// Truncate shrinks the region from size from to size to. It does nothing if the region currently has a
+// different size.
 func (r *Region) Truncate(from, to int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

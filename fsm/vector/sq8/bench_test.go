@@ -37,7 +37,7 @@ func BenchmarkTrain(b *testing.B) {
 	}
 }
 
-// matrix is padded rows.
+// matrix holds rows that are padded to a stride.
 type matrix struct {
 	dim, stride int
 	values      []float32

@@ -56,7 +56,8 @@ func testDegenerate(t *testing.T, s *sample, metric Metric) {
 	}
 	near := .05 * largest
 	if largest < smallest {
-		near = .01 // ranges are one wide
+		// The quantizer falls back to ranges of width 1.
+		near = .01
 	}
 	queries := gaussian(10, s.dim).unit()
 	for i, query := range queries.rows {

@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
-// checkDistances compares the scores of rows with their distances from all rows. An error must be
-// in proportion to the distances of the two rows from the centre.
+// checkDistances compares the approximate and the exact distances between the rows of s. The allowed error
+// is proportional to the two rows' distances from the center.
 func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 	t.Helper()
-	const resolution = 1e-38 // of steps
+	// Quantization steps cannot resolve smaller differences than this.
+	const resolution = 1e-38
 	codes, fits := s.encode(q)
 	if slices.Contains(fits, false) {
 		t.Error("a row is an outlier")
@@ -20,12 +21,12 @@ func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 	decoded := make([]float32, len(s.rows[0]))
 	for i, query := range s.rows[:min(len(s.rows), 10)] {
 		code := codes[i*q.Stride():]
-		if q.Decode(decoded, code); distance(decoded, query) > .01*distance(query, q.centre)+resolution {
+		if q.Decode(decoded, code); distance(decoded, query) > .01*distance(query, q.center)+resolution {
 			t.Errorf("%v became %v", query, decoded)
 		}
 		for row, score := range scores(q, codes, query) {
 			want := -distance(query, s.rows[row])
-			bound := .03*(distance(query, q.centre)+distance(s.rows[row], q.centre)) + resolution
+			bound := .03*(distance(query, q.center)+distance(s.rows[row], q.center)) + resolution
 			overflows := score == float32(math.Inf(-1)) && want-bound < -math.MaxFloat32
 			if !(math.Abs(float64(score)-want) <= bound) && !overflows {
 				t.Fatalf("rows %d and %d: score %g, want %g within %g", i, row, score, want, bound)
@@ -34,7 +35,7 @@ func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 	}
 }
 
-// TestEuclideanLaterRows encodes rows that are unlike those of the training.
+// TestEuclideanLaterRows encodes rows that are unlike the training sample.
 func TestEuclideanLaterRows(t *testing.T) {
 	s := gaussian(300, 24)
 	q := s.train(Euclidean)

@@ -6,12 +6,12 @@ import (
 	"math"
 )
 
-// AppendBinary appends dim values lo and dim values step or, for Euclidean, the dim values of
-// the centre and the radius. Each is a float32, little endian.
+// AppendBinary appends the quantizer's parameters as little-endian float32 values: lo for each dimension,
+// followed by step for each dimension. A Euclidean quantizer appends the center and then the radius.
 func (q *Quantizer) AppendBinary(dst []byte) []byte {
 	parts := [][]float32{q.lo, q.step[:len(q.lo)]}
 	if q.metric == Euclidean {
-		parts = [][]float32{q.centre, {q.radius}}
+		parts = [][]float32{q.center, {q.radius}}
 	}
 	for _, values := range parts {
 		for _, x := range values {
@@ -34,7 +34,7 @@ var errRange = errors.New("sq8: a range is not valid")
 // Decode parses data, which must be exactly the output of AppendBinary.
 func Decode(dim int, metric Metric, data []byte) (*Quantizer, error) {
 	if dim < 1 || len(data) != BinarySize(dim, metric) {
-		return nil, errors.New("sq8: the ranges have another size")
+		return nil, errors.New("sq8: the encoded quantizer has the wrong size")
 	}
 	values := make([]float32, len(data)/4)
 	for i := range values {

@@ -10,16 +10,20 @@ import (
 // Query is a vector prepared for comparisons with the codes of one quantizer. The zero value is
 // ready for Quantizer.Query, and may be reused.
 type Query struct {
-	weights    []int8 // Stride values, at most kernel.MaxQueryCode in magnitude
+	// weights is the quantized query. It has Stride values, each at most kernel.MaxQueryCode in magnitude.
+	weights    []int8
 	base, unit float64
 
-	// For Euclidean.
-	euclidean     bool
-	zero          int32   // product of the weights with the code of the centre
-	squaredOffset float64 // of the code given to QueryCode; 0 = it is a vector
+	// The remaining fields are used only by the Euclidean metric.
+	euclidean bool
+	zero      int32 // product of the weights with the code of the center
+	// squaredOffset is the squared distance from the center of the code passed to QueryCode. It is zero if
+	// the query was prepared from a vector.
+	squaredOffset float64
 }
 
-// reset sizes the weights for q and returns those of its dimensions. The rest are zero.
+// reset resizes k.weights to q's stride and zeroes the padding. It returns the first q.dim weights, for the
+// caller to fill.
 func (k *Query) reset(q *Quantizer) []int8 {
 	k.weights = slices.Grow(k.weights[:0], q.stride)[:q.stride]
 	k.euclidean = q.metric == Euclidean
@@ -37,17 +41,18 @@ func (q *Quantizer) Query(dst *Query, vector []float32) {
 	}
 	dst.reset(q)
 	unit, sum := kernel.Quantize(vector[:len(q.step)], q.step, dst.weights)
-	// The product is that with the midpoints of all ranges, plus that with the offsets of the
-	// codes from the midpoint.
+	// Split the dot product into two terms: the query times the midpoints of the ranges, which is the same
+	// for all rows, and the query times the row's offsets from the midpoints.
 	dst.unit, dst.base = unit, float64(q.product(vector))-middle*unit*float64(sum)
 }
 
-// QueryCode is Query for the vector that a code represents, with scores that suit the choice of
-// links in a graph. They are symmetric. vector is scratch space.
+// QueryCode is like Query, but prepares the vector that code represents. Its scores are symmetric, and are
+// adjusted for choosing the links of a graph. vector is scratch space.
 //
-// Products are scaled by a factor that is the same for all codes, so that those of tiny vectors
-// remain comparable. Distances are divided by the fourth root of the product of both offsets from
-// the centre. Otherwise, the rows near the centre would take all links from those far from it.
+// Dot products are scaled by a factor that is the same for all codes, so that the products of tiny vectors
+// remain comparable. A Euclidean distance is divided by the fourth root of the product of both rows'
+// distances from the center. Otherwise, the rows near the center would attract all the links, at the
+// expense of distant rows.
 func (q *Quantizer) QueryCode(dst *Query, code []byte, vector []float32) {
 	if q.metric == Euclidean {
 		q.queryCodeEuclidean(dst, code)
@@ -73,7 +78,7 @@ func (k *Query) Compare(codes []byte, ids []uint32, out []int32) {
 	}
 }
 
-// CompareRows is Compare for the first len(out) rows of codes.
+// CompareRows is like Compare, but uses the first len(out) rows of codes.
 func (k *Query) CompareRows(codes []byte, out []int32) {
 	kernel.DotCodeRows(k.weights, codes, out)
 	if k.euclidean {
@@ -101,7 +106,7 @@ func (k *Query) Deviation() float64 {
 	return k.unit * math.Sqrt(float64(squares)/12) // Rounding to an integer has a variance of 1/12.
 }
 
-// product returns the product of vector with the middles of the ranges.
+// product returns the dot product of vector with the midpoints of the quantization ranges.
 func (q *Quantizer) product(vector []float32) float32 {
 	var rows [1]*float32
 	var out [1]float32

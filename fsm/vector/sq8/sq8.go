@@ -24,11 +24,11 @@ type Metric uint8
 const (
 	// Dot is the inner product. Rows that are far out of range are outliers.
 	Dot Metric = iota
-	// Cosine is the inner product of rows that have the same norm or 0. Values out of range are
-	// clipped, however far out they are.
+	// Cosine is the inner product of rows that, after scaling, all have the same norm or are zero.
+	// Out-of-range values are always clipped, so there are no outliers.
 	Cosine
-	// Euclidean is the negative distance. Every finite row has a code. The scales of rows must
-	// be 1.
+	// Euclidean scores a row by its negated distance. Every finite row can be encoded. The scale of each
+	// row must be 1.
 	Euclidean
 )
 
@@ -40,16 +40,16 @@ const middle = float64(maxCode) / 2
 // Quantizer maps vectors to codes, and queries to weights for the codes. It is immutable.
 type Quantizer struct {
 	dim    int
-	stride int // bytes from one row of codes to the next
+	stride int // size of one row's code in bytes, including padding
 	metric Metric
 
-	// For Euclidean.
-	centre []float32
-	radius float32 // rows that are farther from the centre are out of range
+	// center and radius are used only by the Euclidean metric.
+	center []float32
+	radius float32 // rows that are farther from the center are out of range
 
-	// For the other metrics.
+	// The remaining fields are used only by the Dot and Cosine metrics.
 	lo      []float32 // value of code 0, per dimension
-	step    []float32 // from one code to the next, above zero; padded with zeros
+	step    []float32 // positive difference between adjacent codes; padded with zeros
 	inverse []float32 // 1/step
 	middle  []float32 // value in the middle of the range; padded with zeros
 	factor  float32   // power of two that brings the largest values near 1
@@ -76,7 +76,7 @@ func newQuantizer(dim int, metric Metric, lo, step []float32) *Quantizer {
 
 func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
-// Stride returns the bytes from one row of codes to the next.
+// Stride returns the size in bytes of one row's code, including padding.
 func Stride(dim int, metric Metric) int {
 	if metric == Euclidean {
 		dim += trailerBytes
@@ -90,14 +90,15 @@ func (q *Quantizer) Metric() Metric { return q.metric }
 // Dim returns the dimension of the vectors.
 func (q *Quantizer) Dim() int { return q.dim }
 
-// Stride returns the bytes from one row of codes to the next.
+// Stride returns the size in bytes of one row's code, including padding.
 func (q *Quantizer) Stride() int { return q.stride }
 
 // slack is how many steps out of range a value may be without making its row an outlier.
 const slack = 24
 
-// Encode writes the code of row x scale to dst, Stride bytes. fits is false if the row is an
-// outlier: it is so far out of range that its code does not represent it. Only Dot has outliers.
+// Encode multiplies row by scale and writes its code, which takes Stride bytes, to dst. fits is false if
+// the row is an outlier, that is, so far out of range that its code does not represent it. Only Dot has
+// outliers.
 func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) {
 	values := unsafe.Slice(row, q.dim)
 	if q.metric == Euclidean {
@@ -109,7 +110,7 @@ func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) 
 	for j, x := range values {
 		exact := (x*scale-lo[j])*inverse[j] + 0.5
 		code := int32(exact)
-		if uint32(code) > maxCode { // rarely
+		if uint32(code) > maxCode { // The value is out of range, which is rare.
 			code = int32(max(0, min(exact, maxCode)))
 			fits = fits && exact >= -slack && exact <= maxCode+slack
 		}
@@ -131,12 +132,12 @@ func (q *Quantizer) Decode(dst []float32, code []byte) {
 	}
 }
 
-// OutOfRange returns how many values of row x scale are out of range. For Euclidean, these are
-// all or none.
+// OutOfRange returns how many values of row, multiplied by scale, are outside the quantizer's range. For
+// Euclidean, the row is judged as a whole, so the result is 0 or the dimension.
 func (q *Quantizer) OutOfRange(row *float32, scale float32) int {
 	values, count := unsafe.Slice(row, q.dim), 0
 	if q.metric == Euclidean {
-		if math.Sqrt(squaredDistance(values, q.centre)) > float64(q.radius) {
+		if math.Sqrt(squaredDistance(values, q.center)) > float64(q.radius) {
 			return q.dim
 		}
 		return 0

@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// sample is rows with their padding, and the scale of each.
+// sample holds padded rows and the scale of each row.
 type sample struct {
 	dim    int
 	rows   [][]float32
@@ -132,7 +132,7 @@ func fillBack(v []float32, x float32) {
 	}
 }
 
-// checkCode returns how many of the values are out of range.
+// checkCode checks the code of one row, and returns how many of its values are out of range.
 func checkCode(t *testing.T, q *Quantizer, row []float32, scale float32, code []byte, back []float32) (out int) {
 	t.Helper()
 	for j := range q.dim {
@@ -172,8 +172,8 @@ func checkCode(t *testing.T, q *Quantizer, row []float32, scale float32, code []
 	return out
 }
 
-// TestOrder checks that scores are near the exact products, and that the best
-// twenty by score hold the best ten.
+// TestOrder checks that scores are near the exact products, and that the top twenty rows by score include
+// the true top ten.
 func TestOrder(t *testing.T) {
 	for name, s := range map[string]*sample{
 		"cosine":     gaussian(3000, 48).unit(),
@@ -269,8 +269,8 @@ func TestQuery(t *testing.T) {
 	}
 }
 
-// TestQueryCode compares the query of a code with that of a multiple of the vector that it
-// represents.
+// TestQueryCode checks that QueryCode gives the same result as decoding the code, scaling the vector, and
+// calling Query.
 func TestQueryCode(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	for _, dim := range []int{1, 7, 32, 100} {
@@ -287,7 +287,8 @@ func TestQueryCode(t *testing.T) {
 		q.Encode(code, rows[0], 1)
 		vector, decoded := make([]float32, roundUp(dim, kernel.FloatLane)), make([]float32, roundUp(dim, kernel.FloatLane))
 		for j := range decoded {
-			decoded[j] = 9 // padding, too, must be written
+			// Fill the buffer with garbage, to check that the padding is overwritten too.
+			decoded[j] = 9
 		}
 		q.Decode(vector, code)
 		for j := range vector {

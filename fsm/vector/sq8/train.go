@@ -6,19 +6,19 @@ import (
 	"unsafe"
 )
 
-// tail is the share of values that a range leaves out on either side, and of
-// rows that may be outliers.
+// tail is the fraction of the values that a quantization range leaves out at each end. It is also the
+// fraction of the sampled rows that may be outliers.
 const tail = 0.001
 
-// Train returns a quantizer for vectors like the sample, rows x scale, which must have at
-// least one row and only finite values.
+// Train returns a quantizer fitted to a sample, which consists of each rows[i] multiplied by
+// scale[i]. All values must be finite. The sample may be empty.
 //
-// For products, the range of a dimension spans its 0.1 % to 99.9 % quantiles. With Dot, large
-// rows matter most, so the ranges are widened until they cover all but one in a thousand rows
-// of the sample; the rest are outliers.
+// For Dot and Cosine, the range of a dimension spans its 0.1% to 99.9% quantiles. With Dot, large rows
+// matter most, so the ranges are widened until they cover all but one in a thousand rows of the sample; the
+// rest are outliers.
 //
-// A dimension that hardly varies gets an eighth of the mean range, or all of it if it is
-// constant: that costs nothing, and later rows may vary.
+// A dimension that hardly varies gets an eighth of the mean range, and a constant dimension gets the whole
+// mean range. That costs nothing, and leaves room for later rows that vary more.
 func Train(dim int, metric Metric, rows []*float32, scale []float32) *Quantizer {
 	if metric == Euclidean {
 		return trainEuclidean(dim, rows)
@@ -56,7 +56,8 @@ func (t *trainer) quantiles() {
 	low, high := t.tails(cut + 1)
 	for j := range t.dim {
 		lo, hi := float64(low.of(j)[cut]), -float64(high.of(j)[cut])
-		if lo == hi { // nearly constant: cover the other values too
+		// The dimension is nearly constant, so use its minimum and maximum instead of the quantiles.
+		if lo == hi {
 			lo, hi = float64(low.of(j)[0]), -float64(high.of(j)[0])
 		}
 		margin := (hi - lo) * missing
@@ -64,7 +65,8 @@ func (t *trainer) quantiles() {
 	}
 }
 
-// tails returns the lowest values of each dimension, and the highest ones negated.
+// tails returns the lowest and the highest values of each dimension, keep values at each end. The highest
+// values are negated.
 func (t *trainer) tails(keep int) (low, high *lowest) {
 	low, high = newLowest(t.dim, keep), newLowest(t.dim, keep)
 	for i, row := range t.rows {
@@ -85,8 +87,8 @@ func (t *trainer) tails(keep int) (low, high *lowest) {
 // lowest keeps the lowest values of each dimension in ascending order.
 type lowest struct {
 	keep   int
-	values []float32 // keep for each dimension
-	limit  []float32 // the last of them
+	values []float32 // keep consecutive entries for each dimension
+	limit  []float32 // the largest retained value of each dimension
 }
 
 func newLowest(dim, keep int) *lowest {
@@ -101,7 +103,7 @@ func newLowest(dim, keep int) *lowest {
 
 func (l *lowest) of(j int) []float32 { return l.values[j*l.keep : (j+1)*l.keep] }
 
-// add adds a value below the limit.
+// add inserts x into dimension j. x must be below l.limit[j].
 func (l *lowest) add(j int, x float32) {
 	values := l.of(j)
 	at := len(values) - 1
@@ -120,7 +122,8 @@ func (t *trainer) widenNarrow() {
 		largest = max(largest, math.Abs(t.lo[j]), math.Abs(t.hi[j]))
 	}
 	mean := sum / float64(t.dim)
-	if least := largest / (1 << 16); mean < least { // the sample is one point
+	// All rows of the sample are practically equal.
+	if least := largest / (1 << 16); mean < least {
 		mean = 2 * largest
 	}
 	if mean < smallest {
@@ -137,7 +140,7 @@ func (t *trainer) widenNarrow() {
 	}
 }
 
-// smallest is a range below which float32 has no precise steps.
+// smallest is the narrowest range that float32 can still divide into precise steps.
 const smallest = 1e-30
 
 // widenForRows widens all ranges by one factor, so that they cover all values of all but one

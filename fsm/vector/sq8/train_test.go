@@ -2,7 +2,8 @@ package sq8
 
 import "testing"
 
-// TestTrainWithoutRows: a collection whose vectors all have extreme values has no sample.
+// TestTrainWithoutRows checks that Train accepts an empty sample, which it gets from a collection whose
+// vectors all have extreme values.
 func TestTrainWithoutRows(t *testing.T) {
 	for _, metric := range []Metric{Dot, Cosine, Euclidean} {
 		if Train(3, metric, nil, nil) == nil {

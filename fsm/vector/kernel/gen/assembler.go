@@ -12,8 +12,8 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// assembler collects functions. It replaces avo's package build, without its global context
-// and the modules that it needs to load types. The first error is sticky.
+// assembler collects the generated functions. It replaces avo's build package, to avoid that package's
+// global context and the modules that it needs for loading types. Only the first error is kept.
 type assembler struct {
 	*reg.Collection
 	file *ir.File
@@ -94,7 +94,7 @@ func (a *assembler) clear(registers ...reg.Register) {
 	}
 }
 
-// each generates a loop whose counter goes from 0 to below the argument end.
+// each generates a loop whose counter runs over [0, end) in increments of step.
 func (a *assembler) each(name string, end gotypes.Component, step uint64, body func(counter reg.Register)) {
 	counter := a.GP64()
 	a.emit(x86.XORQ(counter, counter))

@@ -7,12 +7,12 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// codes multiplies unsigned by signed bytes. It sums pairs of products in 16 bits, which
-// cannot overflow, then pairs of those in 32 bits.
+// codes generates dot products of unsigned and signed bytes. Adjacent products are summed in 16 bits, which
+// cannot overflow, and these sums are then accumulated in 32 bits.
 type codes struct {
 	*assembler
 	ones reg.Register   // 1 in every 16-bit lane
-	sums []reg.Register // of each row
+	sums []reg.Register // one accumulator per row
 }
 
 func (p *codes) needs() string  { return "AVX2" }
@@ -47,7 +47,7 @@ func (p *codes) add(_ int, query operand.Mem, rows []operand.Mem) {
 
 func (p *codes) end(out operand.Mem) {
 	first, second, upper := p.YMM(), p.YMM(), p.XMM()
-	n := len(p.sums) // 4 or 1
+	n := len(p.sums) // n is 4 for a group of rows, or 1 for a single row.
 	p.emit(x86.VPHADDD(p.sums[1%n], p.sums[0], first))
 	p.emit(x86.VPHADDD(p.sums[3%n], p.sums[2%n], second))
 	p.emit(x86.VPHADDD(second, first, first))
@@ -60,10 +60,11 @@ func (p *codes) end(out operand.Mem) {
 	}
 }
 
-// wideCodes is codes with one instruction for a line of a row.
+// wideCodes is the AVX-512 VNNI variant of codes. It multiplies a whole cache line of a row with one
+// instruction.
 type wideCodes struct {
 	codes
-	wide []reg.VecVirtual // sums of each row
+	wide []reg.VecVirtual // one 512-bit accumulator per row
 }
 
 func (p *wideCodes) needs() string { return "AVX-512 VNNI" }
@@ -82,10 +83,11 @@ func (p *wideCodes) addLine(query operand.Mem, rows []operand.Mem) {
 	p.multiply(query, rows, func(from operand.Mem, to reg.VecVirtual) { p.emit(x86.VMOVDQU64(from, to)) })
 }
 
-// add relies on a load of 32 bytes to clear the rest of the register.
+// add handles half a cache line. It relies on a 32-byte load clearing the upper half of the register.
 func (p *wideCodes) add(_ int, query operand.Mem, rows []operand.Mem) {
 	p.multiply(query, rows, func(from operand.Mem, to reg.VecVirtual) {
-		p.emit(x86.VPXORD(to, to, to)) // for the register allocator
+		// The register is cleared only for the benefit of the register allocator.
+		p.emit(x86.VPXORD(to, to, to))
 		p.emit(x86.VMOVDQU(from, to.AsY()))
 	})
 }
@@ -96,7 +98,8 @@ func (p *wideCodes) multiply(query operand.Mem, rows []operand.Mem, load func(op
 	for i, row := range rows {
 		values := p.ZMM()
 		load(row, values)
-		operands := []operand.Op{factors, values, p.wide[i]} // package x86 lacks the instruction
+		// Package x86 lacks VPDPBUSD, so the instruction is built by hand.
+		operands := []operand.Op{factors, values, p.wide[i]}
 		p.emit(&ir.Instruction{Opcode: "VPDPBUSD", Operands: operands, Inputs: operands, Outputs: operands[2:]}, nil)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// exact multiplies float32s as float64s, in the order that DotExact promises.
+// exact generates dot products of float32 values in float64 precision, summed in the order that DotExact
+// documents.
 type exact struct {
 	*assembler
-	sums [][2]reg.Register // of each row: s0 to s3, s4 to s7
+	// sums holds two accumulators per row, for the partial sums s0 to s3 and s4 to s7.
+	sums [][2]reg.Register
 }
 
 func (p *exact) needs() string  { return "AVX2 and FMA" }
@@ -42,10 +44,9 @@ func (p *exact) widen(from operand.Mem) [2]reg.Register {
 	return to
 }
 
-// end adds s0+s4, s1+s5, s2+s6, s3+s7; of these the first to the third, the
-// second to the fourth; then the two.
+// end computes ((s0+s4)+(s2+s6)) + ((s1+s5)+(s3+s7)) for each row and stores the results in out.
 func (p *exact) end(out operand.Mem) {
-	pairs := make([]reg.Register, len(p.sums)) // 4 or 1
+	pairs := make([]reg.Register, len(p.sums)) // There are either 4 rows or 1.
 	for i, sums := range p.sums {
 		fours, upper := p.YMM(), p.XMM()
 		p.emit(x86.VADDPD(sums[1], sums[0], fours))
@@ -64,7 +65,8 @@ func (p *exact) end(out operand.Mem) {
 	}
 }
 
-// distances is exact for the squares of differences, which it rounds before adding them.
+// distances is the variant of exact that sums squared differences. Each square is rounded before it is
+// added.
 type distances struct{ exact }
 
 func (p *distances) needs() string { return "AVX2" }

@@ -6,10 +6,11 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// floats multiplies float32s.
+// floats generates dot products in float32 precision.
 type floats struct {
 	*assembler
-	sums [][2]reg.Register // of each row: of the first halves of lines, of the second
+	// sums holds two accumulators per row, one for each half of a cache line.
+	sums [][2]reg.Register
 }
 
 func (p *floats) needs() string  { return "AVX2 and FMA" }
@@ -38,7 +39,7 @@ func (p *floats) end(out operand.Mem) {
 		p.emit(x86.VADDPS(sums[1], sums[0], sums[0]))
 	}
 	first, second, upper := p.YMM(), p.YMM(), p.XMM()
-	n := len(p.sums) // 4 or 1
+	n := len(p.sums) // n is 4 for a group of rows, or 1 for a single row.
 	p.emit(x86.VHADDPS(p.sums[1%n][0], p.sums[0][0], first))
 	p.emit(x86.VHADDPS(p.sums[3%n][0], p.sums[2%n][0], second))
 	p.emit(x86.VHADDPS(second, first, first))

@@ -11,7 +11,7 @@ const (
 	line  = 64 // bytes of a row that are processed at a time: one cache line
 )
 
-// source locates the rows of a kernel.
+// source generates the code with which a kernel locates its rows.
 type source interface {
 	signature() string
 	// pointers loads the addresses of len(rows) rows, starting with row first.
@@ -22,14 +22,14 @@ type source interface {
 	finish()
 }
 
-// product is the arithmetic of a kernel.
+// product generates the arithmetic of a kernel.
 type product interface {
 	needs() string  // required instruction sets
 	querySize() int // bytes of one value of the query
 	outSize() uint8 // bytes of one result
 	// prepare sets up the constants of a call.
 	prepare()
-	// begin clears the sums for this many rows.
+	// begin clears the accumulators for the given number of rows.
 	begin(rows int)
 	// add accumulates the products of 32 bytes. part alternates between 0 and 1, so that a
 	// product can keep two sums per row and shorten its dependency chains.
@@ -38,7 +38,7 @@ type product interface {
 	end(out operand.Mem)
 }
 
-// lineProduct is a product that has a faster way to add the products of a whole line.
+// lineProduct is implemented by a product that can process a whole cache line faster than two halves.
 type lineProduct interface {
 	addLine(query operand.Mem, rows []operand.Mem)
 }
@@ -76,13 +76,13 @@ type loop struct {
 	*assembler
 	source
 	product
-	query    reg.GPVirtual // address
-	end      reg.GPVirtual // length of the query in bytes, less a line
+	query    reg.GPVirtual // address of the query
+	end      reg.GPVirtual // length of the query in bytes, minus one cache line
 	position reg.GPVirtual // number of the first row of the group
 	last     reg.GPVirtual // number of the first row of the last group
 }
 
-// groups multiplies four rows or more.
+// groups generates the main loop, which handles four or more rows in groups of four.
 func (k *loop) groups() {
 	rows, next := k.registers(group), k.registers(group)
 	k.label("group")
@@ -99,7 +99,7 @@ func (k *loop) groups() {
 	k.emit(x86.JMP(operand.LabelRef("group")))
 }
 
-// advance sets to to the number of the first row of a later group.
+// advance generates to = min(k.position + by, k.last), the first row of a later group.
 func (k *loop) advance(to reg.GPVirtual, by operand.Op) {
 	if to != k.position {
 		k.emit(x86.MOVQ(k.position, to))
@@ -109,7 +109,7 @@ func (k *loop) advance(to reg.GPVirtual, by operand.Op) {
 	k.emit(x86.CMOVQGT(k.last, to))
 }
 
-// few multiplies up to three rows, one by one.
+// few generates the loop for fewer than four rows, which handles them one by one.
 func (k *loop) few() {
 	k.label("few")
 	k.emit(x86.ADDQ(operand.Imm(group), k.last))
@@ -125,7 +125,7 @@ func (k *loop) few() {
 	k.emit(x86.JL(operand.LabelRef("row")))
 }
 
-// lines multiplies rows from start to end, and prefetches the rows in next.
+// lines generates the loop over the cache lines of rows, which also prefetches the rows in next.
 func (k *loop) lines(name string, rows, next []reg.GPVirtual) {
 	offset := k.GP64()
 	k.emit(x86.XORQ(offset, offset))
@@ -162,7 +162,8 @@ func (k *loop) half(part int, offset reg.GPVirtual, rows []reg.GPVirtual) {
 	k.add(part, query, values)
 }
 
-// at returns the memory of a half of the line at offset.
+// at returns the memory operands of the query and of each row for one half of the cache line at offset.
+// part is 0 or 1.
 func (k *loop) at(part int, offset reg.GPVirtual, rows []reg.GPVirtual) (query operand.Mem, values []operand.Mem) {
 	for _, row := range rows {
 		values = append(values, indexed(row, offset, 1).Offset(part*line/2))

@@ -43,7 +43,8 @@ func write(path string, p printer.Printer, file *ir.File) error {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// program returns all kernels. Most are a source of rows combined with an arithmetic.
+// program generates all kernels. Most of them combine a source, which locates the rows, with a product,
+// which does the arithmetic.
 func program() (*ir.File, error) {
 	a, err := newAssembler("!purego")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// largestProduct generates the function of that name.
+// largestProduct generates largestProductSIMD.
 func largestProduct(a *assembler) {
 	a.function("largestProductSIMD", "func(values, factors []float32) uint32", "largestProductSIMD needs AVX2.")
 	magnitude, largest := a.broadcast(math.MaxInt32), a.YMM()
@@ -21,7 +21,7 @@ func largestProduct(a *assembler) {
 	a.returnReduced(largest, x86.VPMAXUD)
 }
 
-// roundProducts generates the function of that name.
+// roundProducts generates roundProductsSIMD.
 func roundProducts(a *assembler) {
 	a.function("roundProductsSIMD", "func(values, factors []float32, scale float32, out []int8) int32",
 		"roundProductsSIMD needs AVX2.")

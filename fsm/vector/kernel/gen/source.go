@@ -8,8 +8,8 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// byNumber finds rows in one slice by their numbers. A row that begins after
-// last ends the function with false.
+// byNumber locates rows by their index in a single slice. The generated function returns false if a row
+// starts beyond the byte offset in its argument last.
 type byNumber struct{ *assembler }
 
 func (s *byNumber) signature() string {
@@ -48,7 +48,7 @@ func (s *byNumber) finish() {
 // byPointer finds rows by the addresses of their first values.
 type byPointer struct {
 	*assembler
-	results string // their type
+	results string // the Go type of the results
 }
 
 func (s *byPointer) signature() string {
@@ -71,7 +71,7 @@ func (s *byPointer) finish()           { s.emit(x86.RET()) }
 // consecutive finds rows that are contiguous in memory.
 type consecutive struct {
 	*assembler
-	values string // their type
+	values string // the Go type of the values in a row
 }
 
 func (s *consecutive) signature() string {
