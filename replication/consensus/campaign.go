@@ -9,24 +9,24 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Campaign makes this node stand for election at once, in a term above term. It skips raft's
-// timers and pre-vote; the vote itself is raft's own.
+// Campaign starts an election with this node as the candidate, in a term greater than the given term. It
+// skips raft's election timeout and pre-vote, but the voting itself is left to raft.
 func (r *Raft) Campaign(term uint64) {
-	if term > r.CurrentTerm() { // a candidate in an old term is ignored
+	if term > r.CurrentTerm() { // Voters would ignore a candidate with an outdated term.
 		r.enterTerm(term + 1)
 	}
 	r.endCandidacy()
 	r.injectSoon(&raft.TimeoutNowRequest{RPCHeader: anonymous()})
 }
 
-// Transfer hands the leadership to a voter, after it has caught up.
+// Transfer transfers the leadership to the given voter, once that voter has caught up.
 func (r *Raft) Transfer(ctx context.Context, to peer.Member) error {
 	transfer := r.core.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Address))
 	return r.core.await(ctx, transfer.Error)
 }
 
-// ForceTransfer asks a voter to stand for election. Unlike Transfer it bypasses raft's main loop,
-// so it works while that waits for the disk.
+// ForceTransfer asks the given voter to start an election. Unlike Transfer it bypasses raft's main loop, so
+// it works even while the main loop is blocked on the disk.
 func (r *Raft) ForceTransfer(to peer.Member) error {
 	req := &raft.TimeoutNowRequest{RPCHeader: anonymous()}
 	return r.transport.TimeoutNow(raft.ServerID(to.ID), raft.ServerAddress(to.Address), req, &raft.TimeoutNowResponse{})
@@ -37,31 +37,34 @@ func (r *Raft) VoteRequests() (requests <-chan raft.Observation, stop func()) {
 	return observe[raft.RequestVoteRequest](r.core.Raft)
 }
 
-// HasOlderLog reports whether one of VoteRequests comes from a candidate whose log is older than
-// this node's, so that raft refuses the vote.
+// HasOlderLog reports whether request, which was received from VoteRequests, comes from a candidate whose
+// log is behind this node's log. Raft does not vote for such a candidate.
 func (r *Raft) HasOlderLog(request raft.Observation) bool {
 	req, ok := request.Data.(raft.RequestVoteRequest)
-	if !ok || len(req.Addr) == 0 { // that of enterTerm has no sender
+	if !ok || len(req.Addr) == 0 { // A request without a sender was injected by enterTerm.
 		return false
 	}
 	last := r.LastEntry()
 	return req.LastLogTerm < last.Term || req.LastLogTerm == last.Term && req.LastLogIndex < last.Index
 }
 
-// endCandidacy makes a candidate a follower again, so that it can stand at once. By itself
-// it waits for its timer, even if it has lost and follows the leader of its term.
+// endCandidacy turns this node back into a follower if it is a candidate, so that it can start a new
+// election at once. Raft would otherwise remain a candidate until its election timeout, even after losing
+// the election.
 func (r *Raft) endCandidacy() {
 	if r.State() == raft.Candidate {
 		r.enterTerm(r.CurrentTerm() + 1)
 	}
 }
 
-// enterTerm makes this node a follower in a new term, by a request for a vote that is refused.
+// enterTerm makes this node a follower in the given term. It injects a vote request for that term; raft
+// adopts the term and refuses the vote.
 func (r *Raft) enterTerm(term uint64) {
 	r.injectSoon(&raft.RequestVoteRequest{RPCHeader: anonymous(), Term: term, LeadershipTransfer: true})
 }
 
-// injectTimeout is how long to wait for raft's main loop. Later the message is outdated.
+// injectTimeout is how long an injected message may wait for raft's main loop before it is dropped as
+// stale.
 const injectTimeout = 100 * time.Millisecond
 
 // injectSoon passes a message to raft as if a peer had sent it, and waits until it was handled.
@@ -75,8 +78,9 @@ func (r *Raft) injectSoon(command any) {
 // anonymous returns the header of a message without a sender.
 func anonymous() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }
 
-// voteGate is the stable store as raft sees it. It stores no vote until this node's start is
-// confirmed. The transport cannot enforce that alone: a sole voter is elected without a message.
+// voteGate wraps raft's stable store and refuses to store a vote until Config.Confirmed allows this node to
+// take part in elections. Filtering messages in the transport is not enough, because a sole voter elects
+// itself without sending any.
 type voteGate struct {
 	raft.StableStore
 	confirmed func() bool

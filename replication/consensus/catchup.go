@@ -9,25 +9,28 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// raft reads a fixed number of entries for a member that is behind, whatever their size. That is too little for a
-// long link if the entries are small, and too much for a thin link if they are large. The transport therefore adds
-// entries, or sends them in several messages, according to a window of bytes for each member.
+// Raft sends a lagging member a fixed number of entries at a time, whatever their size. That is too little
+// for a high-latency link if the entries are small, and too much for a low-bandwidth link if they are
+// large. The transport therefore keeps a send window in bytes for each member, and adds entries to a
+// message or splits it to fit.
 
 const (
 	// ReadEntries is how many entries raft reads into memory at a time for one member.
 	ReadEntries = 128
 
-	// Limits of one message. The member stores it with one write, during which it handles no other message.
+	// maxMessageBytes and maxMessageEntries limit one AppendEntries message. The receiver stores the
+	// message with a single write, and handles no other message in the meantime.
 	maxMessageBytes   = 16 << 20
 	maxMessageEntries = 4096
 
-	// A message should take messageTime plus messageTrips round trips. The link is then idle for a small part of
-	// the time, and a broken connection loses little.
+	// The send window is sized so that a message takes messageTime plus messageTrips round trips. The link
+	// is then rarely idle, and little must be resent if the connection breaks.
 	messageTime  = time.Second
 	messageTrips = 8
 )
 
-// sendAll sends the entries of args to a member, and changes args.Entries to those that resp answers.
+// sendAll sends args.Entries to the member with the given id, in as many messages as its send window
+// requires. On success, args.Entries holds exactly the entries that the member has stored.
 func (t *transport) sendAll(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -40,7 +43,8 @@ func (t *transport) sendAll(
 		sent, err := t.sendWindow(id, target, rest, &answer, window)
 		if err != nil || !answer.Success {
 			if stored > 0 {
-				break // raft must learn of the progress; its next message meets the failure again
+				// Report the partial progress to raft, whose next message will run into the failure again.
+				break
 			}
 			*resp = answer
 			return err
@@ -57,7 +61,7 @@ func (t *transport) sendAll(
 	return nil
 }
 
-// sendWindow sends the entries of a message that fit the window, and returns their number.
+// sendWindow sends as many of message.Entries as fit into window, and returns how many it sent.
 func (t *transport) sendWindow(
 	id raft.ServerID, target raft.ServerAddress,
 	message raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, window *peer.Window,
@@ -73,7 +77,8 @@ func (t *transport) sendWindow(
 	return sent, nil
 }
 
-// fitting returns the number and the size of the first entries that fit a limit. The first entry always fits.
+// fitting returns the length and byte size of the longest prefix of entries that fits into limit bytes. The
+// first entry is always included.
 func fitting(entries []*raft.Log, limit int) (n, bytes int) {
 	for _, e := range entries {
 		if n > 0 && bytes+len(e.Data) > limit {
@@ -85,7 +90,8 @@ func fitting(entries []*raft.Log, limit int) (n, bytes int) {
 	return n, bytes
 }
 
-// extend adds the following entries to a message that raft has cut off, while they fit a limit of bytes.
+// extend appends further log entries to args if raft has cut the message off at ReadEntries, as long as the
+// total size stays within limit bytes.
 func (t *transport) extend(args *raft.AppendEntriesRequest, limit int) {
 	n, bytes := fitting(args.Entries, limit)
 	if n < ReadEntries {
@@ -100,13 +106,13 @@ func (t *transport) extend(args *raft.AppendEntriesRequest, limit int) {
 		entries = append(entries, e)
 		bytes += len(e.Data)
 	}
-	// A node enters a later term before it stores another leader's entries.
+	// If the term is unchanged, no other leader can have overwritten the entries that were just read.
 	if t.term() == args.Term {
 		args.Entries = entries
 	}
 }
 
-// readEntry returns an entry that raft has stored, or nil.
+// readEntry returns the log entry at index, or nil if it is not available.
 func (r *Raft) readEntry(index uint64) *raft.Log {
 	var e raft.Log
 	if index > r.LastIndex() || r.cfg.Storage.Log.GetLog(index, &e) != nil {
@@ -115,7 +121,8 @@ func (r *Raft) readEntry(index uint64) *raft.Log {
 	return &e
 }
 
-// beginSending records that entries are on their way to a member, and returns the size of its messages.
+// beginSending records that entries are in flight to the member with the given id, and returns its send
+// window.
 func (f *followers) beginSending(id raft.ServerID, term uint64) *peer.Window {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,25 +12,26 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// A follower learns that an entry is committed with the next AppendEntries. raft sends one with
-// the next entry, or after Timeouts.CommitRepeat, which is long because each wakes several threads
-// on two nodes. Two things are faster:
+// A follower normally learns that an entry is committed from the next AppendEntries message. Raft sends
+// that message with the next entry, or after Timeouts.CommitRepeat, which is long because every message
+// wakes several threads on two nodes. This file adds two faster ways.
 //
-//   - The leader's replies to a forwarded write and to a read index carry a commit too. So the
-//     follower injects an AppendEntries without entries into its own raft, as the leader could
-//     have sent it at that moment.
-//   - If no other entry follows, the leader sends such a message itself.
+// First, the leader's replies to forwarded writes and read index requests name a committed entry. The
+// follower then injects an empty AppendEntries into its own raft, just as the leader could have sent it at
+// that moment.
 //
-// raft checks them like any other.
+// Second, if no further entry follows soon, the leader itself sends an empty AppendEntries.
+//
+// Raft validates these messages like any other.
 
 // Commit is a leader's statement that an entry is committed.
 type Commit struct {
 	Leader peer.Member
-	Term   uint64 // in which it led when it said so
+	Term   uint64 // the leader's term when it made the statement
 	At     session.Position
 }
 
-// message returns the AppendEntries that the leader could have sent.
+// message returns an empty AppendEntries request from c.Leader that commits the log up to c.At.
 func (c Commit) message() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
@@ -45,11 +46,12 @@ func (c Commit) message() *raft.AppendEntriesRequest {
 	}
 }
 
-// LearnCommit makes a follower apply an entry as soon as it is in its log. It does not block.
+// LearnCommit tells a follower that the entry c.At is committed, so that it applies the entry as soon as
+// the entry is in its log. It does not block.
 func (r *Raft) LearnCommit(c Commit) { r.commits.note(c) }
 
-// AssumeCommitted makes a node without a leader apply its log up to an entry, which the caller
-// must be able to prove committed. It has no effect if raft is busy.
+// AssumeCommitted makes a node without a leader apply its log up to the given position. The caller must
+// have proof that this position is committed. The call has no effect if raft is busy.
 func (r *Raft) AssumeCommitted(at session.Position) {
 	r.injectSoon(Commit{Term: r.CurrentTerm(), At: at}.message())
 }
@@ -57,7 +59,8 @@ func (r *Raft) AssumeCommitted(at session.Position) {
 // ResendCommit makes a leader announce the commit index again to a member that may have restarted.
 func (r *Raft) ResendCommit(id string) { r.transport.followers.resetNotified(raft.ServerID(id)) }
 
-// commits delivers commits on a follower, and announces them on a leader.
+// commits propagates the commit index sooner than raft would. On a follower it passes known commits to
+// raft, and on the leader it announces commits to the followers.
 type commits struct {
 	core      *core
 	roster    *Roster
@@ -70,7 +73,7 @@ type commits struct {
 	updated task.Signal
 }
 
-// note keeps the newest commit for deliver.
+// note stores c and wakes the deliver goroutine, unless a commit that is at least as new is already stored.
 func (s *commits) note(c Commit) {
 	for {
 		old := s.newest.Load()
@@ -102,9 +105,10 @@ func (s *commits) deliver() {
 	}
 }
 
-// announce notifies members that entries which they have stored are committed, unless a further
-// entry does so in time. After a pause in the writes it waits only briefly, because probably none
-// follows and streams on followers would lag; the wait doubles while entries keep coming.
+// announce runs on the leader and tells members that the entries they have stored are committed. It waits
+// first, because the next entry would carry the same information. After an idle period the wait is short,
+// since no further entry is likely and event streams on followers would lag. The wait doubles while entries
+// keep coming.
 func (s *commits) announce() {
 	for {
 		select {
@@ -122,8 +126,8 @@ func (s *commits) announce() {
 	}
 }
 
-// notify sends members the commit of the entries up to committed that they have stored. It reports
-// whether a member has stored later ones, which may be committed soon.
+// notify tells each member that the entries it has stored, up to index committed, are committed. It reports
+// whether any member has also stored later entries, which may be committed soon.
 func (s *commits) notify(committed uint64) (pending bool) {
 	term := s.core.CurrentTerm()
 	if s.core.State() != raft.Leader {
@@ -139,7 +143,8 @@ func (s *commits) notify(committed uint64) (pending bool) {
 		}
 		c := Commit{Leader: self, Term: term, At: session.Position{Index: index, Term: l.Term}}
 		s.tasks.Go(func() {
-			// Pooled connections may have ended, as after a restart. If all fail, raft repeats it.
+			// Retry, because the pooled connections may be dead, for example after the member has
+			// restarted. If all attempts fail, raft sends the commit index later.
 			for range maxPool + 1 {
 				var resp raft.AppendEntriesResponse
 				if s.transport.NetworkTransport.AppendEntries(id, member.Address, c.message(), &resp) == nil {

@@ -1,22 +1,25 @@
 // Package consensus runs hashicorp/raft. Everything that steers raft from the inside, by making
 // or changing its messages or by wrapping its stores, is in this package.
 //
-//	raft.go        starting and stopping, entries, snapshots
-//	leadership.go  who leads, and when a leader's term is open
+//	raft.go        starting and stopping raft, and appending entries
+//	snapshot.go    taking snapshots
+//	leadership.go  tracking the leader, and committing the first entry of a term
 //	roster.go      the configuration, and where its members are reached
-//	campaign.go    elections without raft's timers, and none before a confirmation
-//	commit.go      the commit index, sooner than raft would send it
-//	transport.go   raft's messages; install.go: snapshots; sendahead.go: entries
-//	followers.go   what a leader learns from its messages
+//	campaign.go    starting elections early, and keeping unconfirmed nodes from voting
+//	commit.go      propagating the commit index sooner than raft would
+//	transport.go   filtering and adjusting raft's messages
+//	install.go     receiving snapshots
+//	sendahead.go   sending an entry while the leader is still writing it
+//	followers.go   the replication progress of each follower
 //	catchup.go     the size of the messages to a member that is behind
-//	progress.go    what operators and timers learn about transfers and distances
+//	progress.go    reporting snapshot transfers, overdue entries and round-trip times
 //	errors.go      which errors mean that nothing was written
 //	logger.go      raft's log lines
 //
 // # Updating raft
 //
 // The code relies on these properties of raft v1.7.3, which its API does not promise. Check each
-// in the source of the new version. The tests are in this package or in those above it.
+// in the source of the new version. The tests are in this package or in the packages that use it.
 //
 //  1. Without a heartbeat handler, all messages go through the main loop, one at a time and in
 //     order (transport.SetHeartbeatHandler; TestHeartbeatsGoThroughTheMainLoop). A heartbeat has

@@ -12,12 +12,13 @@ import (
 var (
 	// ErrNotLeader means that nothing was written, and that another node should be asked.
 	ErrNotLeader = fault.New(fault.NoLeader, "this node is not the leader")
-	// ErrNotConfirmed is the answer of a node that may not vote yet.
+	// ErrNotConfirmed is returned by a node that may not vote yet, because a majority has not confirmed
+	// since its start that its data directory is current.
 	ErrNotConfirmed = errors.New("replication: this start is not confirmed by a majority yet")
 
-	// errVoid means that an entry was committed, but is never applied.
+	// errVoid means that an entry was committed but skipped, because it contains a duplicate batch.
 	errVoid = errors.New("replication: the entry held a batch that was applied before")
-	// errDeposed ends a call to a leader when this node has learned of a newer one.
+	// errDeposed cancels a call to a leader when this node learns of a newer leader.
 	errDeposed = errors.New("replication: another node leads now")
 )
 
@@ -28,13 +29,14 @@ func Definite(err error) bool {
 		errors.Is(err, raft.ErrEnqueueTimeout) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// NotWritten reports whether a call to the leader had no effect: it did not arrive, or was
-// refused.
+// NotWritten reports whether err means that a call to the leader had no effect, because the call did not
+// arrive or was refused.
 func NotWritten(err error) bool {
 	return fault.Is(err, fault.NoLeader) || errors.Is(err, peer.ErrNotSent)
 }
 
-// ForPeer returns the error to send to another node, which cannot recognize those of raft.
+// ForPeer converts err for a reply to another node. Raft's error values cannot be recognized across the
+// network, so errors that are Definite become ErrNotLeader.
 func ForPeer(err error) error {
 	if Definite(err) {
 		return ErrNotLeader

@@ -12,10 +12,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// followers is what a leader learns about the other members from its messages to them.
+// followers tracks, on the leader, the replication progress of the other members.
 type followers struct {
 	log    *slog.Logger
-	stored task.Signal // a member has stored entries
+	stored task.Signal // notified when a member has stored entries and awaits their commit
 
 	mu    sync.Mutex
 	known map[raft.ServerID]*follower
@@ -26,28 +26,31 @@ func newFollowers(log *slog.Logger) *followers {
 }
 
 type follower struct {
-	term         uint64     // of this node as the leader, to which the rest belongs
-	unreachable  bool       // the last message failed
-	match        uint64     // last entry that it has stored
-	notified     uint64     // last entry whose commit it was sent
-	laggingSince time.Time  // since when it is down or behind; zero = it is up to date
-	ahead        *sentAhead // nil = nothing was sent ahead of raft
-	window       peer.Window
+	term        uint64 // the leader's term to which the other fields refer
+	unreachable bool   // whether the last message to the member failed
+	match       uint64 // index of the last entry that the member has stored
+	notified    uint64 // the highest commit index that the member was sent
+	// laggingSince is when the member stopped accepting entries. It is zero once the member has caught up.
+	laggingSince time.Time
+	// ahead is the message that sendAhead has sent before raft asked for it, or nil.
+	ahead  *sentAhead
+	window peer.Window
 
-	// After a snapshot was sent, the log keeps the entries from needs on until the member
-	// has caught up; 0 = none.
+	// needs is the first log index that must be kept so that the member can catch up after receiving a
+	// snapshot. Zero means that no entries are kept for it.
 	needs      uint64
 	installing bool
-	sending    bool      // entries are on their way to it, and it has answered the message before
-	seen       time.Time // the last answer
-	logLimit   uint64    // size of the log at which it stops keeping them
+	sending    bool      // whether entries are in flight and the previous message was answered
+	seen       time.Time // the time of the member's last answer
+	logLimit   uint64    // the log size in bytes above which entries are no longer kept for the member
 }
 
 // catchUpTimeout is how long the log keeps entries for a member that got a snapshot and
 // no longer answers.
 const catchUpTimeout = 10 * time.Second
 
-// of returns the state of a member in a term. It is called with mu held.
+// of returns the progress of the member with the given id, and resets it if term has changed. The caller
+// must hold mu.
 func (f *followers) of(id raft.ServerID, term uint64) *follower {
 	m := f.known[id]
 	if m == nil || m.term != term {
@@ -63,7 +66,7 @@ func (f *followers) isUnreachable(id raft.ServerID, term uint64) bool {
 	return f.of(id, term).unreachable
 }
 
-// failed records that a message got no answer, or a refusal.
+// failed records that a message to the member with the given id has failed with err.
 func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -75,9 +78,12 @@ func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	}
 }
 
-// answered records that a member has stored the entries up to index (0 = it refused them), and was
-// sent the commit index committed. newest was the last entry of the log when the message was sent.
-// Only a member that has it has caught up: a few entries can be larger than the log's limit.
+// answered records a member's answer to AppendEntries. index is the last entry that the member has stored,
+// or 0 if it refused the entries. committed is the commit index in the message, and newest is the leader's
+// last index at the time of sending.
+//
+// The member counts as caught up only once it has stored newest, because even a few missing entries can
+// exceed the size limit of the log.
 func (f *followers) answered(id raft.ServerID, term, index, committed, newest uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,9 +120,9 @@ func (f *followers) resetNotified(id raft.ServerID) {
 	}
 }
 
-// toNotify returns the members that have stored entries up to committed but were not sent their
-// commit, each with the last such entry. They count as notified from then on. later reports
-// whether a member has stored entries after committed.
+// toNotify returns the commit index to send to each member that does not know it yet: the lower of
+// committed and the member's last stored index. It marks these members as notified. later reports whether
+// any member has stored entries after committed.
 func (f *followers) toNotify(term, committed uint64) (to map[raft.ServerID]uint64, later bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -150,8 +156,9 @@ func (f *followers) beginInstall(id raft.ServerID, term, index uint64) (end func
 	}
 }
 
-// needed returns the first entry that must stay although the log exceeds its limit. A
-// member that falls further behind after its snapshot is not waited for.
+// needed returns the first log index that members still need to catch up after a snapshot, or
+// math.MaxUint64 if they need none. bytes is the current size of the log and limit its configured maximum.
+// A member that keeps falling behind, or stops answering, no longer counts.
 func (f *followers) needed(term, bytes, limit uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -11,19 +11,22 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// raft (1.7.3) installs every snapshot that a leader sends. That is right only if the log lacks
-// the snapshot's last entry. Otherwise the state would lose entries that are applied
-// or queued for it, and raft would forget the configurations in the rest of its log. A leader
-// sends such a snapshot when answers were lost, for example while this node's disk stalled.
+// Raft 1.7.3 installs every snapshot that a leader sends, which is correct only if the local log lacks the
+// snapshot's last entry. Otherwise the state machine would lose entries that it has applied or is about to
+// apply, and raft would forget the configurations in the rest of its log. A leader sends such a redundant
+// snapshot when answers were lost, for example while this node's disk was stalled.
 
 // installStall is how long an incoming snapshot may make no progress.
 const installStall = 10 * time.Second
 
-// install handles a snapshot from a leader. No other message from the network reaches raft
-// until it returns, so the log cannot gain the entry between the check and the restore.
+// install passes a snapshot from the leader to raft, or discards it if the log already has the snapshot's
+// last entry. No other message from the network reaches raft until install returns, so that entry cannot
+// arrive between the check and the restore.
 func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	present := t.hasEntry(req)
-	if !present && req.LastLogIndex <= t.applied() { // it was compacted while the question waited for raft
+	// Check again if the entry is applied: it may have been compacted while the first check was waiting for
+	// raft.
+	if !present && req.LastLogIndex <= t.applied() {
 		present = t.hasEntry(req)
 	}
 	content := newTransfer(rpc.Reader, req.Size)
@@ -31,7 +34,8 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	if present {
 		t.wg.Go(func() {
 			defer stop()
-			_, err := io.Copy(io.Discard, content) // what follows on the connection is the next message
+			// Drain the snapshot, so that the connection is positioned at the next message.
+			_, err := io.Copy(io.Discard, content)
 			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: anonymous(), Term: req.Term, Success: err == nil}, err)
 		})
 		return
@@ -49,8 +53,9 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 
 var errInstalling = errors.New("replication: this node is installing a snapshot")
 
-// refuseWaiting periodically refuses the messages that wait for a long installation, until ctx ends. Each holds a
-// connection even after its sender has given up, and a peer may have only so many connections.
+// refuseWaiting periodically refuses the messages that queue up while a snapshot is being installed, until
+// ctx ends. Each waiting message holds a connection even after its sender has given up, and the number of
+// connections per peer is limited.
 func (t *transport) refuseWaiting(ctx context.Context) {
 	for task.Sleep(ctx, messageTimeout) {
 		for waiting := true; waiting; {
@@ -68,7 +73,7 @@ func (t *transport) refuseWaiting(ctx context.Context) {
 // it for the next message on the connection.
 func refuse(rpc raft.RPC) {
 	if rpc.Reader != nil {
-		_, _ = io.Copy(io.Discard, rpc.Reader) // after an error, the connection has ended
+		_, _ = io.Copy(io.Discard, rpc.Reader) // An error means that the connection has already ended.
 	}
 	rpc.Respond(nil, errInstalling)
 }
@@ -98,9 +103,9 @@ func (t *transport) call(ctx context.Context, command any, content io.Reader) ra
 	return raft.RPCResponse{Error: raft.ErrTransportShutdown}
 }
 
-// abortIfStalled closes the connections of a node if its snapshot makes no progress for
-// installStall, until stop is called. raft reads it on its main loop without a deadline, so a
-// leader that stops in between would block this node.
+// abortIfStalled disconnects the sending node if the snapshot transfer r makes no progress for
+// installStall. It watches until stop is called. Raft reads a snapshot on its main loop without a deadline,
+// so a leader that stops midway would block this node.
 func (t *transport) abortIfStalled(r *transfer, from string) (stop func()) {
 	stopped := make(chan struct{})
 	t.wg.Go(func() {

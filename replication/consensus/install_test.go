@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestSnapshotOvertakenByCompaction: while the question for a snapshot's last entry waits for raft, the
-// node applies that entry and compacts it. The snapshot is confirmed, and not installed.
+// TestSnapshotOvertakenByCompaction applies and compacts the last entry of an incoming snapshot while
+// hasEntry is waiting for raft. The snapshot must be acknowledged without being installed.
 func TestSnapshotOvertakenByCompaction(t *testing.T) {
 	const index = 5
 	var applied atomic.Uint64

@@ -23,28 +23,30 @@ type Leadership struct {
 	clusterID func() peer.ClusterID
 	onChange  func()
 
-	opened atomic.Uint64 // the term that this node leads and has opened; 0 = none
-	gained chan bool     // see Changes
+	opened atomic.Uint64 // the term that this node has opened as the leader, or 0
+	gained chan bool     // the channel that Changes returns
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced at every change
+	changed chan struct{} // closed and replaced whenever the leadership changes
 	current tenure
 }
 
-// tenure lasts until this node learns of another leader.
+// A tenure is the period during which this node regards one member as the leader. Its context is canceled
+// when the node learns of another leader.
 type tenure struct {
 	leader peer.Member
 	ctx    context.Context
 	end    context.CancelCauseFunc
 }
 
-// Leading returns the term that this node leads, once it is open.
+// Leading returns the current term if this node is the leader and has committed the opening entry of that
+// term.
 func (l *Leadership) Leading() (term uint64, ok bool) {
 	term = l.opened.Load()
 	return term, term != 0 && l.core.State() == raft.Leader && l.core.CurrentTerm() == term
 }
 
-// Leads reports whether this node leads an open term.
+// Leads reports whether this node is the leader and has committed the opening entry of its term.
 func (l *Leadership) Leads() bool {
 	_, ok := l.Leading()
 	return ok
@@ -62,12 +64,12 @@ func (l *Leadership) Remote() (peer.Member, bool) {
 	return leader, ok && leader.ID != l.core.id
 }
 
-// Changes receives true when this node has opened a term, and false when it has lost the
-// leadership. Only the latest value is kept.
+// Changes returns a channel that receives true when this node has become the leader and opened its term,
+// and false when it has lost the leadership. Only the latest value is kept.
 func (l *Leadership) Changes() <-chan bool { return l.gained }
 
-// While returns a context for calls to a leader. It ends when this node learns of another one,
-// because the old one may never answer.
+// While returns a context for calls to the given leader. The context is canceled when this node learns of a
+// different leader, because the former leader may never answer.
 func (l *Leadership) While(ctx context.Context, leader peer.Member) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	current := l.tenure()
@@ -85,7 +87,7 @@ func (l *Leadership) While(ctx context.Context, leader peer.Member) (context.Con
 // retryInterval is the longest wait of WaitChange.
 const retryInterval = 20 * time.Millisecond
 
-// WaitChange is the pause before a retry. It ends early if the leader changes or ctx ends.
+// WaitChange pauses for retryInterval before a retry. It returns early if the leader changes or ctx ends.
 func (l *Leadership) WaitChange(ctx context.Context) {
 	l.mu.Lock()
 	changed := l.changed
@@ -109,7 +111,8 @@ func (l *Leadership) WaitOpen(ctx context.Context) bool {
 	return true
 }
 
-// tenure returns that of the latest known leader, and ends the previous one.
+// tenure returns the tenure of the latest known leader. If the leader has changed, it ends the previous
+// tenure.
 func (l *Leadership) tenure() tenure {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +126,7 @@ func (l *Leadership) tenure() tenure {
 	return l.current
 }
 
-// watch follows who leads, and ends the calls to a former leader.
+// watch observes leader changes, and cancels the calls to a former leader.
 func (l *Leadership) watch() {
 	changes, stop := observe[raft.LeaderObservation](l.core.Raft)
 	defer stop()
@@ -141,7 +144,7 @@ func (l *Leadership) watch() {
 	}
 }
 
-// openTerms opens the terms that this node leads.
+// openTerms calls openTerm whenever this node is elected, until the replica stops.
 func (l *Leadership) openTerms() {
 	for {
 		select {
@@ -158,8 +161,9 @@ func (l *Leadership) openTerms() {
 	}
 }
 
-// openTerm commits a first entry, which carries the cluster's id; raft's own no-op does not reach
-// the state machine. It returns when the term is open or lost.
+// openTerm commits the opening entry of this leader's term, which carries the cluster id. Raft's own no-op
+// entry is no substitute, because it does not reach the state machine. openTerm retries until it succeeds
+// or the leadership is lost.
 func (l *Leadership) openTerm() {
 	for l.core.State() == raft.Leader && l.ctx.Err() == nil {
 		term := l.core.CurrentTerm()

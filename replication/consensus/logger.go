@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// raftLogger adapts the node's slog logger to hclog, which the raft libraries use. Their
-// errors mostly mean that a peer did not answer, so they become warnings, and their
-// information is for debugging.
+// raftLogger adapts the node's slog logger to hclog, which the raft libraries use. Their errors mostly mean
+// that a peer did not answer, so errors are logged as warnings. Info messages are logged at the debug
+// level.
 type raftLogger struct {
 	hclog.Logger // a null logger: whatever is not overridden does nothing
 	base, to     *slog.Logger
@@ -32,8 +32,8 @@ func NewLogger(base *slog.Logger, name string) hclog.Logger {
 	}
 }
 
-// repeatWarningAfter is when a warning is logged again. raft repeats some twice a second
-// while a peer is down.
+// repeatWarningAfter is the minimum interval between identical warnings. Raft repeats some warnings twice a
+// second while a peer is down.
 const repeatWarningAfter = 30 * time.Second
 
 // isNew reports whether no warning with this message and first argument was logged recently.
@@ -44,18 +44,20 @@ func (l *raftLogger) isNew(msg string, args []any) bool {
 	return l.warnings.Allow(msg, time.Now())
 }
 
-// noise lists the messages that do not help an operator. That a peer is down is still logged,
-// by another message.
+// noise lists the raft messages that do not help an operator, and are logged only at the debug level. A
+// peer that is down is still reported by another message.
 var noise = map[string]bool{
-	"appendEntries rejected, sending older logs":               true,
-	"failed to appendEntries to":                               true,
-	"failed to get previous log":                               true,
-	"failed to make requestVote RPC":                           true,
-	"peer has newer term, stopping replication":                true,
-	"failed to decode incoming command":                        true,
-	"failed to accept connection":                              true,
-	"failed to contact":                                        true, // "failed to heartbeat to" said so before
-	"no known peers, aborting election":                        true, // before founding; package membership logs why
+	"appendEntries rejected, sending older logs": true,
+	"failed to appendEntries to":                 true,
+	"failed to get previous log":                 true,
+	"failed to make requestVote RPC":             true,
+	"peer has newer term, stopping replication":  true,
+	"failed to decode incoming command":          true,
+	"failed to accept connection":                true,
+	"failed to contact":                          true, // This message repeats "failed to heartbeat to".
+	// This message appears before the cluster is founded, when package membership logs a better
+	// explanation.
+	"no known peers, aborting election":                        true,
 	"unable to get address for server, using fallback address": true,
 }
 

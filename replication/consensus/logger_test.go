@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestRaftLoggerDoesNotRepeatItself: a peer that is down for a night is worth
-// a line now and then, and another peer a line of its own.
+// TestRaftLoggerDoesNotRepeatItself checks that repeated warnings are rate-limited separately for each
+// peer.
 func TestRaftLoggerDoesNotRepeatItself(t *testing.T) {
 	var out bytes.Buffer
 	l := NewLogger(slog.New(slog.NewTextHandler(&out, nil)), "raft")

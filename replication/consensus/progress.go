@@ -17,7 +17,7 @@ type transfer struct {
 	size  int64
 	began time.Time
 	n     atomic.Int64
-	done  atomic.Bool // nothing more will be read
+	done  atomic.Bool // set once the reader has returned EOF or an error
 }
 
 func newTransfer(content io.Reader, size int64) *transfer {
@@ -40,7 +40,7 @@ func (t *transfer) String() string {
 		float64(t.n.Load())/1e6, float64(t.size)/1e6, time.Since(t.began).Round(time.Second))
 }
 
-// pendingEntry is the entry for which a leader waits.
+// pendingEntry describes the entry that the leader is waiting to commit.
 type pendingEntry struct {
 	bytes int
 	since time.Time

@@ -21,34 +21,43 @@ import (
 
 // Timeouts are the timers of a replica.
 type Timeouts struct {
-	Request        time.Duration // of a forwarded batch; default 30 s
-	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
-	Probe          time.Duration // of one round of calls to peers on a local network; default 1 s
-	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
-	CommitInterval time.Duration // until followers are told of a commit that no entry follows, at most; default 10 ms
-	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
+	// Request limits how long a batch of writes is forwarded and retried. The default is 30 s.
+	Request time.Duration
+	// Enqueue limits the wait for room in raft's queue. The default is 5 s.
+	Enqueue time.Duration
+	// Probe limits one round of calls to peers on a local network. The default is 1 s.
+	Probe time.Duration
+	// Heartbeat is the election timeout: how long a leader may be silent. The default is 2 s.
+	Heartbeat time.Duration
+	// CommitInterval is the longest that a leader waits for another entry before it announces a commit in a
+	// separate message. The default is 10 ms.
+	CommitInterval time.Duration
+	// CommitRepeat is the idle time after which raft itself resends the commit index. The default is 150
+	// ms.
+	CommitRepeat time.Duration
 }
 
-// Config is what a Raft needs.
+// Config holds the settings and dependencies of a Raft.
 type Config struct {
 	ID           string
 	Storage      *storage.Store
 	Machine      *machine.Machine
 	Port         *peer.Port
 	Timeouts     Timeouts
-	TrailingLogs uint64 // most entries kept before a snapshot
+	TrailingLogs uint64 // the maximum number of entries to keep before a snapshot's index
 
-	ClusterID      func() peer.ClusterID // zero = not known yet
+	ClusterID      func() peer.ClusterID // returns the cluster id, or zero if it is not known yet
 	Confirmed      func() bool           // reports whether this node may take part in elections
-	DiskFull       func() bool           // reports whether it must refuse entries
-	OnLeaderChange func()                // must not block
+	DiskFull       func() bool           // reports whether this node must refuse entries for lack of space
+	OnLeaderChange func()                // called when the leader changes; must not block
 
 	Tasks     *task.Group
 	Logger    *slog.Logger
 	Failpoint failpoint.Hook
 }
 
-// messageTimeout is how long a message may make no progress. The stream layer renews it.
+// messageTimeout is how long a raft message may make no progress. The connection extends the deadline while
+// a large message is being written.
 const messageTimeout = 5 * time.Second
 
 // Forever is an interval that never ends.
@@ -90,8 +99,8 @@ func New(cfg Config) *Raft {
 			Stream:                cfg.Port.StreamLayer(),
 			ServerAddressProvider: &r.Roster.addresses,
 			MaxPool:               maxPool,
-			// No pipelining: it gains nothing with one entry in flight, and raft's can
-			// block forever after a peer has refused an entry.
+			// Disable pipelining. It gains nothing with one entry in flight, and raft's pipeline can block
+			// forever after a peer has refused an entry.
 			MaxRPCsInFlight: 1,
 			Timeout:         messageTimeout,
 			Logger:          NewLogger(cfg.Logger, "raft.net"),
@@ -121,7 +130,8 @@ func (r *Raft) Start() (err error) {
 	c.CommitTimeout = max(timeouts.CommitRepeat, timeouts.CommitInterval)
 	c.MaxAppendEntries = ReadEntries
 	c.BatchApplyCh = true
-	// Package snapshot schedules snapshots and compaction by bytes; raft counts entries.
+	// Disable raft's own snapshot schedule, which counts entries. Package snapshot schedules snapshots and
+	// compaction by size instead.
 	c.SnapshotInterval = Forever
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
@@ -150,7 +160,7 @@ func (r *Raft) Started() bool { return r.started.Load() }
 // CloseTransport ends raft's connections. It is called before Shutdown, which would wait for them.
 func (r *Raft) CloseTransport() error { return r.transport.Close() }
 
-// Shutdown stops raft. Config.Tasks must have been cancelled.
+// Shutdown stops raft. Config.Tasks must have been canceled.
 func (r *Raft) Shutdown() error {
 	defer close(r.core.stopped)
 	if !r.Started() {
@@ -169,18 +179,18 @@ func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err 
 func (r *Raft) LastEntry() session.Position {
 	var l raft.Log
 	if err := r.cfg.Storage.Log.GetLog(r.LastIndex(), &l); err != nil {
-		return r.cfg.Machine.Applied.Position() // the log is empty after a snapshot
+		return r.cfg.Machine.Applied.Position() // The log is empty after a snapshot was installed.
 	}
 	return session.Position{Index: l.Index, Term: l.Term}
 }
 
-// FirstNeeded returns the first entry that a follower needs after its snapshot, and that must
-// stay even if the log exceeds its limit.
+// FirstNeeded returns the first log index that a follower needs to catch up after receiving a snapshot.
+// Entries from this index on must be kept even if the log exceeds logLimit bytes.
 func (r *Raft) FirstNeeded(logLimit uint64) uint64 {
 	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), logLimit)
 }
 
-// core is the library's instance, which the types of this package share.
+// core wraps the hashicorp/raft instance that the types of this package share.
 type core struct {
 	*raft.Raft     // nil before Start
 	id             string
@@ -189,8 +199,8 @@ type core struct {
 	pending        atomic.Pointer[pendingEntry]
 }
 
-// await waits for a future of raft, which has no deadline and may never return
-// after a shutdown.
+// await waits until future returns, ctx ends or raft is shut down. Raft's futures have no deadline of their
+// own, and may never complete after a shutdown.
 func (c *core) await(ctx context.Context, future func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- future() }()

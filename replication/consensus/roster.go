@@ -12,13 +12,13 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Roster is the latest configuration in this node's log, committed or not, with the addresses at
-// which its members are reached. Only a leader can change it, and the caller must check that a
-// change is safe. A change returns when it is committed.
+// Roster gives access to the latest cluster configuration in this node's log, committed or not, and to the
+// addresses of the members. Only the leader can change the configuration, and the caller must check that a
+// change is safe. The methods that make a change return when it is committed.
 //
-// Nodes can change their addresses, even all at once. Then there is no leader to update the
-// configuration until a majority has found each other. So every node remembers where it last
-// reached the others, and prefers that as long as they answer there.
+// Nodes can change their addresses, even all at once. There is then no leader to update the configuration
+// until a majority of the nodes have found each other. So every node remembers the address at which it last
+// reached each member, and prefers that address as long as the member answers there.
 type Roster struct {
 	core      *core
 	addresses addresses
@@ -36,7 +36,7 @@ func (r *Roster) Servers() []raft.Server {
 // Empty reports whether this node has no configuration yet.
 func (r *Roster) Empty() bool { return len(r.Servers()) == 0 }
 
-// Lookup returns a member with its configured address.
+// Lookup returns the member with the given id, as the configuration lists it.
 func (r *Roster) Lookup(id string) (raft.Server, bool) {
 	for _, s := range r.Servers() {
 		if string(s.ID) == id {
@@ -46,13 +46,13 @@ func (r *Roster) Lookup(id string) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// IsMember reports whether a node is in the configuration.
+// IsMember reports whether the node with the given id is in the configuration.
 func (r *Roster) IsMember(id string) bool {
 	_, ok := r.Lookup(id)
 	return ok
 }
 
-// IsVoter reports whether a node is a member with a vote.
+// IsVoter reports whether the node with the given id is a voting member.
 func (r *Roster) IsVoter(id string) bool {
 	s, ok := r.Lookup(id)
 	return ok && s.Suffrage == raft.Voter
@@ -73,7 +73,7 @@ func (r *Roster) OtherVoters() []peer.Member {
 	return slices.DeleteFunc(r.Voters(), func(v peer.Member) bool { return v.ID == r.core.id })
 }
 
-// Role returns that of this node: leader, candidate, non-voter or follower.
+// Role returns this node's role: "leader", "candidate", "non-voter" or "follower".
 func (r *Roster) Role() string {
 	switch r.core.State() {
 	case raft.Leader:
@@ -87,7 +87,8 @@ func (r *Roster) Role() string {
 	return "follower"
 }
 
-// Member returns s with the address at which it is reached.
+// Member converts s to a peer.Member. It prefers the address at which s was last reached to the configured
+// address.
 func (r *Roster) Member(s raft.Server) peer.Member {
 	return peer.Member{ID: string(s.ID), Address: r.addresses.of(s)}
 }
@@ -129,7 +130,7 @@ func (r *Roster) Demote(ctx context.Context, id string) error {
 	return r.core.await(ctx, r.core.DemoteVoter(raft.ServerID(id), 0, r.core.enqueueTimeout).Error)
 }
 
-// Remove removes a member, and returns the index of the configuration without it.
+// Remove removes the member with the given id, and returns the log index of the new configuration.
 func (r *Roster) Remove(ctx context.Context, id string) (index uint64, err error) {
 	future := r.core.RemoveServer(raft.ServerID(id), 0, r.core.enqueueTimeout)
 	if err := r.core.await(ctx, future.Error); err != nil {
@@ -139,9 +140,10 @@ func (r *Roster) Remove(ctx context.Context, id string) (index uint64, err error
 }
 
 // addresses remembers where members were reached since this node started.
-type addresses struct{ seen sync.Map } // from raft.ServerID to raft.ServerAddress
+type addresses struct{ seen sync.Map } // seen maps raft.ServerID to raft.ServerAddress.
 
-// of returns where a member was last reached, else its configured address.
+// of returns the address at which s was last reached, or its configured address if it has not been reached
+// yet.
 func (a *addresses) of(s raft.Server) string {
 	if addr, err := a.ServerAddr(s.ID); err == nil {
 		return string(addr)
@@ -154,5 +156,5 @@ func (a *addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if addr, ok := a.seen.Load(id); ok {
 		return addr.(raft.ServerAddress), nil
 	}
-	return "", errors.New("not met yet")
+	return "", errors.New("the member has not been reached yet")
 }

@@ -8,14 +8,15 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// raft sends an entry only after the leader has stored it, so a write would wait for two disks,
-// one after the other. Instead, the message that raft is going to send leaves when the leader
-// begins to write. When raft comes to send it, the transport returns the answer to that one.
+// Raft sends an entry only after the leader has stored it, so a write would wait for two fsyncs in
+// sequence. To overlap them, the leader sends the AppendEntries message ahead of raft, as soon as it begins
+// its own write. When raft later sends the same entry, the transport returns the answer to the early
+// message.
 //
-// raft thus counts no copy before it is on a disk, its own included. If the leader's write
-// fails, its process ends, so no other entry gets the same index and term.
+// Raft therefore still counts a copy of the entry, including the leader's, only once it is on disk. If the
+// leader's write fails, its process exits, so no other entry can get the same index and term.
 
-// raftLog is the log as raft sees it.
+// raftLog wraps the log store for raft, and calls beforeStore before entries are written.
 type raftLog struct {
 	*storage.Log
 	beforeStore func([]*raft.Log)
@@ -27,7 +28,7 @@ func (l raftLog) StoreLogs(logs []*raft.Log) error {
 	return l.Log.StoreLogs(logs)
 }
 
-// sentAhead is an AppendEntries that raft has not asked for yet.
+// sentAhead is an AppendEntries call that was started before raft asked for it.
 type sentAhead struct {
 	args *raft.AppendEntriesRequest
 	done chan struct{} // closed when the fields below are set
@@ -35,8 +36,8 @@ type sentAhead struct {
 	err  error
 }
 
-// sendAhead is called by raft's main loop before it stores entries. If this node leads, it sends
-// the first one to the members that have all earlier ones.
+// sendAhead is called by raft's main loop before it stores logs. If this node is the leader, it sends
+// logs[0] to every member that already has all preceding entries.
 func (r *Raft) sendAhead(logs []*raft.Log) {
 	term, ok := r.Leadership.Leading()
 	if !ok || len(logs) == 0 || logs[0].Term != term || logs[0].Type != raft.LogCommand {
@@ -45,12 +46,13 @@ func (r *Raft) sendAhead(logs []*raft.Log) {
 	entry := *logs[0]
 	args := Commit{
 		Leader: peer.Member{ID: r.cfg.ID, Address: string(r.transport.LocalAddr())},
-		Term:   term, At: session.Position{Index: entry.Index - 1, Term: term}, // an open term has entries
+		// The previous entry has the same term, because the term's opening entry is already committed.
+		Term: term, At: session.Position{Index: entry.Index - 1, Term: term},
 	}.message()
 	args.Entries, args.LeaderCommitIndex = []*raft.Log{&entry}, r.CommitIndex()
 	for _, member := range r.Roster.Servers() {
 		if m := r.transport.followers.beginAhead(member.ID, args); m != nil {
-			go func() { // ends with the transport
+			go func() { // This goroutine ends at the latest when the transport is closed.
 				m.err = r.transport.NetworkTransport.AppendEntries(member.ID, member.Address, args, &m.resp)
 				close(m.done)
 			}()
@@ -58,8 +60,8 @@ func (r *Raft) sendAhead(logs []*raft.Log) {
 	}
 }
 
-// beginAhead records that args is sent ahead to a member. It returns nil unless the member waits
-// for exactly these entries.
+// beginAhead records that args is being sent ahead of raft to the member with the given id. It returns nil
+// if the member is unreachable, or if its log does not end right before args.Entries.
 func (f *followers) beginAhead(id raft.ServerID, args *raft.AppendEntriesRequest) *sentAhead {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -71,8 +73,9 @@ func (f *followers) beginAhead(id raft.ServerID, args *raft.AppendEntriesRequest
 	return m.ahead
 }
 
-// takeAhead returns what was sent ahead to a member, if args begins with the same entry. Only the
-// next message with entries can have it: an older answer says too little about the member.
+// takeAhead returns the call that was sent ahead to the member with the given id, if args begins with the
+// same entry, and nil otherwise. Only raft's next message with entries may use that call, because its
+// answer would be stale later.
 func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest) *sentAhead {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +83,9 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 	ahead := m.ahead
 	matches := ahead != nil && !m.unreachable && args.PrevLogEntry == ahead.args.PrevLogEntry
 	if matches && len(args.Entries) == 0 {
-		return nil // raft repeats the commit index while the leader still writes the entry
+		// Raft is only resending the commit index while the leader still writes the entry, so keep m.ahead
+		// for the next message.
+		return nil
 	}
 	m.ahead = nil
 	if !matches {
@@ -89,8 +94,8 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 	return ahead
 }
 
-// exchange gets a member's answer to args, and changes args to what was sent. raft sends the
-// other entries next.
+// exchange sends args to the member with the given id, or reuses the answer to a message that was sent
+// ahead. It updates args to what was actually sent, so that raft sends any remaining entries next.
 func (t *transport) exchange(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	snapshotBackoff      = 100 * time.Millisecond // after a snapshot has failed
+	snapshotBackoff      = 100 * time.Millisecond // the pause after a failed snapshot
 	snapshotRetryTimeout = 5 * time.Second        // how long a deferred snapshot is retried
 )
 
@@ -20,7 +20,8 @@ const (
 // when it is durable. If nothing was applied since the start, it does nothing. If ctx ends first,
 // the snapshot continues in the background.
 func (r *Raft) Snapshot(ctx context.Context) error {
-	take := func() error { return r.core.Snapshot().Error() } // waits for one that is being taken
+	// If another snapshot is in progress, take waits for it first.
+	take := func() error { return r.core.Snapshot().Error() }
 	deadline := time.Now().Add(snapshotRetryTimeout)
 	for {
 		err := r.core.await(ctx, take)
@@ -43,15 +44,15 @@ func snapshotDeferred(err error) bool {
 		strings.HasPrefix(err.Error(), "cannot take snapshot now")
 }
 
-// WholeSnapshot is like Snapshot, but takes one that other nodes can restore.
+// WholeSnapshot is like Snapshot, but takes a snapshot that other nodes can restore too.
 func (r *Raft) WholeSnapshot(ctx context.Context) error {
 	release := r.cfg.Machine.RequireWhole()
 	defer release()
 	return r.Snapshot(ctx)
 }
 
-// ensureWhole takes a whole snapshot if the newest one is private. While raft starts, it lists
-// snapshots to restore its own state, and any will do.
+// ensureWhole takes a snapshot that other nodes can restore if the newest snapshot is private to this node.
+// It does nothing while raft is starting, because raft then lists snapshots only to restore its own state.
 func (r *Raft) ensureWhole() error {
 	if r.Started() && r.cfg.Storage.NewestIsPrivate() {
 		return r.WholeSnapshot(r.cfg.Tasks)
@@ -59,15 +60,17 @@ func (r *Raft) ensureWhole() error {
 	return nil
 }
 
-// wholeSnapshots are the snapshots as raft sees them. raft lists them to send the newest to
-// another member, which may run an older version, so that one must be whole.
+// wholeSnapshots wraps the snapshot store for raft. Raft lists snapshots in order to send the newest to
+// another member, which may run an older version. List therefore first ensures that the newest snapshot is
+// whole, which means that every version can restore it.
 type wholeSnapshots struct {
 	raft.SnapshotStore
-	ctx         context.Context // ends the backoff
+	ctx         context.Context // interrupts the backoff in List
 	ensureWhole func() error
 }
 
-// List implements raft.SnapshotStore. It delays an error, since raft retries at once.
+// List implements raft.SnapshotStore. It backs off if it cannot take a whole snapshot, because raft retries
+// immediately.
 func (s wholeSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err := s.ensureWhole(); err != nil {
 		task.Sleep(s.ctx, snapshotBackoff)

@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestFailedListBacksOff: raft retries at once.
+// TestFailedListBacksOff checks that List pauses before it returns an error, because raft retries
+// immediately.
 func TestFailedListBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := wholeSnapshots{ctx: t.Context(), ensureWhole: func() error { return raft.ErrLeadershipTransferInProgress }}

@@ -27,7 +27,7 @@ const maxPool = 4
 //     could change the term while a leader writes entries.
 //   - A peer that was down gets entries as soon as it is back. raft backs off for up to ten
 //     seconds between attempts, so an attempt waits here until the peer answers.
-//   - A node takes no part in elections until a majority has confirmed its start.
+//   - A node takes no part in elections until a majority has confirmed that its boot number is current.
 //   - A node whose disk is full accepts only the entries that let it serve reads.
 //   - Entries that a snapshot has replaced count as present. See also install.go.
 //   - Messages have a size that suits the link (catchup.go), and a snapshot that makes no progress is aborted.
@@ -39,8 +39,8 @@ type transport struct {
 	followers *followers
 	failpoint failpoint.Hook
 	consumer  chan raft.RPC
-	stall     time.Duration  // timeout of an incoming snapshot without progress
-	wg        sync.WaitGroup // of the goroutines of install
+	stall     time.Duration  // how long an incoming snapshot may make no progress
+	wg        sync.WaitGroup // tracks the goroutines that install starts
 
 	incoming atomic.Pointer[transfer] // the snapshot that is being installed, or nil
 
@@ -56,9 +56,9 @@ type transport struct {
 	endCandidacy func()
 }
 
-// EncodePeer implements raft.Transport. raft remembers by these bytes whom it
-// has voted for, so they include the id: if another node gets the address within a term,
-// it must not get the vote too.
+// EncodePeer implements raft.Transport. Raft stores the result to remember which candidate it voted for.
+// The result includes the id, so that another node that takes over the address in the same term does not
+// inherit the vote.
 func (t *transport) EncodePeer(id raft.ServerID, addr raft.ServerAddress) []byte {
 	return []byte(string(id) + "=" + string(addr))
 }
@@ -74,7 +74,8 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// filterIncoming passes messages on to raft until the context ends.
+// filterIncoming passes incoming messages on to raft, except those that this node must refuse. It runs
+// until t.ctx ends.
 func (t *transport) filterIncoming() {
 	defer t.wg.Wait()
 	for {
@@ -92,8 +93,9 @@ func (t *transport) filterIncoming() {
 				continue
 			}
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
-				// Without an id, raft votes by the logs alone. Otherwise it would refuse a new
-				// voter that is not in its configuration yet, which may have the longest log.
+				// Clear the candidate's id, so that raft decides by comparing logs alone. Raft would
+				// otherwise refuse a new voter that is not in the local configuration yet, although that
+				// voter may have the longest log.
 				vote.ID = nil
 			}
 			if err := t.failpoint.Try(failpoint.Point{Name: failpoint.BeforeReceive}); err != nil {
@@ -114,7 +116,7 @@ func (t *transport) filterIncoming() {
 	}
 }
 
-// asksForVote reports whether a message asks this node to vote or to stand.
+// asksForVote reports whether command asks this node to vote or to start an election.
 func asksForVote(command any) bool {
 	switch command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
@@ -130,9 +132,9 @@ var errNoRoom = errors.New("replication: no room for entries on this node's disk
 // maxOpeningBytes is the largest message that a node accepts with a full disk.
 const maxOpeningBytes = 256 << 10
 
-// needsRoom reports whether a message has entries that a full disk must refuse. The first
-// entries of a new leader are accepted: they are small and fit the allocated segment of
-// the log, and until they are committed, a restarted node cannot serve reads.
+// needsRoom reports whether command carries entries that a node with a full disk must refuse. The first
+// entries of a new leader are exempt: they are small enough for the preallocated log segment, and a
+// restarted node cannot serve reads until they are committed.
 func needsRoom(command any) bool {
 	req, ok := command.(*raft.AppendEntriesRequest)
 	if !ok || len(req.Entries) == 0 {
@@ -161,18 +163,17 @@ func (t *transport) inject(ctx context.Context, rpc raft.RPC) bool {
 	}
 }
 
-// clampCommit limits the commit index to the entries that the message covers. Later ones
-// in the follower's log may be of an older leader and not committed, but raft (1.7.3)
-// would apply them. A new leader sends such a message if its first entry is committed
-// while it prepares the message.
+// clampCommit limits the commit index in args to the last entry that the message covers. Later entries in
+// the follower's log may be uncommitted leftovers from an earlier leader, but raft 1.7.3 would apply them.
+// A new leader sends such a commit index if its first entry is committed while it prepares the message.
 func clampCommit(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
-// skipApplied removes the applied entries from a message, and the comparison of the entry before
-// them, if that one is no longer in the log. Applied entries are committed, so every leader whose
-// term raft accepts has the same. raft (1.7.3) would refuse the message, and all others until the
-// leader has a newer snapshot.
+// skipApplied handles a message whose PrevLogEntry was already applied and compacted here. It removes the
+// applied entries from args and disables the check of the previous entry. That is safe because applied
+// entries are committed, so every valid leader has the same entries. Raft 1.7.3 would refuse this and all
+// later messages until the leader has a newer snapshot.
 func (t *transport) skipApplied(args *raft.AppendEntriesRequest) {
 	applied := t.applied()
 	if args.PrevLogEntry > applied || !t.compacted(args.PrevLogEntry) {
@@ -193,7 +194,7 @@ func (t *transport) AppendEntries(
 		return err
 	}
 	if slices.ContainsFunc(args.Entries, storage.IsPlaceholder) {
-		return storage.ErrDamaged // reported by the log
+		return storage.ErrDamaged // The log store has already reported the damage.
 	}
 	newest := t.last()
 	err := t.exchange(id, target, args, resp)

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// transportPair is two transports over real TCP; the second one's messages
-// are for the test to answer.
+// transportPair returns two transports that are connected over TCP. The test itself must answer the
+// messages that the second transport receives.
 func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -55,8 +55,8 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 	return open("n1"), open("n2")
 }
 
-// TestHeartbeatsGoThroughTheMainLoop: raft's fast path must stay off, since
-// it changes the term under a leader that is writing.
+// TestHeartbeatsGoThroughTheMainLoop checks that raft's fast path for heartbeats is disabled, since it
+// could change the term while a leader is writing entries.
 func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	from, to := transportPair(t, true)
 	to.SetHeartbeatHandler(func(raft.RPC) { t.Error("a heartbeat took the fast path") })
@@ -74,7 +74,8 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	}
 }
 
-// TestConfiguredAddressIsTried: a member has left the address at which it was last reached.
+// TestConfiguredAddressIsTried checks that the transport falls back to a member's configured address when
+// the member has left the address at which it was last reached.
 func TestConfiguredAddressIsTried(t *testing.T) {
 	t.Parallel()
 	from, to := transportPair(t, true)
@@ -86,8 +87,8 @@ func TestConfiguredAddressIsTried(t *testing.T) {
 	}
 }
 
-// TestLogIsKeptUntilTheLastEntry: after its snapshot, a member may lack only a few entries, and
-// these may still have more bytes than the log keeps.
+// TestLogIsKeptUntilTheLastEntry checks that the log is kept for a member that has received a snapshot
+// until the member has the very last entry. Even a few missing entries can exceed the log's size limit.
 func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
 	const term, snapshot, newest, limit = 1, 10, 13, 2 << 20
 	from, to := transportPair(t, true)
@@ -109,8 +110,8 @@ func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
 	}
 }
 
-// TestNoVotesBeforeConfirmation: an unconfirmed start neither votes nor
-// asks for votes nor stands on request.
+// TestNoVotesBeforeConfirmation checks that a node whose boot number is not confirmed does not vote,
+// request votes, or start an election when asked to.
 func TestNoVotesBeforeConfirmation(t *testing.T) {
 	from, to := transportPair(t, false)
 	addr := raft.ServerAddress(to.port.Address())
@@ -131,15 +132,15 @@ func TestNoVotesBeforeConfirmation(t *testing.T) {
 	}
 }
 
-// TestStalledInstallIsCutOff: a leader that stops in the middle of a snapshot
-// must not hold the follower's main loop.
+// TestStalledInstallIsCutOff checks that a leader that stops in the middle of sending a snapshot does not
+// block the follower's main loop.
 func TestStalledInstallIsCutOff(t *testing.T) {
 	from, to := transportPair(t, true)
 	to.stall = 50 * time.Millisecond
 	ended := make(chan error, 1)
 	go func() {
 		rpc := <-to.Consumer()
-		rpc.Respond(&raft.AppendEntriesResponse{}, nil) // the log lacks the snapshot's entry
+		rpc.Respond(&raft.AppendEntriesResponse{}, nil) // Answer that the log lacks the snapshot's last entry.
 		rpc = <-to.Consumer()
 		_, err := io.Copy(io.Discard, rpc.Reader)
 		ended <- err
@@ -163,8 +164,8 @@ func TestStalledInstallIsCutOff(t *testing.T) {
 	}
 }
 
-// TestVoteNamesTheNode: what raft remembers of a vote distinguishes two nodes
-// that had the same address one after the other.
+// TestVoteNamesTheNode checks that a stored vote distinguishes two nodes that have used the same address
+// one after the other.
 func TestVoteNamesTheNode(t *testing.T) {
 	var tr transport
 	a, b := tr.EncodePeer("n1", "host:1"), tr.EncodePeer("n2", "host:1")
@@ -203,7 +204,8 @@ func TestMessagesAreLimitedInBytes(t *testing.T) {
 	}
 }
 
-// TestAnswerAheadCountsForItsEntryOnly: raft never learns that a member has more than it was sent.
+// TestAnswerAheadCountsForItsEntryOnly checks that the answer to a message from sendAhead never makes raft
+// believe that a member has more entries than it was sent.
 func TestAnswerAheadCountsForItsEntryOnly(t *testing.T) {
 	const term, has = 2, 10
 	message := func(term, previous uint64, entries int) *raft.AppendEntriesRequest {
