@@ -1,5 +1,6 @@
-// Package election decides from the views of the voters whether an election is needed, and who
-// stands. It uses neither clock nor network; its test cases are the scripts in testdata.
+// Package election decides, from what the voters report, whether an election is needed and which node
+// should be the candidate. It uses neither a clock nor the network. Its test cases are the scripts in
+// testdata.
 package election
 
 import (
@@ -9,31 +10,34 @@ import (
 	"time"
 )
 
-// Majority returns the quorum of a number of voters.
+// Majority returns the size of a quorum among the given number of voters.
 func Majority(voters int) int { return voters/2 + 1 }
 
 // View is a node's view of the leadership, as it is sent to other voters.
 type View struct {
 	ID         string `json:"id"`
-	Confirmed  bool   `json:"votes"` // it may vote and stand
+	Confirmed  bool   `json:"votes"` // whether the node may vote and be a candidate
 	Term       uint64 `json:"term"`
-	Leads      bool   `json:"leads"`    // it is the leader
-	Standing   bool   `json:"standing"` // it is a candidate
-	Leaderless bool   `json:"orphan"`   // it sees no leader
-	LastIndex  uint64 `json:"index"`    // of the last entry of its log
+	Leads      bool   `json:"leads"`    // whether the node is the leader
+	Standing   bool   `json:"standing"` // whether the node is a candidate
+	Leaderless bool   `json:"orphan"`   // whether the node sees no live leader
+	LastIndex  uint64 `json:"index"`    // index of the node's last log entry
 	LastTerm   uint64 `json:"last_term"`
-	Stalled    bool   `json:"stalled"` // it has been waiting for the disk for a while
-	// Distance grades the round trip from the node to a majority; see Distance. Version 0.4 sends none.
+	Stalled    bool   `json:"stalled"` // whether the node has been waiting too long for its disk
+	// Distance is the node's round-trip time to a majority, as graded by the function Distance. It is zero
+	// for nodes of version 0.4, which do not send it.
 	Distance int `json:"distance,omitempty"`
 }
 
-// nearby is the round trip below which all distances are equal.
+// nearby is the round-trip time below which all nodes count as equally close.
 const nearby = 10 * time.Millisecond
 
-// Distance grades a round trip from 1 upwards, by powers of two, so that noise seldom changes the order of the nodes.
+// Distance maps roundTrip to a logarithmic scale that starts at 1. The scale is coarse so that jitter
+// seldom changes the order of the nodes.
 func Distance(roundTrip time.Duration) int { return 1 + bits.Len64(uint64(roundTrip/nearby)) }
 
-// compareDistance orders two nodes by their distances, if both know them and so arrive at the same order.
+// compareDistance orders a and b by Distance. They compare equal if either has no Distance, so that both
+// nodes compute the same order.
 func compareDistance(a, b View) int {
 	if a.Distance == 0 || b.Distance == 0 {
 		return 0
@@ -41,8 +45,9 @@ func compareDistance(a, b View) int {
 	return cmp.Compare(a.Distance, b.Distance)
 }
 
-// compare orders the nodes that could stand: the longest log first, since no
-// other could win, then candidates, then the node nearest to a majority, then by id.
+// compare orders possible candidates, best first. The most up-to-date log comes first, since no other node
+// could win. Ties go to a node that is already a candidate, then to the node nearest to a majority, then to
+// the lowest id.
 func compare(a, b View) int {
 	rank := func(v View) int {
 		if v.Standing {
@@ -54,28 +59,31 @@ func compare(a, b View) int {
 		cmp.Compare(rank(a), rank(b)), compareDistance(a, b), cmp.Compare(a.ID, b.ID))
 }
 
-// Watch decides when a leader is silent. It counts checks instead of time: a process that
-// was paused itself has missed what the leader sent.
+// Watch detects a leader that has gone silent. It counts calls of Check instead of measuring time, so that
+// a pause of this process is not mistaken for silence of the leader.
 type Watch struct {
-	// A leader is silent after so many checks in a row:
-	Messages int // without a message of its raft, which may wait for a disk
-	Signs    int // without a message or an answer to a ping, which needs no disk
+	// Messages is the number of consecutive checks without a raft message after which the leader counts as
+	// silent. Raft messages can be delayed by a slow disk.
+	Messages int
+	// Signs is the number of consecutive checks with neither a raft message nor an answer to a ping after
+	// which the leader counts as silent. Answering a ping needs no disk.
+	Signs int
 
 	term            uint64
-	messages, signs int // checks since the last one
+	messages, signs int // checks since the last raft message, and since the last sign of life
 	asked           int // checks since the last ping
-	delay           int // how many the last answer took
+	delay           int // the latency of the last ping, counted in checks
 }
 
-// askAgain is after how many checks a leader is pinged even if it sends messages, to measure
-// its latency.
-const askAgain = 20
+// checksPerPing is the number of checks after which even an active leader is pinged, to measure its
+// latency.
+const checksPerPing = 20
 
-// Check records what has arrived since the last check from the leader of a term: a message of
-// its raft, or an answer.
+// Check records whether a raft message or an answer to a ping has arrived from the leader of term since the
+// previous call.
 func (w *Watch) Check(term uint64, message, answer bool) {
-	if term != w.term { // until it answers, it may be far away
-		*w = Watch{Messages: w.Messages, Signs: w.Signs, term: term, asked: askAgain, delay: askAgain}
+	if term != w.term { // Assume a high latency for a new leader until it answers a ping.
+		*w = Watch{Messages: w.Messages, Signs: w.Signs, term: term, asked: checksPerPing, delay: checksPerPing}
 	}
 	w.messages++
 	w.signs++
@@ -88,8 +96,8 @@ func (w *Watch) Check(term uint64, message, answer bool) {
 	}
 }
 
-// Ask reports whether to ping the leader, unless a ping is in flight.
-func (w *Watch) Ask() bool { return w.signs > 1 || w.asked > askAgain }
+// Ask reports whether the caller should ping the leader now, provided that no ping is in flight.
+func (w *Watch) Ask() bool { return w.signs > 1 || w.asked > checksPerPing }
 
 // Asked records that a ping was sent.
 func (w *Watch) Asked() { w.asked = 0 }
@@ -97,7 +105,7 @@ func (w *Watch) Asked() { w.asked = 0 }
 // Silent reports whether the leader is silent. Its latency extends the timeout.
 func (w *Watch) Silent() bool { return w.messages >= w.Messages || w.signs >= w.Signs+w.delay }
 
-// Survey collects the views of the other voters, for one that sees no leader.
+// Survey collects the views of the other voters on behalf of a node that sees no leader.
 type Survey struct {
 	voters     int
 	term       uint64
@@ -105,10 +113,11 @@ type Survey struct {
 	led        bool
 }
 
-// NewSurvey returns an empty Survey among so many voters, for a node in term.
+// NewSurvey returns an empty Survey. voters is the total number of voters, and term is the caller's current
+// term.
 func NewSurvey(voters int, term uint64) *Survey { return &Survey{voters: voters, term: term} }
 
-// Add records an answer; the zero View is that of a node that gave none.
+// Add records the view of one voter. Pass the zero View for a voter that did not answer.
 func (s *Survey) Add(v View) {
 	s.led = s.led || v.Leads && v.Term >= s.term
 	if v.Leaderless && v.Confirmed {
@@ -122,8 +131,8 @@ func (s *Survey) Led() bool { return s.led }
 // Agreed reports whether a majority, including the caller, sees no leader.
 func (s *Survey) Agreed() bool { return !s.led && len(s.leaderless)+1 >= Majority(s.voters) }
 
-// Turn returns how many nodes should stand before the caller, whose view is mine,
-// and the highest term among them.
+// Turn returns how many of the leaderless voters are better candidates than the caller, whose view is mine.
+// It also returns the highest term of the caller and all leaderless voters.
 func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	term = mine.Term
 	for _, v := range s.leaderless {
@@ -135,9 +144,9 @@ func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	return turn, term
 }
 
-// Successors returns the nodes that a leader among so many voters can hand over to, given the
-// answers of the others, the best first. There are none if one of them leads already, or if
-// those that are eligible are no quorum.
+// Successors returns the nodes to which the leader can transfer its leadership, best first. voters is the
+// total number of voters, and answers holds the views of the other voters. The result is empty if another
+// node already leads, or if the leader and the eligible nodes do not form a quorum.
 func Successors(voters int, answers []View) []View {
 	if slices.ContainsFunc(answers, func(v View) bool { return v.Leads }) {
 		return nil
@@ -147,7 +156,8 @@ func Successors(voters int, answers []View) []View {
 		return nil
 	}
 	slices.SortFunc(eligible, compare)
-	// A leader completes the log of its successor, so a few entries count less than the distance.
+	// The leader brings its successor up to date before the transfer, so among the nodes that lag by only a
+	// few entries, prefer the nearest.
 	current := 0
 	for current < len(eligible) && eligible[current].LastIndex+fewEntries >= eligible[0].LastIndex {
 		current++
@@ -156,21 +166,23 @@ func Successors(voters int, answers []View) []View {
 	return eligible
 }
 
-// fewEntries is by how much the logs of healthy followers differ while they are asked.
+// fewEntries is the lag, in entries, up to which a follower still counts as up to date when a successor is
+// chosen.
 const fewEntries = 16
 
 // FirstPause is the initial backoff: how long an election may run undisturbed.
 const FirstPause = 150 * time.Millisecond
 
-// Backoff keeps elections apart. The pause doubles up to Longest, so that on slow
-// machines candidates do not cancel each other forever.
+// Backoff enforces a pause between elections. The pause doubles up to Longest, so that candidates on slow
+// machines do not disrupt each other forever.
 type Backoff struct {
 	Longest time.Duration
-	// Transit is how long the messages of an election are on their way. It extends the pause after a new term.
+	// Transit is the network delay of an election's messages. After a new term is seen, the pause lasts at
+	// least this long.
 	Transit time.Duration
 
 	term  uint64
-	pause time.Duration // the last one
+	pause time.Duration // the length of the most recent pause
 	next  time.Time     // the earliest start of the next election
 }
 
@@ -197,5 +209,6 @@ func (b *Backoff) Started(now time.Time) {
 	b.next = now.Add(b.pause)
 }
 
-// Reset lets the next election begin at once: there is a leader in this term.
+// Reset clears the backoff, so that the next election may begin at once. It is called when term has a
+// leader.
 func (b *Backoff) Reset(term uint64) { *b = Backoff{Longest: b.Longest, term: term} }

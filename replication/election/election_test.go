@@ -61,7 +61,7 @@ func viewOf(t *testing.T, line string) (v View, up bool) {
 		case "term":
 			i++
 			_, err = fmt.Sscan(words[i], &v.Term)
-		case "sees": // a leader, or nobody
+		case "sees": // The next word is "leader" or "nobody".
 			i++
 			v.Leaderless = words[i] == "nobody"
 		case "leads":
@@ -82,7 +82,8 @@ func viewOf(t *testing.T, line string) (v View, up bool) {
 	return v, true
 }
 
-// stand returns the turn of each node that sees no leader.
+// stand runs a case of stand.txt. It returns the order in which the nodes that see no leader would start an
+// election.
 func stand(t *testing.T, lines []string) string {
 	var turns []string
 	for i, line := range lines {
@@ -111,7 +112,8 @@ func stand(t *testing.T, lines []string) string {
 	return strings.Join(turns, ", ")
 }
 
-// handOver names whom the leader, which is the first line, asks to lead, in this order.
+// handOver runs a case of handover.txt, whose first line describes the leader. It returns the leader's
+// possible successors, best first.
 func handOver(t *testing.T, lines []string) string {
 	var answers []View
 	for _, line := range lines[1:] {
@@ -129,7 +131,7 @@ func handOver(t *testing.T, lines []string) string {
 	return strings.Join(names, ", ")
 }
 
-// backoff returns when elections start.
+// backoff runs a case of backoff.txt, and returns the times at which elections start.
 func backoff(t *testing.T, lines []string) string {
 	b := Backoff{Longest: time.Second}
 	var started []string
@@ -151,7 +153,8 @@ func backoff(t *testing.T, lines []string) string {
 	return strings.Join(started, ", ")
 }
 
-// silence returns at which check a follower finds that its leader is silent.
+// silence runs a case of silence.txt, and returns the number of the check at which the follower finds its
+// leader silent.
 func silence(t *testing.T, lines []string) string {
 	w := Watch{Messages: 40, Signs: 6}
 	check, asking := 0, false
