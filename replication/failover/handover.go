@@ -21,16 +21,16 @@ const (
 	successorTimeout = 250 * time.Millisecond
 )
 
-// Handover transfers the leadership of this node, so that no failover is needed. raft would pick
-// the node with the longest log even if it is down, so Handover first asks who could lead. It is
-// safe for concurrent use.
+// Handover transfers this node's leadership to another voter, so that no failover is needed. Raft would
+// pick the node with the longest log even if that node is down, so Handover first asks the voters which of
+// them could lead. It is safe for concurrent use.
 type Handover struct{ cfg *Config }
 
 // NewHandover returns a Handover.
 func NewHandover(cfg *Config) *Handover { return &Handover{cfg} }
 
-// To transfers leadership to the voter to, or to the best one if to is empty. After
-// an error this node still leads.
+// To transfers the leadership to the voter with the given id, or to the best successor if the id is empty.
+// After an error this node is still the leader.
 func (h *Handover) To(ctx context.Context, to string) error {
 	var last error = errors.New("it does not answer, or is not ready to lead")
 	for _, next := range h.successors(ctx) {
@@ -55,7 +55,7 @@ func (h *Handover) StepDown(ctx context.Context) error {
 		return nil
 	}
 	for {
-		if h.cfg.Raft.State() == raft.Leader { // again, if the other node was not elected
+		if h.cfg.Raft.State() == raft.Leader { // This node leads again if its successor was not elected.
 			if err := h.To(ctx, ""); err != nil {
 				return err
 			}
@@ -70,10 +70,10 @@ func (h *Handover) StepDown(ctx context.Context) error {
 	}
 }
 
-// ifDiskStalled hands over if this node leads and its disk has stalled for long. Its
-// heartbeats continue, so no other node would stand, and raft's main loop waits for the
-// disk, so the successor is called directly. last is when that was last done; the new
-// value is returned.
+// ifDiskStalled transfers the leadership if this node leads and its disk has been stalled for too long. No
+// other node would start an election, because the heartbeats continue. The successor is called directly,
+// since raft's main loop is blocked on the disk. last is the time of the previous attempt, and the updated
+// time is returned.
 func (h *Handover) ifDiskStalled(last time.Time) time.Time {
 	stalled, limit := h.cfg.PendingWrite(), h.cfg.Timeouts.Heartbeat*3/2
 	if h.cfg.Raft.State() != raft.Leader || stalled < limit || time.Since(last) < limit {

@@ -29,7 +29,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Config is what a Monitor and a Handover need.
+// Config holds the settings and dependencies that Monitor and Handover share.
 type Config struct {
 	ID         string
 	Raft       *consensus.Raft
@@ -39,20 +39,23 @@ type Config struct {
 	Timeouts   consensus.Timeouts
 
 	Confirmed    func() bool          // reports whether this node may take part in elections
-	PendingWrite func() time.Duration // how long the log or apply has been waiting for the disk
+	PendingWrite func() time.Duration // returns how long a log write or apply has been waiting for the disk
 
 	Tasks  *task.Group
 	Logger *slog.Logger
 }
 
 const (
-	// leaderSilenceTimeout is how long a leader that answers at once may give no sign of life.
+	// leaderSilenceTimeout is how long the leader may give no sign of life. Its measured latency is added
+	// to this time.
 	leaderSilenceTimeout = 300 * time.Millisecond
-	// watchPeriod is how often to check for one.
+	// watchPeriod is the interval between checks for a sign of life from the leader.
 	watchPeriod = 50 * time.Millisecond
-	// turnTime is half of the time that a node gives each one that should stand before it, on a local network.
+	// turnTime is the pause between surveys, on a local network, while this node waits for a better
+	// candidate to start an election. Each better candidate is given two such pauses.
 	turnTime = 20 * time.Millisecond
-	// electionTrips covers a request for a vote on a new connection, and the first message of the winner.
+	// electionTrips is the number of round trips that an election needs: a vote request on a new
+	// connection, and the winner's first message.
 	electionTrips = peer.CallTrips + 2
 )
 
@@ -63,11 +66,11 @@ type Monitor struct {
 	cfg      *Config
 	handover *Handover
 
-	silent    atomic.Uint64 // the term whose leader is silent; 0 = none
-	pinging   atomic.Bool   // a call to the leader is in flight
+	silent    atomic.Uint64 // the term whose leader has gone silent, or 0
+	pinging   atomic.Bool   // whether a ping to the leader is in flight
 	answered  atomic.Uint64 // the term whose leader has answered since the last check
-	suspected task.Signal   // the leader's process may have ended
-	eligible  task.Signal   // this node may now stand for election
+	suspected task.Signal   // notified when the leader's process may have exited
+	eligible  task.Signal   // notified when this node becomes eligible for election
 }
 
 // NewMonitor returns a Monitor, which does nothing until Run.
@@ -75,7 +78,7 @@ func NewMonitor(cfg *Config, handover *Handover) *Monitor {
 	return &Monitor{cfg: cfg, handover: handover, suspected: task.NewSignal(), eligible: task.NewSignal()}
 }
 
-// ConnectionEnded must be called for every connection with a node that ends. It does not block.
+// ConnectionEnded must be called whenever a connection with the given node ends. It does not block.
 func (m *Monitor) ConnectionEnded(node string) {
 	if !m.cfg.Raft.Started() {
 		return
@@ -101,8 +104,10 @@ func (m *Monitor) Run() {
 	defer tick.Stop()
 
 	backoff := election.Backoff{Longest: m.cfg.Timeouts.Heartbeat}
-	suspected := false              // the leader's process may have ended
-	var heard, handedOver time.Time // the last message of the leader; the last handover because of a stalled disk
+	suspected := false // whether the leader's process may have exited
+	// heard is the time of the leader's last message. handedOver is the time of the last leadership
+	// transfer that a stalled disk caused.
+	var heard, handedOver time.Time
 	for {
 		select {
 		case <-m.cfg.Tasks.Done():
@@ -115,7 +120,7 @@ func (m *Monitor) Run() {
 			if !m.cfg.Raft.HasOlderLog(request) {
 				continue
 			}
-			suspected = true // raft refuses that candidate, so this node should stand instead
+			suspected = true // Raft refuses that candidate, so this node should campaign instead.
 			backoff.Reset(m.cfg.Raft.CurrentTerm())
 		case <-tick.C:
 			heard = m.watchSilence(&watch, heard)
@@ -127,8 +132,8 @@ func (m *Monitor) Run() {
 	}
 }
 
-// watchSilence looks for signs of the leader since the last check, and pings it if necessary.
-// heard is when its last message had arrived; the new value is returned.
+// watchSilence checks for signs of life from the leader, and pings the leader if necessary. heard is the
+// time of the leader's last message as of the previous check, and the updated time is returned.
 func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time {
 	last, term := m.cfg.Raft.LastContact(), m.cfg.Raft.CurrentTerm()
 	leader, known := m.cfg.Leadership.Remote()
@@ -169,8 +174,8 @@ func (m *Monitor) CanStand() bool {
 	return m.cfg.Confirmed() && m.cfg.Raft.State() != raft.Leader && m.cfg.Roster.IsVoter(m.cfg.ID)
 }
 
-// checkLeader replaces the leader if it has failed. If it is suspected, its process is
-// checked. The result reports whether it remains suspected.
+// checkLeader starts an election if the leader has failed. If suspected is true, it also probes whether the
+// leader's process has exited. It reports whether the leader is still suspected afterwards.
 func (m *Monitor) checkLeader(backoff *election.Backoff, suspected bool) (stillSuspected bool) {
 	mine := m.View()
 	leader, known := m.cfg.Leadership.Leader()
@@ -190,10 +195,10 @@ func (m *Monitor) checkLeader(backoff *election.Backoff, suspected bool) (stillS
 	return known
 }
 
-// replaceLeader stands for election if a majority sees no leader, and no node with a
-// longer log has stood in the meantime. suspect is the leader that has failed, if any, and
-// now is its term.
-func (m *Monitor) replaceLeader(now uint64, suspect string) {
+// replaceLeader starts an election if a majority sees no leader and no better candidate starts one first.
+// suspect is the id of the failed leader, if any, and failedTerm is the term in which the failure was
+// noticed.
+func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 	var turn int
 	var term uint64
 	for waited := 0; ; waited++ {
@@ -201,19 +206,19 @@ func (m *Monitor) replaceLeader(now uint64, suspect string) {
 		if !s.Agreed() {
 			return
 		}
-		// Compare with our log as it is now: entries may still have arrived, and two
+		// Use a fresh view of this node, because more entries may have arrived. With a stale view, two
 		// nodes could each wait for the other.
 		if turn, term = s.Turn(m.View()); waited >= 2*turn {
 			break
 		}
 		majority, _ := m.cfg.Raft.VoterRoundTrips()
-		if !task.Sleep(m.cfg.Tasks, turnTime+peer.CallTrips*majority/2) || m.cfg.Raft.CurrentTerm() != now {
+		if !task.Sleep(m.cfg.Tasks, turnTime+peer.CallTrips*majority/2) || m.cfg.Raft.CurrentTerm() != failedTerm {
 			return
 		}
 	}
 	leader, known := m.cfg.Leadership.Leader()
-	if m.cfg.Raft.CurrentTerm() != now || m.cfg.Raft.State() == raft.Leader || known && leader.ID != suspect {
-		return // another node stands, or leads
+	if m.cfg.Raft.CurrentTerm() != failedTerm || m.cfg.Raft.State() == raft.Leader || known && leader.ID != suspect {
+		return // An election has begun or ended in the meantime.
 	}
 	m.cfg.Logger.Info("no leader: standing for election", "last_leader", suspect, "term", term, "turn", turn)
 	m.cfg.Raft.Campaign(term)

@@ -16,7 +16,9 @@ import (
 
 // Query asks a node for its view of the leadership.
 type Query struct {
-	Leader string `json:"leader"` // that may have ended; empty = the caller sees no leader
+	// Leader is the id of the leader that the caller suspects has failed. It is empty if the caller knows
+	// no leader.
+	Leader string `json:"leader"`
 }
 
 // View returns this node's view, without checking whether a known leader still runs.
@@ -42,15 +44,15 @@ func (m *Monitor) ServeView(ctx context.Context, from string, q Query) (election
 	}
 	switch leader.ID {
 	case from:
-		v.Leaderless = true // the caller does not lead
+		v.Leaderless = true // The caller is the last known leader, but is looking for a leader itself.
 	case q.Leader:
 		v.Leaderless = m.leaderGone(ctx, leader)
 	}
 	return v, nil
 }
 
-// leaderGone checks the leader's process for another voter, and answers at once if this
-// node itself finds meanwhile that nobody leads.
+// leaderGone reports whether the leader's process has exited, on behalf of another voter. It returns true
+// early if this node notices during the probe that there is no leader.
 func (m *Monitor) leaderGone(ctx context.Context, leader peer.Member) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -63,13 +65,13 @@ func (m *Monitor) leaderGone(ctx context.Context, leader peer.Member) bool {
 	return ProcessEnded(ctx, m.cfg.Port, leader) || m.View().Leaderless
 }
 
-// processTimeout limits the check of a leader's process. One that has ended refuses
-// connections within a round trip; one that is paused never answers.
+// processTimeout limits the probe of a leader's process. The port of a process that has exited refuses
+// connections within a round trip, whereas a paused process never answers.
 const processTimeout = 300 * time.Millisecond
 
-// ProcessEnded reports whether a leader has certainly ended: its port refuses
-// connections, or a process answers there that does not lead. No answer proves nothing,
-// and is left to the timers: the process may be paused, or the link broken.
+// ProcessEnded reports whether the leader is certainly gone: its port refuses connections, or the process
+// that answers there is not the leader. If nothing answers, it returns false and leaves the decision to the
+// timeouts, because the process may be paused or the link broken.
 func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, processTimeout+peer.CallTrips*port.RoundTrip(leader.ID))
 	defer cancel()
@@ -80,7 +82,7 @@ func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return true
 		case errors.As(err, &refused) && refused.Status == peer.StatusWrongNode:
-			return true // another node has its address
+			return true // Another node has taken over the leader's address.
 		case err == nil:
 			v, err := peer.CallJSON[election.View](ctx, port, leader, peer.MethodLeaderView, Query{})
 			if err == nil {
@@ -88,7 +90,7 @@ func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool
 			}
 			var f *fault.Error
 			if errors.As(err, &f) {
-				return true // it is starting, or has lost its data
+				return true // The former leader is restarting, or has lost its data.
 			}
 		}
 		if !task.Sleep(ctx, 5*time.Millisecond) {
@@ -102,8 +104,8 @@ func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool
 // because their logs may be longer.
 const surveyGrace = 30 * time.Millisecond
 
-// survey asks the other voters whether they see a leader. suspect is the one that may
-// have ended.
+// survey asks the other voters whether they see a leader. suspect is the id of the leader that may have
+// failed.
 func (m *Monitor) survey(suspect string) *election.Survey {
 	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
@@ -132,7 +134,7 @@ func (m *Monitor) survey(suspect string) *election.Survey {
 	return s
 }
 
-// ask sends q to voters in parallel. The answer of one that fails is the zero View.
+// ask sends q to voters concurrently, and delivers one View per voter. A failed call yields the zero View.
 func (c *Config) ask(ctx context.Context, voters []peer.Member, q Query) <-chan election.View {
 	all := make(chan election.View, len(voters))
 	for _, v := range voters {
