@@ -9,28 +9,52 @@ type Name string
 
 // At these steps no lock is held, so a Hook may block.
 const (
-	BeforePropose Name = "before-propose" // this node has found that it leads, and is about to give raft an entry
-	BeforeReceive Name = "before-receive" // a message other than a snapshot is about to reach raft; an error refuses it
-	BeforeAppend  Name = "before-append"  // Entries are about to be stored in the log
-	AfterAppend   Name = "after-append"   // Entries are stored and synced; raft does not know yet
-	BeforeRead    Name = "before-read"    // the entry at Index is about to be read
-	BeforeApply   Name = "before-apply"   // Entries are about to be applied
-	BeforePersist Name = "before-persist" // the snapshot at Index is about to be written; an error fails it
-	BeforeRestore Name = "before-restore" // the snapshot at Index is about to replace the state
-	AfterRestore  Name = "after-restore"  // the snapshot at Index has replaced the state
+	// BeforePropose is reached when the leader is about to pass an entry to raft.
+	BeforePropose Name = "before-propose"
+	// BeforeReceive is reached before an incoming message other than a snapshot is passed to raft. If the
+	// Hook returns an error, the message is refused.
+	BeforeReceive Name = "before-receive"
+	// BeforeAppend is reached before Point.Entries are stored in the log.
+	BeforeAppend Name = "before-append"
+	// AfterAppend is reached when Point.Entries are stored and synced, but before raft learns of it.
+	AfterAppend Name = "after-append"
+	// BeforeRead is reached before the log entry at Point.Index is read.
+	BeforeRead Name = "before-read"
+	// BeforeApply is reached before Point.Entries are applied.
+	BeforeApply Name = "before-apply"
+	// BeforePersist is reached before the snapshot at Point.Index is written. If the Hook returns an error,
+	// the snapshot fails.
+	BeforePersist Name = "before-persist"
+	// BeforeRestore is reached before the snapshot at Point.Index replaces the state.
+	BeforeRestore Name = "before-restore"
+	// AfterRestore is reached after the snapshot at Point.Index has replaced the state.
+	AfterRestore Name = "after-restore"
 )
 
 // At these steps a Hook must not block.
 const (
-	BeforeWrite   Name = "before-write"   // the log segment at Path is about to be written to
-	BeforeSync    Name = "before-sync"    // the log segment at Path is about to be synced; an error fails the sync
-	AfterSync     Name = "after-sync"     // the file at Path is synced
-	AfterTruncate Name = "after-truncate" // entries were deleted from the log
-	StableWrite   Name = "stable-write"   // Key is in one of the stable store's two files; an error fails the write
-	BeforeLink    Name = "before-link"    // a file of a snapshot is about to get a hard link; an error fails that
-	BeforeCommit  Name = "before-commit"  // a snapshot is complete but not visible yet; an error discards it
-	VoteRequested Name = "vote-requested" // this node asks Peer for its vote in Term
-	VoteGranted   Name = "vote-granted"   // Peer has voted for this node in Term
+	// BeforeWrite is reached before a write to the log segment at Point.Path.
+	BeforeWrite Name = "before-write"
+	// BeforeSync is reached before the log segment at Point.Path is synced. If the Hook returns an error,
+	// the sync fails.
+	BeforeSync Name = "before-sync"
+	// AfterSync is reached after the file at Point.Path was synced.
+	AfterSync Name = "after-sync"
+	// AfterTruncate is reached after entries were deleted from the log.
+	AfterTruncate Name = "after-truncate"
+	// StableWrite is reached when Point.Key is written to the first of the stable store's two files, but
+	// not yet to the second. If the Hook returns an error, the write fails.
+	StableWrite Name = "stable-write"
+	// BeforeLink is reached before a snapshot file is hard-linked. If the Hook returns an error, linking
+	// fails.
+	BeforeLink Name = "before-link"
+	// BeforeCommit is reached when a snapshot is complete but not yet visible. If the Hook returns an
+	// error, the snapshot is discarded.
+	BeforeCommit Name = "before-commit"
+	// VoteRequested is reached when this node asks Point.Peer for its vote in Point.Term.
+	VoteRequested Name = "vote-requested"
+	// VoteGranted is reached when Point.Peer has voted for this node in Point.Term.
+	VoteGranted Name = "vote-granted"
 )
 
 // Point is one execution of a step. The comment of its Name says which fields are set.
@@ -48,7 +72,7 @@ type Point struct {
 // the comment of the step's Name says otherwise.
 type Hook func(Point) error
 
-// Try calls the hook, if there is one, at a step that it can fail.
+// Try calls the hook, unless it is nil, and returns its error. It is used at steps that a test may fail.
 func (h Hook) Try(p Point) error {
 	if h == nil {
 		return nil
