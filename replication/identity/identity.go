@@ -1,10 +1,10 @@
-// Package identity stores what a node must remember about itself and its peers, besides raft's
-// term and vote: its id and its cluster's, boot numbers, removed members, and why members
-// have no vote.
+// Package identity stores what a node must remember about itself and its peers, besides raft's term and
+// vote: the node id, the cluster id, boot numbers, removed members, and the reasons why members are
+// non-voters.
 //
-// A node raises its boot number at every start, and its peers remember the highest one. A node
-// with a lower one has lost its data directory or runs on an older copy, which may lack votes
-// and entries.
+// A node increments its boot number at every start, and its peers remember the highest number that they
+// have seen. A node that presents a lower number has lost its data directory or runs on an older copy,
+// which may lack votes and entries.
 package identity
 
 import (
@@ -27,12 +27,12 @@ var key = []byte("kissvdb.identity")
 // Store keeps a State in raft's stable store. Each change is durable when its method returns.
 // It is safe for concurrent use.
 type Store struct {
-	mu     sync.Mutex // held while the disk writes
+	mu     sync.Mutex // guards state, and is held while state is written to disk
 	stable raft.StableStore
 	state  State
-	nonce  uint64 // of this start
-	// public is what is durable. It is read without waiting for the disk, so that a
-	// node with a slow one does not look dead.
+	nonce  uint64 // the random number that identifies this run of the node
+	// public is a copy of the state that was last saved. Readers use it without taking mu, so that a node
+	// with a slow disk does not look dead.
 	public atomic.Pointer[public]
 }
 
@@ -42,32 +42,49 @@ type public struct {
 	state   State
 }
 
-// State is what is stored, as JSON.
+// State is the persistent content of a Store. It is encoded as JSON.
 type State struct {
-	NodeID  string           `json:"node"`
-	Cluster string           `json:"cluster,omitempty"`
-	Boot    uint64           `json:"boot"`
-	Lost    bool             `json:"lost,omitempty"`   // votes or entries are missing: join again
-	Stored  uint64           `json:"stored,omitempty"` // the log has reached this index
-	Peers   map[string]Start `json:"peers,omitempty"`
+	NodeID  string `json:"node"`
+	Cluster string `json:"cluster,omitempty"`
+	Boot    uint64 `json:"boot"`
+	// Lost is true if the data directory may lack votes or entries, so that the node must join again.
+	Lost bool `json:"lost,omitempty"`
+	// Stored is an index that the log is known to have reached.
+	Stored uint64           `json:"stored,omitempty"`
+	Peers  map[string]Start `json:"peers,omitempty"`
 
-	Fresh      bool               `json:"fresh,omitempty"`      // it began empty, and has neither founded nor joined
-	Restored   bool               `json:"restored,omitempty"`   // it began with a restore; the cluster has no write yet
-	CopyOf     string             `json:"copy_of,omitempty"`    // refused as a copy of the member at this address
-	RenewedAt  uint64             `json:"renewed_at,omitempty"` // the leader's commit index at the last Renew
-	RenewedIn  uint64             `json:"renewed_in,omitempty"` // and its term
-	Joining    bool               `json:"joining,omitempty"`    // it lost its data, and is not a full member again yet
-	Joined     string             `json:"joined,omitempty"`     // the join setting when it was last a member
-	Vote       string             `json:"vote,omitempty"`       // the setting of its vote that was last put into effect
-	Admitted   uint64             `json:"admitted,omitempty"`   // when it last joined: the leader's commit index
-	Configured uint64             `json:"configured,omitempty"` // index of the last configuration that was committed
-	Members    map[string]string  `json:"members,omitempty"`    // their addresses by id
-	Removed    map[string]Removal `json:"removed,omitempty"`    // former members
-	Rulings    map[string]Ruling  `json:"rulings,omitempty"`    // on the votes of members
+	// Fresh is true if the node started without data, and has neither founded nor joined a cluster yet.
+	Fresh bool `json:"fresh,omitempty"`
+	// Restored is true if the node was restored from a backup, and its new cluster does not accept writes
+	// yet.
+	Restored bool `json:"restored,omitempty"`
+	// CopyOf is set if the data directory was refused as a copy of a running member. It is that member's
+	// address.
+	CopyOf string `json:"copy_of,omitempty"`
+	// RenewedAt is the leader's commit index at the last call of Renew.
+	RenewedAt uint64 `json:"renewed_at,omitempty"`
+	// RenewedIn is the leader's term at the last call of Renew.
+	RenewedIn uint64 `json:"renewed_in,omitempty"`
+	// Joining is true if the node has joined without current data, and is not a full member yet.
+	Joining bool `json:"joining,omitempty"`
+	// Joined holds the join addresses that were configured when the node was last a member.
+	Joined string `json:"joined,omitempty"`
+	// Vote is the voter or non-voter setting that was last put into effect.
+	Vote string `json:"vote,omitempty"`
+	// Admitted is the leader's commit index at the time when the node last joined.
+	Admitted uint64 `json:"admitted,omitempty"`
+	// Configured is the log index of the last committed configuration.
+	Configured uint64 `json:"configured,omitempty"`
+	// Members maps the id of each member in the last committed configuration to its address.
+	Members map[string]string `json:"members,omitempty"`
+	// Removed maps the ids of former members to their tombstones.
+	Removed map[string]Removal `json:"removed,omitempty"`
+	// Rulings records, by member id, why a member has lost or regained its vote.
+	Rulings map[string]Ruling `json:"rulings,omitempty"`
 }
 
-// Start is one start of a node: its boot number, and a random nonce, because an older
-// copy of a directory can reach the same number.
+// Start identifies one run of a node. It has a random nonce in addition to the boot number, because an
+// older copy of a data directory can reach the same boot number.
 type Start struct {
 	Boot  uint64 `json:"boot"`
 	Nonce uint64 `json:"nonce"`
@@ -101,7 +118,8 @@ func Open(stable raft.StableStore, nodeID string) (*Store, error) {
 	return id, id.save()
 }
 
-// save is called with mu held, or before the identity is shared.
+// save writes the state to disk and publishes it to readers. The caller must hold mu, unless the Store is
+// not shared yet.
 func (id *Store) save() error {
 	b, err := json.Marshal(id.state)
 	if err != nil {
@@ -110,7 +128,7 @@ func (id *Store) save() error {
 	if err := id.stable.Set(key, b); err != nil {
 		return err
 	}
-	cluster, _ := id.decodeCluster() // checked when it was read
+	cluster, _ := id.decodeCluster() // Open has already validated the stored cluster id.
 	s := id.state
 	s.Peers, s.Members = maps.Clone(s.Peers), maps.Clone(s.Members)
 	s.Removed, s.Rulings = maps.Clone(s.Removed), maps.Clone(s.Rulings)
@@ -126,16 +144,16 @@ func (id *Store) decodeCluster() (peer.ClusterID, error) {
 	return peer.ParseClusterID(id.state.Cluster)
 }
 
-// Cluster returns the id of the cluster; zero = not known yet. It does not wait for the disk.
+// Cluster returns the id of the cluster, or zero if it is not known yet. It does not wait for the disk.
 func (id *Store) Cluster() peer.ClusterID { return id.public.Load().cluster }
 
-// Start returns this start of the node. It does not wait for the disk.
+// Start returns the boot number and nonce of the running node. It does not wait for the disk.
 func (id *Store) Start() Start { return id.public.Load().start }
 
 // State returns the durable state, which must not be changed. It does not wait for the disk.
 func (id *Store) State() *State { return &id.public.Load().state }
 
-// update makes a change durable; change reports whether there is one.
+// update calls change with the state, and saves the state if change returns true.
 func (id *Store) update(change func(s *State) bool) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -145,7 +163,7 @@ func (id *Store) update(change func(s *State) bool) error {
 	return id.save()
 }
 
-// SetCluster makes the cluster's id durable. A different one than before is an error.
+// SetCluster stores c as the cluster id. It fails if a different id is already stored.
 func (id *Store) SetCluster(c peer.ClusterID) error {
 	if now := id.State().Cluster; now != "" && now != c.String() {
 		return fmt.Errorf("the data directory belongs to cluster %s, not to %s: "+
@@ -154,15 +172,17 @@ func (id *Store) SetCluster(c peer.ClusterID) error {
 	return id.update(func(s *State) bool {
 		changed := s.Cluster == ""
 		if changed {
-			delete(s.Removed, s.NodeID) // it may be of another cluster that has refused this node
+			// Drop this node's own tombstone, which may have come from another cluster that refused the
+			// node.
+			delete(s.Removed, s.NodeID)
 		}
 		s.Cluster = c.String()
 		return changed
 	})
 }
 
-// NextBoot increases the boot number, and stores the last index of the log. It calls
-// last under the lock, so that Truncated cannot come in between.
+// NextBoot increments the boot number and records the log's last index, which the callback last returns.
+// The callback runs under the lock, so that it cannot race with Truncated.
 func (id *Store) NextBoot(last func() uint64) error {
 	return id.update(func(s *State) bool {
 		s.Boot++
@@ -171,7 +191,7 @@ func (id *Store) NextBoot(last func() uint64) error {
 	})
 }
 
-// Truncated stores that the log ends at last, or before.
+// Truncated records that the log has no entries after index last.
 func (id *Store) Truncated(last uint64) error {
 	return id.update(func(s *State) bool {
 		changed := s.Stored > last
@@ -180,7 +200,7 @@ func (id *Store) Truncated(last uint64) error {
 	})
 }
 
-// MarkLost stores that votes or entries are missing, for all later starts.
+// MarkLost records that the data directory lacks votes or entries. The mark survives restarts.
 func (id *Store) MarkLost() error {
 	return id.update(func(s *State) bool {
 		changed := !s.Lost
@@ -189,7 +209,8 @@ func (id *Store) MarkLost() error {
 	})
 }
 
-// MarkCopy is like MarkLost, for a directory that was refused as a copy of the member at an address.
+// MarkCopy is like MarkLost, and also records that the data directory is a copy of the member that runs at
+// address.
 func (id *Store) MarkCopy(address string) error {
 	return id.update(func(s *State) bool {
 		changed := s.CopyOf != address
@@ -207,13 +228,13 @@ func (id *Store) SetRestored(restored bool) error {
 	})
 }
 
-// renewalGap is added to the boot number of a node that lost its data. It is far more than
-// a voter can be ahead of the leader.
+// renewalGap is added to the boot number of a node that has lost its data. Another voter may have seen a
+// higher boot number of that node than the leader has, but the difference is far less than this gap.
 const renewalGap = 1 << 16
 
-// Renew gives a node that lost its data a boot number above all earlier ones. floor is
-// the highest one seen by the leader, which has demoted the node. index and term are the
-// leader's commit index and term after that.
+// Renew gives a node that has lost its data a boot number above all that it has used before. floor is the
+// node's highest boot number known to the leader. index and term are the leader's commit index and term
+// after it has demoted the node.
 func (id *Store) Renew(floor, index, term uint64) error {
 	return id.update(func(s *State) bool {
 		s.Lost, s.Fresh, s.CopyOf, s.Joining = false, false, "", true
@@ -223,8 +244,8 @@ func (id *Store) Renew(floor, index, term uint64) error {
 	})
 }
 
-// SetFresh stores whether the node has yet to found or join a cluster. Entries can arrive
-// before that is stored, so the content of the directory does not show that.
+// SetFresh records whether the node has yet to found or join a cluster. This cannot be inferred from an
+// empty log, because entries can arrive before the node has recorded its admission.
 func (id *Store) SetFresh(fresh bool) error {
 	return id.update(func(s *State) bool {
 		changed := s.Fresh != fresh
@@ -233,7 +254,7 @@ func (id *Store) SetFresh(fresh bool) error {
 	})
 }
 
-// Rejoined stores that this node is a full member again.
+// Rejoined records that this node is a full member again.
 func (id *Store) Rejoined() error {
 	return id.update(func(s *State) bool {
 		changed := s.Joining
@@ -242,8 +263,9 @@ func (id *Store) Rejoined() error {
 	})
 }
 
-// Observe stores a peer's start, and reports whether it is not older than the latest
-// one that is known. others are the starts that the peer has seen, which are stored too.
+// Observe records the boot number and nonce s that peer has announced. It returns false if s is outdated,
+// which means that another run of peer has already reached that boot number. It also records others, the
+// starts of other nodes that peer has seen.
 func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool, err error) {
 	err = id.update(func(now *State) (changed bool) {
 		for name, theirs := range others {
@@ -261,7 +283,8 @@ func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool
 // maxPeers limits how many nodes are remembered, because a peer can make up ids.
 const maxPeers = 1000
 
-// raise stores the start of a peer if it is later than the known one.
+// raise records theirs as the latest start of peer if its boot number exceeds the known number. It reports
+// whether the state has changed.
 func (s *State) raise(peer string, theirs Start) bool {
 	seen, known := s.Peers[peer]
 	later := theirs.Boot > seen.Boot && (known || len(s.Peers) < maxPeers)

@@ -38,7 +38,7 @@ func TestIdentitySurvivesRestart(t *testing.T) {
 	}
 }
 
-// slowStable takes its time to write.
+// slowStable is a stable store whose writes block until the test releases them.
 type slowStable struct {
 	raft.StableStore
 	writing, written chan struct{}
@@ -50,7 +50,8 @@ func (s *slowStable) Set(key, value []byte) error {
 	return s.StableStore.Set(key, value)
 }
 
-// TestStartIsReadableWhileTheDiskWrites: a handshake waits for no disk.
+// TestStartIsReadableWhileTheDiskWrites checks that the identity can be read during a write, so that a
+// handshake never waits for the disk.
 func TestStartIsReadableWhileTheDiskWrites(t *testing.T) {
 	id, err := Open(openTestStable(t, t.TempDir()), "n1")
 	must(t, err)
@@ -88,7 +89,7 @@ func TestIdentityRefusesAnotherNodeAndCluster(t *testing.T) {
 	}
 }
 
-// TestObserve walks the ways a peer may come back.
+// TestObserve checks which boot numbers and nonces are accepted from a returning peer.
 func TestObserve(t *testing.T) {
 	store := openTestStable(t, t.TempDir())
 	id, err := Open(store, "n1")
@@ -119,7 +120,8 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// TestIdentityIsBounded: made-up names do not evict those that are known.
+// TestIdentityIsBounded checks that the number of remembered peers is limited, and that made-up ids do not
+// evict known peers.
 func TestIdentityIsBounded(t *testing.T) {
 	id, err := Open(openTestStable(t, t.TempDir()), "n1")
 	must(t, err)
@@ -136,7 +138,8 @@ func TestIdentityIsBounded(t *testing.T) {
 	}
 }
 
-// openTestStable opens a store for an identity, without the checksummed copy.
+// openTestStable opens a plain bbolt stable store in dir, without the checksummed copy that package storage
+// adds.
 func openTestStable(t *testing.T, dir string) *raftboltdb.BoltStore {
 	t.Helper()
 	s, err := raftboltdb.NewBoltStore(filepath.Join(dir, "stable.db"))

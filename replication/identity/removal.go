@@ -10,16 +10,16 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A removed member stays out until an operator adds it again. Every node compares each
-// committed configuration with the previous one, keeps a tombstone for those that were removed,
-// and sends the tombstones in its hellos. So every leader refuses a removed node that starts
-// with its old settings, and the node itself learns of its removal even if it was down.
-// A tombstone has the index of a configuration that lacks the node, so it never outranks a later admission.
+// A removed member stays out until an operator adds it again. Every node compares each committed
+// configuration with the previous one, keeps a tombstone for each member that was removed, and gossips the
+// tombstones to its peers. So every leader refuses a removed node that starts with its old settings, and
+// the node itself learns of its removal even if it was down. A tombstone carries the log index of a
+// configuration that lacks the node, so it never overrides a later admission.
 
 // Removal is the tombstone of a removed member.
 type Removal struct {
-	Index   uint64 `json:"index"`             // of the first configuration without it
-	Address string `json:"address,omitempty"` // its last one
+	Index   uint64 `json:"index"`             // log index of the first configuration without the member
+	Address string `json:"address,omitempty"` // the member's last address
 }
 
 // maxRemovals limits the tombstones; the oldest are evicted.
@@ -57,8 +57,9 @@ func (id *Store) Learn(removed map[string]Removal) error {
 	})
 }
 
-// Admitted stores that this node is a member since an index, whatever earlier
-// configurations in its own log say. vote is empty until its settings are in effect.
+// Admitted records that this node is a member as of the given log index, whatever earlier configurations in
+// its own log say. join and vote are stored as State.Joined and State.Vote; vote is empty until the node
+// has its configured role.
 func (id *Store) Admitted(index uint64, join, vote string) error {
 	return id.update(func(s *State) bool {
 		changed := index > s.Admitted || s.Joined != join || s.Vote != vote
@@ -88,7 +89,8 @@ func (s *State) remove(name string, r Removal) bool {
 	return true
 }
 
-// RemovalOf returns the tombstone of a node; false if there is none, or the node is a member again.
+// RemovalOf returns the tombstone of the named node. It returns false if there is none, or if the node has
+// been added again.
 func (s *State) RemovalOf(name string) (Removal, bool) {
 	r, known := s.Removed[name]
 	_, member := s.Members[name]
@@ -96,7 +98,7 @@ func (s *State) RemovalOf(name string) (Removal, bool) {
 	return r, known && !back
 }
 
-// Removals returns the tombstones of all nodes that are not members again.
+// Removals returns the tombstones of all removed nodes that have not been added again.
 func (id *Store) Removals() map[string]Removal {
 	s := id.State()
 	all := maps.Clone(s.Removed)
@@ -107,8 +109,8 @@ func (id *Store) Removals() map[string]Removal {
 	return all
 }
 
-// JoinSettingChanged reports whether a former member was started with another
-// join setting, which means that the operator wants it back.
+// JoinSettingChanged reports whether join differs from the join addresses with which this node was last a
+// member. For a removed node, such a change means that the operator wants it to rejoin.
 func (id *Store) JoinSettingChanged(join string) bool {
 	s := id.State()
 	return join != "" && s.Configured > 0 && s.Joined != join

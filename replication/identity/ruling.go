@@ -8,28 +8,33 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Ruling says why a member has a vote or none, since an index of the log. Nodes exchange their
-// rulings, and keep the latest for each member.
+// A Ruling records why a member has lost or regained its vote, as of a log index. Nodes gossip their
+// rulings, and keep the latest ruling for each member.
 type Ruling struct {
 	Index uint64 `json:"index"`
 	Vote  Vote   `json:"vote"`
 }
 
-// Vote is the content of a Ruling. At the same index, a greater one prevails.
+// Vote is the voting status that a Ruling assigns. Of two rulings with the same index, the greater Vote
+// wins.
 type Vote uint8
 
-// The values are stored, and sent to peers.
+// These values are stored on disk and sent to peers, so they must not change.
 const (
-	Suspended Vote = iota + 1 // the member has lost data, and regains its vote with it
-	Granted                   // it has become a voter after one of the other rulings
-	Withdrawn                 // an operator wants it to have no vote
+	// Suspended means that the member was demoted because it lost data. It regains its vote when it has
+	// caught up.
+	Suspended Vote = iota + 1
+	// Granted means that the member has become a voter after its vote was suspended or withdrawn.
+	Granted
+	// Withdrawn means that an operator wants the member to be a non-voter.
+	Withdrawn
 )
 
 func (r Ruling) after(other Ruling) bool {
 	return cmp.Or(cmp.Compare(r.Index, other.Index), cmp.Compare(r.Vote, other.Vote)) > 0
 }
 
-// LearnRulings stores those rulings that are later than the known ones.
+// LearnRulings stores each of the given rulings that is newer than the known ruling for the same member.
 func (id *Store) LearnRulings(rulings map[string]Ruling) error {
 	if len(rulings) == 0 {
 		return nil
@@ -51,7 +56,8 @@ func (id *Store) LearnRulings(rulings map[string]Ruling) error {
 	})
 }
 
-// overrule ends the rulings that the configuration at an index has overtaken.
+// overrule updates the rulings that the configuration committed at index has made obsolete. It deletes the
+// rulings of removed members, and changes the rulings of voters to Granted.
 func (s *State) overrule(index uint64, servers []raft.Server) {
 	for name, r := range s.Rulings {
 		if _, member := s.Members[name]; !member && r.Index <= index {
