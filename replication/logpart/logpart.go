@@ -14,25 +14,25 @@ import (
 
 // Part is a range of committed entries. Its bytes are the same whichever member they come from.
 type Part struct {
-	First, Last uint64 // index
-	// Data begins with the checksum of the entry before the first one, or 0 if that one was no
-	// longer in the log. Each entry follows as its term, its type, and the size and bytes of its data.
+	First, Last uint64 // the indexes of the first and the last entry
+	// Data begins with the checksum of entry First-1, or 0 if that entry was no longer in the log. The
+	// entries follow, each encoded as its term, its type, the length of its data, and the data.
 	Data []byte
 }
 
-const headerLen = 4 // bytes of the checksum
+const headerLen = 4 // the size of the checksum at the beginning of Part.Data
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrTrimmed is returned if entries are no longer in the log.
 	ErrTrimmed = errors.New("the log begins later")
-	// ErrMalformed is returned for a Part that Read cannot have returned.
+	// ErrMalformed is returned for a Part that is not validly encoded.
 	ErrMalformed = errors.New("the log is damaged")
 )
 
-// Read returns the entries after an index and up to last: at least one, and no more once they
-// take limit bytes. It returns nil if there are none.
+// Read returns the entries of log from index after+1 up to index last, or nil if that range is empty. It
+// stops early once the result has reached limit bytes, but always includes at least one entry.
 func Read(log raft.LogStore, after, last uint64, limit int) (*Part, error) {
 	if after >= last {
 		return nil, nil
@@ -57,11 +57,11 @@ func Read(log raft.LogStore, after, last uint64, limit int) (*Part, error) {
 	return part, nil
 }
 
-// Join returns the data of two consecutive parts.
+// Join merges the Data of two consecutive parts into the Data of a single part.
 func Join(data, next []byte) []byte { return slices.Concat(data, next[headerLen:]) }
 
-// Walk calls visit with each entry, its checksum, and that of the entry before it (0 = unknown).
-// It stops at the first error.
+// Walk calls visit with each entry, its checksum, and the checksum of the previous entry, which is 0 if
+// unknown. It stops at the first error.
 func (p *Part) Walk(visit func(l *raft.Log, sum, previous uint32) error) error {
 	if len(p.Data) < headerLen {
 		return ErrMalformed
@@ -92,7 +92,7 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	return append(dst, l.Data...)
 }
 
-// cutEntry reads the first entry of b, and returns how many bytes it takes. Its data is a copy.
+// cutEntry decodes the first entry of b into l, and returns its encoded size. l.Data does not alias b.
 func cutEntry(b []byte, l *raft.Log) (size int, err error) {
 	term, n := binary.Uvarint(b)
 	if n <= 0 || n >= len(b) {
@@ -109,5 +109,5 @@ func cutEntry(b []byte, l *raft.Log) (size int, err error) {
 	return n + int(length), nil
 }
 
-// checksum returns that of an encoded entry; it is never 0.
+// checksum returns the checksum of an encoded entry. The result is never 0.
 func checksum(entry []byte) uint32 { return max(1, crc32.Checksum(entry, castagnoli)) }

@@ -24,7 +24,7 @@ func TestFormat(t *testing.T) {
 	if _, err := Read(store, 2, 6, 1); !errors.Is(err, ErrTrimmed) {
 		t.Errorf("entries before the log: %v", err)
 	}
-	first, err := Read(store, 3, 6, 1) // one entry, although it exceeds the limit
+	first, err := Read(store, 3, 6, 1) // Read returns one entry, although that entry exceeds the limit.
 	if err != nil {
 		t.Fatal(err)
 	}
