@@ -13,25 +13,25 @@ type Backlog struct {
 
 	mu        sync.Mutex
 	size      Growth
-	watched   Growth  // the limit of Watch; zero = none
-	saving    *Growth // the backlog of the snapshot that is being written; nil = none is
+	watched   Growth  // the limit that was passed to Watch; zero if none is pending
+	saving    *Growth // the backlog that the snapshot in progress covers; nil if there is no such snapshot
 	notBefore time.Time
 }
 
-// Growth is a number of entries, and their cost.
+// Growth measures a range of log entries by size, count and replay time.
 type Growth struct {
 	Bytes, Entries uint64
-	Replay         time.Duration // to apply them
+	Replay         time.Duration // the time that it took to apply the entries
 }
 
-// Reaches reports whether g is as large as a limit in bytes or in time.
+// Reaches reports whether g has reached limit in either Bytes or Replay.
 func (g Growth) Reaches(limit Growth) bool { return g.Bytes >= limit.Bytes || g.Replay >= limit.Replay }
 
 // entryOverhead is about what an entry takes in the log in addition to its data.
 const entryOverhead = 64
 
-// costShare is the cooldown after a snapshot, as a multiple of its duration.
-const costShare = 3
+// cooldownFactor is the pause after a snapshot, as a multiple of the time that the snapshot took.
+const cooldownFactor = 3
 
 // add counts an entry that was applied.
 func (b *Backlog) add(data int, took time.Duration) {
@@ -43,7 +43,8 @@ func (b *Backlog) add(data int, took time.Duration) {
 	b.notify()
 }
 
-// notify is called with mu held.
+// notify signals the channel of Watch if the backlog has reached the watched limit. The caller must hold
+// mu.
 func (b *Backlog) notify() {
 	if b.watched != (Growth{}) && b.size.Reaches(b.watched) {
 		b.watched = Growth{}
@@ -68,7 +69,7 @@ func (b *Backlog) Size() Growth {
 	return b.size
 }
 
-// ReplayTime returns how long a start would take to apply the entries after the last complete
+// ReplayTime estimates how long a restart would take to replay the entries after the last complete
 // snapshot.
 func (b *Backlog) ReplayTime() time.Duration {
 	b.mu.Lock()
@@ -79,7 +80,8 @@ func (b *Backlog) ReplayTime() time.Duration {
 	return b.size.Replay
 }
 
-// begin is called when a snapshot is frozen, and end when it is written or has failed.
+// begin resets the backlog when a snapshot starts. The caller must call end when the snapshot is written or
+// has failed. After a failure, end adds the old backlog back.
 func (b *Backlog) begin() (end func(written bool)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +92,7 @@ func (b *Backlog) begin() (end func(written bool)) {
 		defer b.mu.Unlock()
 		b.saving = nil
 		if written {
-			b.notBefore = time.Now().Add(costShare * time.Since(began))
+			b.notBefore = time.Now().Add(cooldownFactor * time.Since(began))
 			return
 		}
 		b.size.Bytes += size.Bytes
@@ -113,14 +115,15 @@ func (b *Backlog) Writing() bool {
 	return b.saving != nil
 }
 
-// Outruns reports whether so many bytes were applied since the snapshot that is being written began.
+// Outruns reports whether a snapshot is being written, and at least the given number of bytes have been
+// applied since it began.
 func (b *Backlog) Outruns(bytes uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.saving != nil && b.size.Bytes >= bytes
 }
 
-// Cooldown returns how long to wait before the next snapshot, given the cost of the last one.
+// Cooldown returns how long to wait before the next snapshot, based on how long the last snapshot took.
 func (b *Backlog) Cooldown() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -18,24 +18,27 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// StateMachine is changed by the entries of the log. Apply, Snapshot and Restore are
+// StateMachine is the application state to which log entries are applied. Apply, Snapshot and Restore are
 // called from one goroutine.
 type StateMachine interface {
-	// EncodeEntry appends to dst an entry with these records and the store's time. It is
-	// called on the leader of term, from one goroutine, but concurrently with Apply. The
-	// oldest record, also of those that are still queued, reached the leader waited ago.
+	// EncodeEntry appends to dst an entry that holds records and the store's current time. It is called on
+	// the leader of term, from one goroutine, but concurrently with Apply. waited is how long the oldest of
+	// the records has been waiting on the leader; no record that is still queued has waited longer.
 	EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 	// Apply applies a committed entry and returns one encoded result per
 	// record. An error is fatal: the node stops.
 	Apply(index, term uint64, entry []byte) ([][]byte, error)
-	// SnapshotCost returns about how many bytes a snapshot would write now, and whether it
-	// should be whole. It may be called from any goroutine.
+	// SnapshotCost estimates how many bytes a snapshot would write now, and reports whether the snapshot
+	// should be whole (see Snapshot). It may be called from any goroutine.
 	SnapshotCost() (bytes int64, whole bool)
-	// Snapshot freezes the state in O(1). persist writes it later, on another
-	// goroutine, while entries are applied. attach appends the first size bytes of f
-	// to what was written to w. They must never change; f may grow. f must be open for
-	// reading, and the caller closes it. release is always called once. Every version of
-	// the state machine can restore a whole snapshot; any other is private to this node.
+	// Snapshot freezes the state in O(1). persist writes the frozen state later, on another goroutine,
+	// while entries are being applied. release is always called exactly once.
+	//
+	// persist may call attach to append the first size bytes of f to what it has written to w. Those bytes
+	// must never change, but f may grow. f must be open for reading, and attach does not close it.
+	//
+	// If whole is true, every version of the state machine must be able to restore the snapshot. Otherwise
+	// the snapshot is private: it is not sent to other nodes.
 	Snapshot(whole bool) (
 		persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 	)
@@ -45,20 +48,25 @@ type StateMachine interface {
 	Restore(r io.Reader) error
 }
 
-// Config connects a Machine to its replica. The zero value suits offline use: all functions
-// may be nil. They are called on the goroutine that applies.
+// Config connects a Machine to its replica. All callbacks may be nil, so the zero value suits offline use.
+// The callbacks run on the goroutine that applies entries.
 type Config struct {
-	Cluster    peer.ClusterID   // zero = not known yet
-	Applied    session.Position // of the state machine at the beginning
-	FirstIndex uint64           // of the log; a snapshot that ends before it is refused
-	Traced     bool             // enables ApplyStart
+	Cluster    peer.ClusterID   // the cluster id; zero if it is not known yet
+	Applied    session.Position // the last entry that the state machine has already applied
+	FirstIndex uint64           // the log's first index; a snapshot that leaves a gap before it is refused
+	Traced     bool             // whether to record the times that Machine.ApplyStart returns
 
-	OnCluster       func(peer.ClusterID) error                      // the cluster's id was learned
-	OnConfiguration func(index uint64, servers []raft.Server) error // a configuration is committed
-	OnRestore       func(index uint64) error                        // a snapshot is restored, before Applied advances
-	OnApplied       func(index, term uint64)                        // a batch of entries is applied
-	Fatal           func(error)                                     // nothing more will be applied
-	Failpoint       failpoint.Hook
+	// OnCluster is called when the cluster id is learned from an entry or a snapshot.
+	OnCluster func(peer.ClusterID) error
+	// OnConfiguration is called for each committed cluster configuration.
+	OnConfiguration func(index uint64, servers []raft.Server) error
+	// OnRestore is called after a snapshot is restored, and before Machine.Applied advances.
+	OnRestore func(index uint64) error
+	// OnApplied is called with the applied position after each batch of entries.
+	OnApplied func(index, term uint64)
+	// Fatal is called with the error after which no more entries are applied.
+	Fatal     func(error)
+	Failpoint failpoint.Hook
 }
 
 // Machine adapts a StateMachine to raft.BatchingFSM, whose methods must be called from one
@@ -75,9 +83,9 @@ type Machine struct {
 	cfg        Config
 	cluster    peer.ClusterID
 	last       uint64       // index of the last entry that ApplyBatch was given
-	failed     bool         // after a fatal error nothing more is applied
-	restoreErr error        // of the last Restore
-	whole      atomic.Int32 // positive while snapshots must be whole
+	failed     bool         // set after a fatal error, so that nothing more is applied
+	restoreErr error        // the result of the last Restore
+	whole      atomic.Int32 // the number of RequireWhole calls that have not been released
 	started    atomic.Pointer[applyStart]
 }
 
@@ -97,8 +105,8 @@ func New(sm StateMachine, cfg Config) *Machine {
 // Cluster returns the id of the cluster whose entries or snapshot were applied.
 func (m *Machine) Cluster() peer.ClusterID { return m.cluster }
 
-// ApplyStart returns when the machine began to apply an entry, if that is still the newest.
-// It may be called from any goroutine.
+// ApplyStart returns when the machine began to apply the entry at index. It returns false once a later
+// entry has begun. It may be called from any goroutine.
 func (m *Machine) ApplyStart(index uint64) (time.Time, bool) {
 	if s := m.started.Load(); s != nil && s.index == index {
 		return s.at, true
@@ -111,9 +119,9 @@ var ErrFailed = errors.New("replication: the state machine has failed")
 
 // Response is the outcome of an entry.
 type Response struct {
-	Results [][]byte // one per record
-	Term    uint64   // of the entry
-	Void    bool     // the entry is never applied
+	Results [][]byte // one result per record
+	Term    uint64   // the entry's term
+	Void    bool     // whether the entry was skipped because it contains a duplicate batch
 }
 
 // Apply implements raft.FSM.
@@ -136,7 +144,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 			}
 			responses[i] = response
 		case l.Type == raft.LogConfiguration && m.cfg.OnConfiguration != nil:
-			// The stable store reports the error.
+			// The callback fails only on a write to the stable store, which reports the error itself.
 			m.failed = m.cfg.OnConfiguration(l.Index, raft.DecodeConfiguration(l.Data).Servers) != nil
 		}
 		if m.failed {
@@ -206,8 +214,9 @@ func (m *Machine) apply(l *raft.Log) (Response, error) {
 	return a, err
 }
 
-// applyBatches applies an entry completely or not at all. It is void if one of its batches
-// was applied before, which the leader did not know yet; the others are written again.
+// applyBatches applies an entry completely or not at all. If the entry contains a batch that was already
+// applied, which the leader did not know when it wrote the entry, nothing is applied and void is true. The
+// entry's other batches are then proposed again.
 func (m *Machine) applyBatches(at session.Position, data []byte) (results [][]byte, void bool, err error) {
 	batches, frame, err := session.TakeBatches(data)
 	if err != nil {
@@ -230,7 +239,8 @@ func (m *Machine) applyBatches(at session.Position, data []byte) (results [][]by
 	return results, false, nil
 }
 
-// open takes the cluster's id from the first opening entry; later ones repeat it.
+// open applies the opening entry of a term. The first such entry sets the cluster id, and later opening
+// entries only repeat it.
 func (m *Machine) open(data []byte) error {
 	var id peer.ClusterID
 	if len(data) != len(id) {

@@ -81,8 +81,8 @@ func TestMachineAppliesAndAdvances(t *testing.T) {
 	}
 }
 
-// TestMachineKeepsItsClusterID: a later opening entry, of a leader that drew
-// an id before it knew the cluster's, changes nothing.
+// TestMachineKeepsItsClusterID checks that a different cluster id in a later opening entry is ignored. A
+// leader writes such an entry if it has not learned the cluster id yet.
 func TestMachineKeepsItsClusterID(t *testing.T) {
 	adopted := 0
 	m := New(&tape{}, Config{Fatal: func(err error) { t.Fatal(err) }, OnCluster: func(peer.ClusterID) error { adopted++; return nil }})
@@ -95,8 +95,8 @@ func TestMachineKeepsItsClusterID(t *testing.T) {
 	}
 }
 
-// TestMachineStopsAtTheFirstError: nothing is applied after an I/O error, and
-// no snapshot is taken.
+// TestMachineStopsAtTheFirstError checks that after an I/O error nothing is applied and no snapshot is
+// taken.
 func TestMachineStopsAtTheFirstError(t *testing.T) {
 	var fatal error
 	sm := &tape{err: errors.New("disk")}
@@ -146,7 +146,7 @@ func TestWatermarkWait(t *testing.T) {
 	}
 }
 
-// entryOf is an entry of batches, each a ticket's number and one record.
+// entryOf returns a log entry with one single-record batch for each sequence number in seqs.
 func entryOf(index uint64, seqs ...uint64) *raft.Log {
 	var parts []session.Batch
 	var records [][]byte
@@ -157,9 +157,8 @@ func entryOf(index uint64, seqs ...uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: session.AppendList(session.AppendBatches(nil, parts), records)}
 }
 
-// TestMachineAppliesNoBatchTwice: an entry that holds a batch which was
-// applied before is void as a whole, its other batches come again, and so it
-// is on a node that was restored from a snapshot in between.
+// TestMachineAppliesNoBatchTwice checks that an entry with an already applied batch is skipped entirely,
+// and that its other batches can be written again. The same must hold after a restore from a snapshot.
 func TestMachineAppliesNoBatchTwice(t *testing.T) {
 	sm := &tape{}
 	m := New(sm, Config{Fatal: func(err error) { t.Fatal(err) }})
@@ -198,7 +197,7 @@ func TestMachineAppliesNoBatchTwice(t *testing.T) {
 	}
 }
 
-// TestBacklog: it has what was applied since the last snapshot that was written.
+// TestBacklog checks that the backlog counts the entries applied since the last successful snapshot.
 func TestBacklog(t *testing.T) {
 	b := Backlog{grown: make(chan struct{}, 1)}
 	limit := Growth{Bytes: 1000, Replay: time.Second}

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// RequireWhole makes all snapshots whole until release is called. It may be called from any
-// goroutine.
+// RequireWhole forces all snapshots to be whole, so that other nodes can restore them, until release is
+// called. It may be called from any goroutine.
 func (m *Machine) RequireWhole() (release func()) {
 	m.whole.Add(1)
 	return func() { m.whole.Add(-1) }
@@ -37,7 +37,8 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	}, nil
 }
 
-// WriteSnapshot writes the state, without raft, as a snapshot with the position and members of meta.
+// WriteSnapshot writes a snapshot of the current state to s without involving raft. The index, term and
+// configuration of the snapshot are taken from meta.
 func (m *Machine) WriteSnapshot(s raft.SnapshotStore, meta *raft.SnapshotMeta) (id string, err error) {
 	frozen, err := m.Snapshot()
 	if err != nil {
@@ -51,8 +52,8 @@ func (m *Machine) WriteSnapshot(s raft.SnapshotStore, meta *raft.SnapshotMeta) (
 	return sink.ID(), frozen.Persist(sink)
 }
 
-// Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
-// It refuses a snapshot that is older than what is applied.
+// Restore implements raft.FSM. Raft calls it at startup, and when the leader installs a snapshot on this
+// node. It refuses a snapshot that is older than the applied state.
 func (m *Machine) Restore(rc io.ReadCloser) error {
 	m.restoreErr = m.restore(rc)
 	if m.restoreErr == nil {
@@ -98,7 +99,7 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 	return err
 }
 
-// frozen is a raft.FSMSnapshot.
+// frozen is a point-in-time state that is waiting to be written. It implements raft.FSMSnapshot.
 type frozen struct {
 	header  snapshotHeader
 	whole   bool
@@ -120,7 +121,7 @@ type attacher interface {
 // Persist implements raft.FSMSnapshot. It runs concurrently with ApplyBatch.
 func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	a, ok := sink.(attacher)
-	if !ok { // in memory: raft only wants to truncate its log
+	if !ok { // An in-memory node discards the snapshot, which raft takes only to truncate its log.
 		f.written = true
 		return sink.Close()
 	}
@@ -128,7 +129,7 @@ func (f *frozen) Persist(sink raft.SnapshotSink) error {
 		a.Private()
 	}
 	err := f.failpoint.Try(failpoint.Point{Name: failpoint.BeforePersist, Index: a.Index()})
-	if a.Index() != f.header.at.Index { // the log would be replayed from the wrong entry
+	if a.Index() != f.header.at.Index { // A mismatch would make a restart replay from the wrong entry.
 		err = fmt.Errorf("the snapshot of entry %d has the state of entry %d", a.Index(), f.header.at.Index)
 	}
 	if err == nil {

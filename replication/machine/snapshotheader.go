@@ -68,7 +68,7 @@ func readSnapshotHeader(r io.Reader) (snapshotHeader, error) {
 	return h, nil
 }
 
-// SkipHeader reads a snapshot up to the state machine's own bytes.
+// SkipHeader consumes the header of a snapshot, so that content is positioned at the state machine's data.
 func SkipHeader(content io.Reader) error {
 	_, err := readSnapshotHeader(content)
 	return err

@@ -26,7 +26,7 @@ func (w *Watermark) Position() session.Position {
 // Index returns the index of Position.
 func (w *Watermark) Index() uint64 { return w.index.Load() }
 
-// advance moves the watermark, unless it is further already.
+// advance moves the watermark forward to the given position. It never moves the watermark back.
 func (w *Watermark) advance(to session.Position) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -37,5 +37,5 @@ func (w *Watermark) advance(to session.Position) {
 	w.index.Set(to.Index)
 }
 
-// Wait returns once index is applied, or with the cause of ctx.
+// Wait blocks until the entry at index is applied. If ctx ends first, it returns the context's cause.
 func (w *Watermark) Wait(ctx context.Context, index uint64) error { return w.index.Wait(ctx, index) }
