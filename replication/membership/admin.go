@@ -17,12 +17,13 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Admin lists and changes the members. Its methods may be called on any member, concurrently; the
-// leader runs one change at a time, and gives up no voter that a majority needs.
+// Admin lists and changes the members. Its methods may be called concurrently, on any member. The leader
+// runs one change at a time, and refuses to remove or demote a voter if the remaining voters would have no
+// quorum.
 type Admin struct {
 	cfg      *Config
 	gossip   *Gossip
-	changing chan struct{} // holds a token during a change
+	changing chan struct{} // a semaphore that is held during a membership change
 
 	appointedIn atomic.Uint64 // the term for which an operator has chosen this node as the leader
 }
@@ -32,10 +33,11 @@ func NewAdmin(cfg *Config, gossip *Gossip) *Admin {
 	return &Admin{cfg: cfg, gossip: gossip, changing: make(chan struct{}, 1)}
 }
 
-// Run makes the changes that nobody requests, while this node leads: it returns suspended votes, and
-// removes transient members that have stopped. It returns when Config.Tasks ends.
+// Run makes the automatic membership changes while this node leads. It promotes members that were demoted
+// for losing data once they have caught up, and removes transient members that have stopped. It returns
+// when Config.Tasks ends.
 func (a *Admin) Run() {
-	var missed map[string]int // probes in a row, by member
+	var missed map[string]int // the number of consecutive missed probes, by member id
 	for task.Sleep(a.cfg.Tasks, a.cfg.Timeouts.Heartbeat) {
 		before := missed
 		missed = map[string]int{}
@@ -58,7 +60,7 @@ const (
 	opAdd      = "add"
 	opRemove   = "remove"
 	opTransfer = "transfer"
-	opAppoint  = "appoint" // version 0.4 lacks it
+	opAppoint  = "appoint" // Version 0.4 does not support this operation.
 )
 
 type adminRequest struct {
@@ -71,7 +73,7 @@ type adminRequest struct {
 // non-voter until it has caught up; Add waits for that as long as ctx allows.
 func (a *Admin) Add(ctx context.Context, id, address string, voter bool) error {
 	if id == "" || len(id) > peer.MaxNodeID {
-		return fault.New(fault.InvalidArgument, "a member's id has 1 to %d bytes", peer.MaxNodeID)
+		return fault.New(fault.InvalidArgument, "a member's id must have 1 to %d bytes", peer.MaxNodeID)
 	}
 	host, port, err := net.SplitHostPort(address)
 	if n, invalid := strconv.ParseUint(port, 10, 16); err != nil || host == "" || invalid != nil || n == 0 {
@@ -81,21 +83,22 @@ func (a *Admin) Add(ctx context.Context, id, address string, voter bool) error {
 	return a.onLeader(ctx, adminRequest{Op: opAdd, Member: peer.Member{ID: id, Address: address}, Voter: voter})
 }
 
-// Remove removes a node from the cluster. A leader hands over first. The node
-// keeps running, but serves no requests: see Self.Membership.
+// Remove removes the node with the given id from the cluster. If that node is the leader, it transfers its
+// leadership first. The removed node keeps running, but serves no requests; see Self.Membership.
 func (a *Admin) Remove(ctx context.Context, id string) error {
 	return a.onLeader(ctx, adminRequest{Op: opRemove, Member: peer.Member{ID: id}})
 }
 
-// TransferLeadership hands leadership to the voter id, or to the most
-// up-to-date one when id is empty.
+// TransferLeadership transfers the leadership to the voter with the given id, or to the best successor if
+// id is empty.
 func (a *Admin) TransferLeadership(ctx context.Context, id string) error {
 	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue, peer.NestedTrips)
 	defer cancel()
 	return a.onLeader(ctx, adminRequest{Op: opTransfer, Member: peer.Member{ID: id}})
 }
 
-// Appoint is TransferLeadership at the request of an operator. See Appointed.
+// Appoint is like TransferLeadership, and also tells the new leader that an operator has chosen it. See
+// Appointed.
 func (a *Admin) Appoint(ctx context.Context, id string) error {
 	if err := a.TransferLeadership(ctx, id); err != nil {
 		return err
@@ -104,7 +107,7 @@ func (a *Admin) Appoint(ctx context.Context, id string) error {
 	defer cancel()
 	err := a.onLeader(ctx, adminRequest{Op: opAppoint, Member: peer.Member{ID: id}})
 	if fault.Is(err, fault.InvalidArgument) {
-		return nil // the leader has an older version, which keeps the leadership anyway
+		return nil // The leader runs an older version without opAppoint, and keeps its leadership anyway.
 	}
 	return err
 }
@@ -120,7 +123,7 @@ func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
 		}
 		if removed := a.cfg.Self.Removed(); removed != nil {
 			if req.Op == opRemove && req.Member.ID == a.cfg.ID {
-				return nil // this node was asked to remove itself
+				return nil // The request was to remove this node, so it has succeeded.
 			}
 			return removed
 		}
@@ -137,7 +140,8 @@ func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
 	}
 }
 
-// adminFault returns the error for an operator, which says whether the outcome is unknown.
+// adminFault converts err to an error for the operator that tells a refused change from a change with an
+// unknown outcome.
 func adminFault(err error) error {
 	var f *fault.Error
 	switch {
@@ -174,8 +178,8 @@ func (a *Admin) ServeAdmin(ctx context.Context, _ string, req adminRequest) (str
 	return struct{}{}, consensus.ForPeer(err)
 }
 
-// add adds a member without a vote, and promotes it when it has caught up. Other changes may run
-// in between.
+// add adds m as a non-voter and, if voter is true, promotes it once it has caught up. Other membership
+// changes may run in between.
 func (a *Admin) add(ctx context.Context, m peer.Member, voter bool) error {
 	promote := false
 	err := a.exclusively(ctx, func() (err error) {
@@ -197,14 +201,14 @@ func (a *Admin) add(ctx context.Context, m peer.Member, voter bool) error {
 	})
 }
 
-// addUnpromoted is the first step of add. promote reports whether the member still needs its vote.
+// addUnpromoted is the first step of add. promote reports whether m still has to be promoted to a voter.
 func (a *Admin) addUnpromoted(ctx context.Context, m peer.Member, voter bool) (promote bool, err error) {
 	if err := a.freeAddress(ctx, m); err != nil {
 		return false, err
 	}
 	now, ok := a.cfg.Roster.Lookup(m.ID)
 	switch {
-	case ok && now.Suffrage == raft.Voter && voter: // at most another address
+	case ok && now.Suffrage == raft.Voter && voter: // Only the address can have changed.
 		if string(now.Address) == m.Address {
 			return false, nil
 		}
@@ -252,7 +256,8 @@ func (a *Admin) remove(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	_ = a.cfg.Applied.Wait(ctx, index) // then the hello carries its tombstone
+	// Wait until the removal is applied, so that the hello below carries the removed node's tombstone.
+	_ = a.cfg.Applied.Wait(ctx, index)
 	a.cfg.Tasks.Go(func() { _, _ = a.gossip.sayHello(a.cfg.Roster.Member(gone)) })
 	return nil
 }
@@ -269,7 +274,7 @@ func (a *Admin) exclusively(ctx context.Context, change func() error) error {
 	}
 }
 
-// demote makes a voter a non-voter, by the will of an operator.
+// demote makes the voter with the given id a non-voter, and records that an operator asked for it.
 func (a *Admin) demote(ctx context.Context, id string) error {
 	if err := a.releaseVoter(ctx, id); err != nil {
 		return err
@@ -280,9 +285,9 @@ func (a *Admin) demote(ctx context.Context, id string) error {
 	return a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex(), Vote: identity.Withdrawn})
 }
 
-// releaseVoter prepares the cluster to lose a voter. It fails if the remaining voters
-// have no majority. If the voter is this leader, it hands over and returns
-// consensus.ErrNotLeader, and the next leader does the rest.
+// releaseVoter prepares the removal or demotion of the voter with the given id. It fails if the remaining
+// voters would have no quorum. If id is this leader, it transfers the leadership and returns
+// consensus.ErrNotLeader, so that the request is retried on the next leader.
 func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	if !a.cfg.Roster.IsVoter(id) {
 		return nil
@@ -298,8 +303,8 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	case left == 0:
 		return fault.New(fault.InvalidArgument, "%s is the last voter", id)
 	case up < election.Majority(left):
-		return fault.New(fault.InvalidArgument, "%s is needed: of the other %d voters only %d would be up. "+
-			"Start them, or remove those that are lost, first", id, left, up)
+		return fault.New(fault.InvalidArgument, "%s is needed for a quorum: of the other %d voters only %d are up. "+
+			"First start the voters that are down, or remove them if they are lost", id, left, up)
 	case id != a.cfg.ID:
 		return nil
 	}
@@ -309,7 +314,7 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	return consensus.ErrNotLeader
 }
 
-// countVoters counts the voters except one, and how many of them answer.
+// countVoters returns the number of voters other than id, and how many of them are reachable.
 func (a *Admin) countVoters(ctx context.Context, id string) (all, up int) {
 	for _, m := range a.List(ctx) {
 		if m.Voter && m.ID != id {

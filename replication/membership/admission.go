@@ -11,25 +11,27 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// joinRequest asks the leader to make a node a member. Fresh means that it has no data,
-// so it must not keep a vote from before.
+// joinRequest asks the leader to make the sender a member. Fresh means that the sender has no current data,
+// so it must be demoted if it is still a voter.
 type joinRequest struct {
 	Member  peer.Member    `json:"member"`
 	Voter   bool           `json:"voter"`
 	Fresh   bool           `json:"fresh"`
 	Applied uint64         `json:"applied"`
 	Start   identity.Start `json:"start"`
-	Info    []byte         `json:"info,omitempty"`  // its Settings.Info
-	Again   bool           `json:"again,omitempty"` // add it even if it was removed
+	Info    []byte         `json:"info,omitempty"`  // the result of the sender's Settings.Info
+	Again   bool           `json:"again,omitempty"` // whether to add the sender even if it was removed
 }
 
 type joinReply struct {
-	Leader  *peer.Member `json:"leader,omitempty"` // to be asked instead
+	Leader  *peer.Member `json:"leader,omitempty"` // the leader to ask, if the responder is not the leader
 	Done    bool         `json:"done"`
 	Cluster string       `json:"cluster"`
-	Boot    uint64       `json:"boot"`           // the highest boot number seen of this node
-	Index   uint64       `json:"index"`          // of the log, at which it is a member
-	Term    uint64       `json:"term,omitempty"` // of the leader, not below that of Index; 0 before release 0.3
+	Boot    uint64       `json:"boot"`  // the joining node's highest known boot number
+	Index   uint64       `json:"index"` // a log index at which the joining node is a member
+	// Term is the leader's term, which is at least the term of the entry at Index. Releases before 0.3 do
+	// not send it.
+	Term uint64 `json:"term,omitempty"`
 }
 
 // ServeJoin serves peer.MethodJoin: it takes the next step for a node that wants to be a member.
@@ -41,14 +43,16 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 		return joinReply{}, consensus.ErrNotLeader
 	}
 	if from != req.Member.ID {
-		return joinReply{}, fault.New(fault.InvalidArgument, "node %q asks in the name of %q", from, req.Member.ID)
+		return joinReply{}, fault.New(fault.InvalidArgument, "node %q cannot join on behalf of %q", from, req.Member.ID)
 	}
 	if err := a.cfg.AdmitMember(req.Info); err != nil {
 		return joinReply{}, err
 	}
 	stored := a.cfg.Identity.State()
 	if stored.Restored && len(a.gossip.holders()) > 0 {
-		return joinReply{}, consensus.ErrNotLeader // an empty node prefers the other cluster
+		// A restored node admits nobody while another cluster exists, so that an empty node joins that
+		// cluster instead.
+		return joinReply{}, consensus.ErrNotLeader
 	}
 	twin, err := a.gossip.isTwin(ctx, req.Member, req.Start, req.Fresh)
 	if err != nil {
@@ -60,7 +64,8 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 	reply := joinReply{Cluster: stored.Cluster, Boot: stored.Peers[from].Boot}
 	err = a.exclusively(ctx, func() (err error) {
 		reply.Done, err = a.joinStep(ctx, req)
-		reply.Index, reply.Term = a.cfg.Raft.CommitIndex(), a.cfg.Raft.CurrentTerm() // before a removal can follow
+		// Read the index under the lock, so that any later removal of the node has a higher index.
+		reply.Index, reply.Term = a.cfg.Raft.CommitIndex(), a.cfg.Raft.CurrentTerm()
 		return err
 	})
 	if err != nil {
@@ -69,7 +74,8 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 	return reply, nil
 }
 
-// joinStep takes the next step towards what a node asks for, and reports whether it was the last.
+// joinStep makes the next configuration change toward the address and role that req asks for. It reports
+// whether the node now has both.
 func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err error) {
 	m, roster := req.Member, a.cfg.Roster
 	now, ok := roster.Lookup(m.ID)
@@ -81,7 +87,8 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 	if err := a.freeAddress(ctx, m); err != nil {
 		return false, err
 	}
-	roster.Reached(m.ID, m.Address) // a removed node with the same id may have had another address
+	// Replace the remembered address, which may belong to a removed node with the same id.
+	roster.Reached(m.ID, m.Address)
 	voter, moved := ok && now.Suffrage == raft.Voter, string(now.Address) != m.Address
 	switch {
 	case req.Fresh && voter:
@@ -97,7 +104,8 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 	case !req.Voter && !req.Fresh:
 		return true, a.withdraw(m.ID)
 	case !a.caughtUp(m.ID, req.Applied) || req.Fresh || a.cfg.Identity.State().Restored:
-		// A member of a restored cluster that still waits for its peers would take writes as a leader.
+		// Do not promote the node yet. While a restored cluster is still waiting for its peers, a new voter
+		// could become the leader and accept writes too early.
 		return false, nil
 	}
 	return true, roster.AddVoter(ctx, m)
@@ -110,7 +118,8 @@ const (
 	lagPerMS = 10
 )
 
-// caughtUp reports whether a non-voter that has applied an index may become a voter.
+// caughtUp reports whether the non-voter id, whose applied index is given, is close enough to the leader to
+// be promoted.
 func (a *Admin) caughtUp(id string, applied uint64) bool {
 	inTransit := lagPerMS * uint64(a.cfg.Port.RoundTrip(id).Milliseconds())
 	return applied+maxLag+inTransit >= a.cfg.Applied.Index()
@@ -125,11 +134,11 @@ func (a *Admin) refuseRemoved(req joinRequest) error {
 		return nil
 	}
 	return fault.New(fault.Unauthorized, "node %s was removed from this cluster: "+
-		"to take it in again, add it as a member (POST /v1/cluster/members on another node)", req.Member.ID)
+		"to readmit it, add it as a member (POST /v1/cluster/members on another node)", req.Member.ID)
 }
 
-// freeAddress prepares the configuration for m. Another member with the same address loses it
-// if it is known to be elsewhere: the two may have swapped addresses.
+// freeAddress ensures that no other member has m.Address in the configuration. If such a member is known to
+// have moved, as when two nodes swap addresses, it gets a placeholder address. Otherwise freeAddress fails.
 func (a *Admin) freeAddress(ctx context.Context, m peer.Member) error {
 	for _, s := range a.cfg.Roster.Servers() {
 		if string(s.ID) == m.ID || string(s.Address) != m.Address {
@@ -143,7 +152,7 @@ func (a *Admin) freeAddress(ctx context.Context, m peer.Member) error {
 			return fault.New(fault.AlreadyExists,
 				"member %s has the address %s: use another one, or remove that member first", s.ID, m.Address)
 		}
-		other.Address = other.ID + ".moved:0" // it will ask for its new address itself
+		other.Address = other.ID + ".moved:0" // The member will register its new address itself.
 		return a.cfg.Roster.AddNonvoter(ctx, other)
 	}
 	return nil

@@ -7,12 +7,17 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Reading is a member's view of the time at one moment. The state machine uses it.
+// A Reading is a sample of a member's clocks. This package only transports readings for the state machine.
 type Reading struct {
-	Wall  int64 `json:"wall"`            // its wall clock, Unix us
-	Store int64 `json:"store,omitempty"` // the store time, Unix us; 0 = not known
-	After int64 `json:"after,omitempty"` // the store time from which Store was extrapolated, Unix us
-	Sure  bool  `json:"sure,omitempty"`  // only monotonic clocks were used for that
+	// Wall is the member's wall clock in Unix microseconds.
+	Wall int64 `json:"wall"`
+	// Store is the member's estimate of the replicated store's time in Unix microseconds, or 0 if it has
+	// none.
+	Store int64 `json:"store,omitempty"`
+	// After is the store time from which Store was extrapolated, in Unix microseconds.
+	After int64 `json:"after,omitempty"`
+	// Sure is true if Store was extrapolated with monotonic clocks only.
+	Sure bool `json:"sure,omitempty"`
 }
 
 // clocks holds the latest readings of the other members.
@@ -21,14 +26,15 @@ type clocks struct {
 	readings map[string]remoteReading
 }
 
-// remoteReading is a reading, and when it arrived by this node's steady clock.
+// remoteReading is a peer's clock reading, with its arrival time on this node's monotonic clock.
 type remoteReading struct {
 	Reading
 	at time.Duration
 }
 
-// set stores a reading that was taken between two moments. The wall clock is assumed to have
-// been read halfway; the store time must not be overestimated.
+// set stores the reading t, which member id took at some time between sent and received. The wall clock is
+// advanced by half of that round trip. The store time is left as it is, because it must not be
+// overestimated.
 func (c *clocks) set(id string, t Reading, sent, received time.Duration) {
 	t.Wall += (received - sent).Microseconds() / 2
 	c.mu.Lock()
@@ -39,7 +45,7 @@ func (c *clocks) set(id string, t Reading, sent, received time.Duration) {
 	c.readings[id] = remoteReading{t, received}
 }
 
-// at returns the known readings of these voters, advanced to a moment.
+// at returns the known clock readings of voters, extrapolated to the monotonic time now.
 func (c *clocks) at(now time.Duration, voters []peer.Member) []Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +65,8 @@ func (c *clocks) at(now time.Duration, voters []peer.Member) []Reading {
 	return readings
 }
 
-// Readings returns the current readings of the other voters, and whether all are known.
+// Readings returns the current clock readings of the other voters, and reports whether it has one for every
+// voter.
 func (g *Gossip) Readings() (readings []Reading, all bool) {
 	voters := g.cfg.Roster.OtherVoters()
 	readings = g.clocks.at(g.cfg.Steady(), voters)

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// TestReadings: the readings of voters advance with the steady clock; those of other
-// nodes do not count.
+// TestReadings checks that the clock readings of voters advance with the monotonic clock, and that the
+// readings of other nodes are omitted.
 func TestReadings(t *testing.T) {
 	const noon = int64(1767268800_000_000)
 	var c clocks
@@ -19,7 +19,8 @@ func TestReadings(t *testing.T) {
 	voters := []peer.Member{{ID: "n2"}, {ID: "n3"}, {ID: "n4"}}
 	minute := time.Minute.Microseconds()
 	want := []Reading{
-		{Wall: noon + minute - 1e6, Store: noon + minute - 2e6, After: noon - 5, Sure: true}, // it was read at some time in two seconds
+		// This reading had a round trip of two seconds, half of which is added to the wall clock.
+		{Wall: noon + minute - 1e6, Store: noon + minute - 2e6, After: noon - 5, Sure: true},
 		{Wall: noon + minute},
 	}
 	if got := c.at(time.Hour+time.Minute, voters); !slices.Equal(got, want) {

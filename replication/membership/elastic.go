@@ -12,7 +12,7 @@ import (
 // In an elastic cluster, starting and stopping nodes changes the members:
 //
 //   - A node that runs keeps asking for the role that its settings name, even after a removal.
-//   - A transient node, which is one outside Settings.Permanent, gives up its vote before it stops.
+//   - A transient node, which Settings.Permanent does not list, gives up its vote before it stops.
 //   - The leader removes transient members that do not answer.
 //
 // Each is an ordinary change of one member, which is refused if it would cost the majority. Nothing
@@ -26,8 +26,9 @@ func (s Settings) elastic() bool { return len(s.Permanent) > 0 }
 
 func (s Settings) transient(id string) bool { return s.elastic() && !slices.Contains(s.Permanent, id) }
 
-// Resign gives up the vote of a transient node for the rest of this start, so that the majority
-// does not depend on it. The node continues to serve. On other nodes it does nothing.
+// Resign makes this node a non-voter until it restarts, so that the quorum does not depend on it. The node
+// continues to serve requests. Resign does nothing unless the node is a transient member of an elastic
+// cluster.
 func (j *Joiner) Resign(ctx context.Context) error {
 	if !j.cfg.transient(j.cfg.ID) {
 		return nil
@@ -52,8 +53,8 @@ func (a *Admin) removeStopped(id string) {
 	a.cfg.Logger.Info("removed a member that has stopped", "member", id)
 }
 
-// runs reports whether a member accepts a connection. It does so even while it starts or copies
-// the data, when it answers no call.
+// runs reports whether m accepts a connection. A member accepts connections even while it is starting or
+// copying data, when it does not answer calls yet.
 func (a *Admin) runs(ctx context.Context, m peer.Member) bool {
 	if m.ID == a.cfg.ID {
 		return true

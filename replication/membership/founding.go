@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// founders returns the configured founders; without any, this node alone.
+// founders returns the configured founding members, or only this node if none are configured.
 func (c *Config) founders() []peer.Member {
 	if len(c.Peers) == 0 {
 		return []peer.Member{{ID: c.ID, Address: c.Address}}
@@ -25,14 +25,14 @@ func (c *Config) founders() []peer.Member {
 	return c.Peers
 }
 
-// foundingHash is equal on nodes with the same founders.
+// foundingHash returns a hash of the list of founders, with which nodes check that they have the same list.
 func (g *Gossip) foundingHash() string {
 	h := peer.FoundingHash(g.cfg.founders())
 	return hex.EncodeToString(h[:])
 }
 
-// blank reports whether this node has at most the founding configuration. A founder
-// that bootstrapped before the others restarted still counts as blank.
+// blank reports whether this node's log holds nothing but, at most, the initial configuration. A founder
+// that bootstrapped before the other founders restarted is therefore still blank.
 func (g *Gossip) blank() bool {
 	if g.cfg.Identity.Cluster().Known() {
 		return false
@@ -46,10 +46,10 @@ func (g *Gossip) blank() bool {
 	return len(servers) == 0 || len(servers) == len(list) && g.cfg.Raft.LastIndex() <= 1
 }
 
-// founders remembers which peers with the same list were blank, by the nonce of their
-// start. They count as blank until they restart or join a cluster: any data is of the one
-// that they founded with this node.
-type founders struct{ seen sync.Map } // from a node's id to that nonce
+// founders remembers the peers that were seen blank (see Gossip.blank) with the same list of founders as
+// this node. Such a peer counts as blank until it restarts or joins a cluster, because any data that it
+// gains until then belongs to the cluster that it founded together with this node.
+type founders struct{ seen sync.Map } // seen maps a peer's id to the nonce of the run in which it was blank.
 
 func (f *founders) note(id string, s identity.Start, blank, joined bool) {
 	if blank {
@@ -64,15 +64,16 @@ func (f *founders) has(id string) bool {
 	return seen
 }
 
-// AwaitsAdmission reports whether this node must refuse the log of a leader. An empty node takes none
-// before that leader has admitted it, and so has taken its vote: its acknowledgments would otherwise
-// commit entries that its member lacks when it starts on its own directory again.
+// AwaitsAdmission reports whether this node must refuse log entries from the given leader. An empty node
+// accepts no entries until the leader has admitted it, which demotes any voter with the same id. Otherwise
+// its acknowledgments could commit entries that the member would lack if it restarted on its original data
+// directory.
 func (g *Gossip) AwaitsAdmission(leader peer.Preface) bool {
 	return leader.Cluster.Known() && g.undecided() && !g.founders.has(leader.Node)
 }
 
-// found is the step of an empty node. It joins a holder, or bootstraps the cluster if all founders
-// answer and are blank.
+// found is the step for an empty node. If another node already has a cluster's data, found joins that
+// cluster. Otherwise it bootstraps a new cluster, once all founders answer and have no data either.
 func (j *Joiner) found() error {
 	others := j.cfg.contacts()
 	var missing []string
@@ -84,7 +85,7 @@ func (j *Joiner) found() error {
 			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", id, shortError(a.err)))
 		case j.gossip.founders.has(id):
 		case a.reply.Empty || a.reply.Blank:
-			missing = append(missing, id+" has another list")
+			missing = append(missing, id+" has another list of peers")
 		case a.reply.Restored:
 			restored = id
 		default:
@@ -114,7 +115,9 @@ func (j *Joiner) found() error {
 	return j.cfg.Roster.Bootstrap(j.cfg.founders())
 }
 
-// joinHolder joins the cluster of a holder, or else that of a restored node, and explains why it cannot.
+// joinHolder tries to join an existing cluster. holder names the nodes that have the cluster's data, and
+// restored names a node that was restored from a backup; one of the two may be empty. If there is no
+// leader, the error tells the operator what to do.
 func (j *Joiner) joinHolder(holder, restored string) error {
 	err := j.rejoin()
 	switch {
@@ -130,14 +133,14 @@ func (j *Joiner) joinHolder(holder, restored string) error {
 		"To begin an empty cluster instead, stop it and remove its data", holder, holder)
 }
 
-// listenTime is how long the nodes of an elastic cluster wait for calls before they begin a new one:
-// most voters of an existing cluster may be nodes that they do not list.
+// listenTime is how long the nodes of an elastic cluster wait to be contacted before they found a new
+// cluster. A cluster may already exist whose voters are mostly nodes that their settings do not list.
 const listenTime = gossipPeriod + time.Second
 
 var errListening = errors.New("listening for a few seconds, in case the members of an existing cluster call")
 
-// listens is called while nothing else keeps this node from beginning a cluster. It reports whether
-// that has lasted less than listenTime.
+// listens reports whether a node of an elastic cluster must keep waiting to be contacted. It is called when
+// nothing else prevents the node from founding a cluster, and returns true for the first listenTime.
 func (j *Joiner) listens() bool {
 	if j.quietSince.IsZero() {
 		j.quietSince = time.Now()
@@ -145,11 +148,12 @@ func (j *Joiner) listens() bool {
 	return j.cfg.elastic() && time.Since(j.quietSince) < listenTime
 }
 
-// startAlone ends the messages of a restored node that waits.
+// startAlone is the advice that a restored node appends to its messages while it waits for its peers.
 const startAlone = "To start this node alone, leave out CLUSTER_PEERS, CLUSTER_JOIN and CLUSTER_ELASTIC"
 
-// openRestored is the step of a restored node. It leads once a majority of the listed nodes answers,
-// and takes writes once they have joined; neither while there is a rival.
+// openRestored is the step for a node that was restored from a backup. The node becomes the leader once a
+// majority of the configured peers answer, and accepts writes once a majority have joined. It does neither
+// while it knows of a node with another cluster's data.
 func (j *Joiner) openRestored() error {
 	others, listed := j.cfg.contacts(), j.cfg.listed()
 	present := 0
@@ -189,12 +193,14 @@ func (j *Joiner) openRestored() error {
 	return j.cfg.Identity.SetRestored(false)
 }
 
-// Withheld returns an error while this node must neither read nor write although it may lead: it waits
-// after a restore, or it is a leader whose place another process has taken.
+// Withheld returns an error while this node must not serve reads or writes even if it is the leader. That
+// is the case while it waits for its peers after a restore, and when it leads but another process has taken
+// over its id.
 func (j *Joiner) Withheld() error {
 	switch stored := j.cfg.Identity.State(); {
 	case stored.Restored:
-		return fault.New(fault.NoLeader, "%s", cmp.Or(j.BlockedBy(), "this node was restored, and asks its peers"))
+		return fault.New(fault.NoLeader, "%s",
+			cmp.Or(j.BlockedBy(), "this node was restored, and is contacting its peers"))
 	case stored.Lost && j.cfg.Leadership.Leads():
 		return fault.New(fault.NoLeader, "node %s has been started elsewhere, or on an older copy of its folder",
 			j.cfg.ID)
@@ -202,14 +208,15 @@ func (j *Joiner) Withheld() error {
 	return nil
 }
 
-// gaveUpFounding reports whether a founder is configured to join before it has learned the cluster's
-// id. Without the id and the list it cannot exchange raft's messages, so it joins like an empty node.
+// gaveUpFounding reports whether this node bootstrapped as a founder, but was reconfigured to join before
+// it learned the cluster id. With neither that id nor the list of founders it cannot open raft connections,
+// so it joins like an empty node.
 func (j *Joiner) gaveUpFounding() bool {
 	return len(j.cfg.Join) > 0 && !j.cfg.Identity.Cluster().Known() && len(j.cfg.Roster.Servers()) > 1
 }
 
-// foundedByOthers reports whether the other founders bootstrapped before this node
-// could. It may vote at once, because it has never voted.
+// foundedByOthers reports whether the other founders bootstrapped the cluster before this node could. In
+// that case this node may vote at once, because it has no earlier vote that it could have forgotten.
 func (j *Joiner) foundedByOthers() bool {
 	if j.cfg.Roster.Empty() || j.cfg.Identity.State().Lost || len(j.gossip.holders()) > 0 {
 		return false

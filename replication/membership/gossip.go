@@ -14,65 +14,74 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// hello is the first call between two nodes, and is repeated every few seconds.
+// hello is the gossip message. It is the first call between two nodes, and is repeated every few seconds.
 type hello struct {
-	Start   identity.Start            `json:"start"`
-	Address string                    `json:"address"`
-	Empty   bool                      `json:"empty"`           // no configuration: not a member of anything
-	Blank   bool                      `json:"blank,omitempty"` // the log has only the founding configuration
-	Seen    map[string]identity.Start `json:"seen"`            // the latest starts of others
+	Start   identity.Start `json:"start"`
+	Address string         `json:"address"`
+	// Empty is true if the sender has no cluster configuration.
+	Empty bool `json:"empty"`
+	// Blank is true if the sender's log holds at most the initial configuration.
+	Blank bool `json:"blank,omitempty"`
+	// Seen holds the latest boot number and nonce that the sender knows of each other node.
+	Seen map[string]identity.Start `json:"seen"`
 
-	Founding string                      `json:"founding,omitempty"` // hash of its list of founders
-	Removed  map[string]identity.Removal `json:"removed,omitempty"`  // removed members
-	news
+	// Founding is the hash of the sender's list of founders.
+	Founding string `json:"founding,omitempty"`
+	// Removed holds the tombstones of removed members, by id.
+	Removed map[string]identity.Removal `json:"removed,omitempty"`
+	helloExtension
 
-	Probe bool `json:"probe,omitempty"` // it only asks which process answers
+	// Probe is true if the sender only wants to know which process answers. The receiver then records
+	// nothing.
+	Probe bool `json:"probe,omitempty"`
 }
 
-// news is the part of a hello and of its reply that release 0.3 lacks.
-type news struct {
+// helloExtension holds the fields of hello and helloReply that release 0.3 does not send.
+type helloExtension struct {
 	Cluster string                     `json:"cluster,omitempty"`
-	Joined  bool                       `json:"joined,omitempty"` // it has joined its cluster, and did not found it
+	Joined  bool                       `json:"joined,omitempty"` // whether the sender joined rather than founded
 	Rulings map[string]identity.Ruling `json:"rulings,omitempty"`
 }
 
 type helloReply struct {
-	Start     identity.Start `json:"start"` // of the node that answers
+	Start     identity.Start `json:"start"` // the responder's boot number and nonce
 	Empty     bool           `json:"empty"`
-	Holds     bool           `json:"holds"`          // it has data
-	Member    bool           `json:"member"`         // the caller is a member
-	Behind    bool           `json:"behind"`         // a later start of the caller is known
-	Duplicate bool           `json:"twin"`           // another process runs with the caller's id
-	Lost      bool           `json:"lost,omitempty"` // votes or entries of the node that answers are missing
+	Holds     bool           `json:"holds"`          // whether the responder has a cluster's data
+	Member    bool           `json:"member"`         // whether the caller is a member
+	Behind    bool           `json:"behind"`         // whether the caller's boot number is outdated
+	Duplicate bool           `json:"twin"`           // whether another process runs with the caller's id
+	Lost      bool           `json:"lost,omitempty"` // whether the responder has lost votes or entries
 	Time      *Reading       `json:"time"`
 
 	Blank    bool                        `json:"blank,omitempty"`
 	Founding string                      `json:"founding,omitempty"`
 	Removed  map[string]identity.Removal `json:"removed,omitempty"`
-	news
+	helloExtension
 
-	Restored bool       `json:"restored,omitempty"` // it waits for its peers after a restore
-	Holders  []sighting `json:"holders,omitempty"`  // the nodes of other clusters that it knows of
-	Recorded string     `json:"recorded,omitempty"` // the address of the caller in its configuration
-	Copy     string     `json:"copy,omitempty"`     // the address of a refused copy of the caller
+	Restored bool       `json:"restored,omitempty"` // whether the responder awaits its peers after a restore
+	Holders  []sighting `json:"holders,omitempty"`  // the nodes of other clusters that the responder knows of
+	Recorded string     `json:"recorded,omitempty"` // the caller's address in the responder's configuration
+	// Copy is the address of a process that runs on a refused copy of the caller's data directory, if there
+	// is one.
+	Copy string `json:"copy,omitempty"`
 }
 
 const (
-	helloTimeout = 300 * time.Millisecond // of a hello that delays something else
-	gossipPeriod = 5 * time.Second        // how often a running node says hello to the voters
-	searchPeriod = time.Second            // and how often while it lacks a leader, or most of its peers
+	helloTimeout = 300 * time.Millisecond // how long a shutdown waits for its last round of hellos
+	gossipPeriod = 5 * time.Second        // the normal interval between rounds of hellos
+	searchPeriod = time.Second            // the interval while there is no leader, or too few peers are members
 )
 
-// Gossip exchanges hellos with other nodes: boot numbers, tombstones, rulings, addresses and clocks.
-// It is safe for concurrent use.
+// Gossip periodically exchanges hello messages with other nodes. The messages spread boot numbers,
+// tombstones, the reasons for demotions, addresses and clock readings. A Gossip is safe for concurrent use.
 type Gossip struct {
 	cfg       *Config
 	founders  founders
 	clocks    clocks
 	sightings sightings
 	twins     twins
-	urgent    task.Signal // the next round should not wait
-	noQuorum  reason      // see NoQuorum
+	urgent    task.Signal // notified to start the next round immediately
+	noQuorum  reason      // the explanation that NoQuorum returns
 }
 
 // NewGossip returns a Gossip, which sends nothing by itself until Run.
@@ -87,7 +96,7 @@ func (g *Gossip) Run() {
 		if last := g.cfg.Raft.LastIndex(); last != announced && g.cfg.Self.Confirmed() {
 			announced = last
 			if err := g.cfg.Identity.NextBoot(g.cfg.LastStored); err != nil {
-				return // reported by the stable store
+				return // The stable store has already reported the error.
 			}
 		}
 		g.Round()
@@ -97,8 +106,8 @@ func (g *Gossip) Run() {
 	}
 }
 
-// waitForRound waits until the next round is due, at the latest until a time. It returns false if
-// the replica stops.
+// waitForRound waits until the next gossip round is due, but not beyond latest. It returns false if the
+// replica stops.
 func (g *Gossip) waitForRound(latest time.Time) bool {
 	for {
 		select {
@@ -114,16 +123,16 @@ func (g *Gossip) waitForRound(latest time.Time) bool {
 	}
 }
 
-// AnnounceStop raises the boot number a last time, so that a copy of the data
-// directory that was taken while this node ran is recognized at once, and so is a log
-// that loses its end. It does so even if a handover has used up the deadline of ctx, but not if
-// ctx is cancelled.
+// AnnounceStop increments the boot number a last time and sends it to the peers, so that they recognize any
+// copy of the data directory that was taken while this node ran. It also records the last log index, so
+// that the next start detects a truncated log. It runs even if a leadership transfer has used up the
+// deadline of ctx, but not if ctx is canceled.
 func (g *Gossip) AnnounceStop(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) || !g.cfg.Self.Confirmed() {
 		return
 	}
 	if g.cfg.Identity.NextBoot(g.cfg.LastStored) != nil || len(g.cfg.Roster.Voters()) < 2 {
-		return // an error is reported by the stable store
+		return // If NextBoot failed, the stable store has already reported the error.
 	}
 	ctx, cancel := g.cfg.Port.WithTimeout(ctx, helloTimeout, 1)
 	defer cancel()
@@ -138,7 +147,7 @@ func (g *Gossip) AnnounceStop(ctx context.Context) {
 	}
 }
 
-// Round says hello to the other voters, and to the configured peers that are none.
+// Round sends a hello to the other voters, and to the configured peers that are not voters.
 func (g *Gossip) Round() {
 	var configured sync.WaitGroup
 	defer configured.Wait()
@@ -147,7 +156,8 @@ func (g *Gossip) Round() {
 	g.noQuorum.set(g.explainNoQuorum(others, helloAll(others, g.helloVoter)))
 }
 
-// NoQuorum returns why the voters could not elect a leader in the last round; empty if they could.
+// NoQuorum explains why too few voters were available to elect a leader in the last gossip round. It
+// returns "" if there were enough.
 func (g *Gossip) NoQuorum() string {
 	if g.cfg.Self.IsCopy() {
 		return ""
@@ -180,7 +190,7 @@ func (g *Gossip) explainNoQuorum(others []peer.Member, answers []helloResult) st
 	if voters == 0 || voters-len(missing) >= election.Majority(voters) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d voters are needed to elect one, but %s. "+
+	return fmt.Sprintf("%d of %d voters are needed to elect a leader, but %s. "+
 		"Unless they have halted, start them with their latest data folders. If those are lost, stop all nodes, "+
 		"and continue from the data folder with the highest offset: "+
 		"kissvdb restore FOLDER --data-dir NEW-FOLDER",
@@ -194,7 +204,7 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 		return reply, nil
 	}
 	caller := peer.Member{ID: from, Address: h.Address}
-	if err := g.greet(caller, h.Cluster); err != nil {
+	if err := g.noteCluster(caller, h.Cluster); err != nil {
 		return helloReply{}, err
 	}
 	if reply.Duplicate, err = g.isTwin(ctx, caller, h.Start, false); err != nil || reply.Duplicate {
@@ -206,7 +216,7 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 	}
 	g.cfg.Self.learn(h.Removed, h.Rulings)
 	if h.Empty {
-		return reply, nil // it has promised nothing that it could have forgotten
+		return reply, nil // An empty node has no votes or entries, so its boot number is not checked.
 	}
 	ok, err := g.cfg.Identity.Observe(from, h.Start, h.Seen)
 	if err != nil {
@@ -220,20 +230,20 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 	return reply, nil
 }
 
-// undecided reports whether this node has neither founded nor joined a cluster. It stores nothing
-// of what holders say, because it may end up in another cluster than theirs.
+// undecided reports whether this node has neither founded nor joined a cluster. Such a node does not store
+// gossip from members of a cluster, because it may end up in a different cluster.
 func (g *Gossip) undecided() bool { return g.cfg.Roster.Empty() && !g.cfg.Identity.Cluster().Known() }
 
-func (g *Gossip) news() news {
+func (g *Gossip) extension() helloExtension {
 	stored := g.cfg.Identity.State()
-	return news{Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings}
+	return helloExtension{Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings}
 }
 
 func (g *Gossip) hello() hello {
 	return hello{
 		Start: g.cfg.Identity.Start(), Address: g.cfg.Address, Empty: g.cfg.Roster.Empty(), Blank: g.blank(),
 		Seen: g.cfg.Identity.State().Peers, Founding: g.foundingHash(), Removed: g.cfg.Identity.Removals(),
-		news: g.news(),
+		helloExtension: g.extension(),
 	}
 }
 
@@ -243,16 +253,17 @@ func (g *Gossip) helloReply(caller string) helloReply {
 	now := g.cfg.Clock()
 	return helloReply{
 		Start: ident.Start(), Empty: g.cfg.Roster.Empty(), Holds: ident.Cluster().Known(), Member: member,
-		Blank: g.blank(), Founding: g.foundingHash(), Removed: ident.Removals(), Lost: stored.Lost, news: g.news(),
-		Restored: stored.Restored, Holders: g.holders(), Time: &now,
+		Blank: g.blank(), Founding: g.foundingHash(), Removed: ident.Removals(), Lost: stored.Lost,
+		helloExtension: g.extension(),
+		Restored:       stored.Restored, Holders: g.holders(), Time: &now,
 		Recorded: string(server.Address), Copy: g.twins.copies()[caller],
 	}
 }
 
-// sayHello says hello to a node, and acts on its reply. A reply that calls this process a twin comes
-// with an error.
+// sayHello sends a hello to m and acts on the reply. If the reply says that another process runs with this
+// node's id, sayHello returns both the reply and an error.
 func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
-	if g.cfg.Self.IsCopy() { // a hello would claim the member's place
+	if g.cfg.Self.IsCopy() { // A refused copy sends no hello, which would claim the real member's place.
 		return helloReply{Duplicate: true}, errCopy(g.cfg.ID, g.cfg.Identity.State().CopyOf)
 	}
 	ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.NestedTrips)
@@ -263,16 +274,16 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 		return reply, err
 	}
 	g.learnSightings(reply.Holders, began)
-	if err := g.greet(m, reply.Cluster); err != nil {
+	if err := g.noteCluster(m, reply.Cluster); err != nil {
 		return helloReply{}, err
 	}
 	if !g.undecided() {
 		g.cfg.Self.learn(reply.Removed, reply.Rulings)
 	}
-	if reply.Copy != "" { // a copy cannot call its original
+	if reply.Copy != "" { // A copy of this node cannot call it directly, so peers report the copy.
 		g.twins.noteCopy(g.cfg.ID, reply.Copy)
 	}
-	if m.ID != "" { // else it is any node at that address
+	if m.ID != "" { // Without an id, any node at that address may have answered.
 		if reply.Time != nil {
 			g.clocks.set(m.ID, *reply.Time, sent, g.cfg.Steady())
 		}
@@ -280,7 +291,9 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 		founder := (reply.Empty || reply.Blank) && reply.Founding == g.foundingHash()
 		g.founders.note(m.ID, reply.Start, founder, reply.Joined)
 	}
-	switch current := h.Start == g.cfg.Identity.Start(); { // if not, this node may have rejoined meanwhile
+	// If the boot number has changed during the call, this node may have rejoined, and the verdict may be
+	// stale.
+	switch current := h.Start == g.cfg.Identity.Start(); {
 	case reply.Duplicate && current:
 		return reply, errors.Join(errTwin(g.cfg.ID), g.yield(reply.Recorded))
 	case reply.Duplicate:
@@ -291,8 +304,8 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 	return reply, nil
 }
 
-// helloVoter says hello to a voter at its last address, then at the configured one, and then at the
-// one in the list of founders, which the operator may have changed.
+// helloVoter sends a hello to voter v. It tries the last known address first, then the address in raft's
+// configuration, and finally the address in the list of founders, which the operator may have updated.
 func (g *Gossip) helloVoter(v peer.Member) (helloReply, error) {
 	reply, err := g.sayHello(v)
 	if s, ok := g.cfg.Roster.Lookup(v.ID); err != nil && ok && string(s.Address) != v.Address {
@@ -312,7 +325,7 @@ type helloResult struct {
 	err   error
 }
 
-// helloAll says hello to several nodes in parallel.
+// helloAll calls hello concurrently for each of the given nodes, and returns the results in the same order.
 func helloAll(to []peer.Member, hello func(peer.Member) (helloReply, error)) []helloResult {
 	answers := make([]helloResult, len(to))
 	var wg sync.WaitGroup

@@ -18,31 +18,35 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// state is what a node is to its cluster. Decision 30 says who may change it.
+// state is a node's stage on its way to full membership. The transitions are described in
+// docs/decisions/0030-bootstrap-and-removal.md.
 type state int
 
 const (
-	stateCopy     state = iota // it was refused as the copy of a running member
-	stateEmpty                 // it has no data, and may found a cluster
-	stateOutdated              // it may lack votes or entries of its member
-	stateRemoved               // it is no member any more
-	stateRestored              // it begins a cluster with restored data
-	stateStarting              // a majority has yet to confirm this start
-	stateJoining               // it lacks the address or the role that its settings ask for
+	stateCopy     state = iota // The node's data directory was refused as a copy of a running member's.
+	stateEmpty                 // The node has no data, and may found a cluster.
+	stateOutdated              // The node may have lost votes or entries, and must join again.
+	stateRemoved               // The node was removed from the cluster.
+	stateRestored              // The node is starting a new cluster from restored data.
+	stateStarting              // A majority has yet to confirm that the node's boot number is current.
+	stateJoining               // The node lacks the address or the role that its settings ask for.
 	stateMember
 )
 
-// Joiner takes the steps that make this node the kind of member that it is configured to be:
-// it founds, has its start confirmed, or joins. Its methods are safe for concurrent use.
+// Joiner makes this node a member with the address and role that its settings ask for. Depending on the
+// node's state, it founds a cluster, joins one, or has a majority confirm the node's boot number. Its
+// methods are safe for concurrent use.
 type Joiner struct {
 	cfg    *Config
 	gossip *Gossip
 	admin  *Admin
 
-	keepsVote  atomic.Bool // its settings ask for no other vote than when it last was a full member
-	resigned   atomic.Bool // see Resign
+	// keepsVote is true if the voter setting is unchanged since this node was last a full member. The node
+	// then keeps its current role, even if an operator has promoted or demoted it.
+	keepsVote  atomic.Bool
+	resigned   atomic.Bool // set by Resign
 	blockedBy  reason
-	quietSince time.Time // see listens; used by Run
+	quietSince time.Time // when the wait in listens began; accessed only by Run's goroutine
 }
 
 // NewJoiner returns a Joiner, which does nothing until Run.
@@ -53,14 +57,15 @@ func NewJoiner(cfg *Config, gossip *Gossip, admin *Admin) *Joiner {
 	return j
 }
 
-// Prepare stores what follows from the directory and the settings. It is called once raft has
-// started, before Run.
+// Prepare updates the stored identity to match the data directory and the settings. It must be called after
+// raft has started, and before Run.
 func (j *Joiner) Prepare() error {
 	ident := j.cfg.Identity
 	switch stored := ident.State(); {
-	case stored.Restored && len(j.cfg.contacts()) == 0 && !j.cfg.elastic(): // the operator starts it alone
+	case stored.Restored && len(j.cfg.contacts()) == 0 && !j.cfg.elastic(): // There are no peers to wait for.
 		return ident.SetRestored(false)
-	case j.cfg.Roster.Empty(), j.gaveUpFounding(), stored.Joining && j.staleLog(): // the leader may send it nothing
+	// In these cases the leader may not be replicating to this node, so the node must ask to be admitted.
+	case j.cfg.Roster.Empty(), j.gaveUpFounding(), stored.Joining && j.staleLog():
 		return ident.SetFresh(true)
 	}
 	return nil
@@ -69,8 +74,9 @@ func (j *Joiner) Prepare() error {
 // longestRetryPause limits the backoff of settle.
 const longestRetryPause = time.Second
 
-// Run settles this node, and again whenever it is found outdated. In an elastic cluster it also
-// does so whenever the node has lost its role. It returns when Config.Tasks ends.
+// Run makes this node a full member, and does so again whenever the node's data is found to be outdated. In
+// an elastic cluster it also restores the node's role if the node loses it. Run returns when Config.Tasks
+// ends.
 func (j *Joiner) Run() {
 	for j.cfg.Tasks.Err() == nil {
 		j.settle()
@@ -86,7 +92,7 @@ func (j *Joiner) Run() {
 	}
 }
 
-// settle returns when this node is a member, or Config.Tasks ends.
+// settle repeats step, with a backoff, until this node is a full member or Config.Tasks ends.
 func (j *Joiner) settle() {
 	logged := ""
 	for tries := 0; j.cfg.Tasks.Err() == nil; tries++ {
@@ -102,7 +108,7 @@ func (j *Joiner) settle() {
 		why := err.Error()
 		j.blockedBy.set(why)
 		if errors.Is(err, errListening) {
-			tries = 0 // it is no failure, and the founders should end it together
+			tries = 0 // Do not back off, so that all founders stop listening at about the same time.
 		}
 		if tries >= 10 && (why != logged || tries%50 == 0) {
 			logged = why
@@ -134,7 +140,8 @@ func (j *Joiner) state() state {
 	return stateMember
 }
 
-// step takes one step out of a state. An error says why the node has to wait.
+// step makes one attempt to advance this node from the given state. An error explains why the node has to
+// wait.
 func (j *Joiner) step(from state) error {
 	switch from {
 	case stateCopy:
@@ -150,7 +157,9 @@ func (j *Joiner) step(from state) error {
 		if !j.wantsBack() {
 			return shortError(j.cfg.Self.Removed())
 		}
-		return j.rejoin() // most voters of its last configuration may be gone, and could not confirm its start
+		// Join as a new node, because most voters of the last known configuration may be gone and could not
+		// confirm the boot number.
+		return j.rejoin()
 	case stateRestored:
 		return j.openRestored()
 	case stateStarting:
@@ -167,8 +176,9 @@ func (j *Joiner) step(from state) error {
 	return j.cfg.Identity.Admitted(0, j.cfg.joinSetting(), j.cfg.voteSetting())
 }
 
-// confirmMembership asks the leader whether this node is a member. The voters that have confirmed its
-// start may not know of a removal yet, which a changed join setting must still override.
+// confirmMembership asks the leader whether this node is still a member. The voters that confirmed the boot
+// number may not have heard of a removal yet. A changed join setting must override such a removal, so it is
+// stored only after this check.
 func (j *Joiner) confirmMembership() error {
 	if j.cfg.Leadership.Leads() {
 		return nil
@@ -184,11 +194,12 @@ func (j *Joiner) confirmMembership() error {
 	return err
 }
 
-// Settled reports whether this node is the kind of member that it is configured to be.
+// Settled reports whether this node is a full member with the address and role that its settings ask for.
 func (j *Joiner) Settled() bool { return j.state() == stateMember }
 
-// hasRole reports whether the configuration has this node as its settings ask. It keeps the vote that
-// an operator has given or taken, until it is started with another setting, or joins again.
+// hasRole reports whether raft's configuration lists this node with the address and role that its settings
+// ask for. A promotion or demotion by an operator is accepted until the node starts with a different
+// setting or joins again.
 func (j *Joiner) hasRole() bool {
 	s, ok := j.cfg.Roster.Lookup(j.cfg.ID)
 	if !ok || string(s.Address) != j.cfg.Address {
@@ -207,16 +218,17 @@ func (j *Joiner) hasRole() bool {
 
 func (j *Joiner) wantsVote() bool { return !j.cfg.NonVoter && !j.resigned.Load() }
 
-// wantsBack reports whether the settings override a removal.
+// wantsBack reports whether this node's settings ask it to rejoin after a removal.
 func (j *Joiner) wantsBack() bool {
 	return j.cfg.elastic() || j.cfg.Identity.JoinSettingChanged(j.cfg.joinSetting())
 }
 
-// BlockedBy returns why the last step has failed; empty once the node is settled.
+// BlockedBy returns the reason why the last step toward membership failed, or "" once the node is a full
+// member.
 func (j *Joiner) BlockedBy() string { return j.blockedBy.get() }
 
-// DemotionBlockedBy is like BlockedBy, but only for a working member that is configured as a
-// non-voter, such as one that cannot give up its vote.
+// DemotionBlockedBy is like BlockedBy, but returns "" unless this node is a working member that is
+// configured as a non-voter. It typically explains why the node cannot be demoted.
 func (j *Joiner) DemotionBlockedBy() string {
 	if j.cfg.NonVoter && !j.cfg.Self.Joining() {
 		return j.blockedBy.get()
@@ -226,10 +238,10 @@ func (j *Joiner) DemotionBlockedBy() string {
 
 var errCatchingUp = errors.New("this node copies the data of the cluster, and has not caught up yet")
 
-// confirmStart announces this start to the voters. A reply may also show that this node is outdated
-// or removed.
+// confirmStart sends this node's boot number to the voters, and allows the node to vote once a majority has
+// confirmed that the number is current. A reply may instead show that the node is outdated or was removed.
 func (j *Joiner) confirmStart() error {
-	stale := j.staleLog() // first, so that the voters are not older
+	stale := j.staleLog() // Check the log first, so that the list of voters is at least as new as the result.
 	voters := j.cfg.Roster.Voters()
 	if len(voters) == 0 {
 		return errors.New("the leader has not sent the configuration yet")
@@ -238,7 +250,7 @@ func (j *Joiner) confirmStart() error {
 		return errCatchingUp
 	}
 	others := slices.DeleteFunc(slices.Clone(voters), func(v peer.Member) bool { return v.ID == j.cfg.ID })
-	confirmed, last := len(voters)-len(others), errors.New("a later start of this node is known")
+	confirmed, last := len(voters)-len(others), errors.New("a peer has seen this node run with newer data")
 	for _, a := range helloAll(others, j.gossip.helloVoter) {
 		if a.err != nil {
 			last = a.err
@@ -246,8 +258,8 @@ func (j *Joiner) confirmStart() error {
 			confirmed++
 		}
 	}
-	// Before this node can lead, it asks the peers that its configuration lacks. A sole voter
-	// has asked nobody yet.
+	// Before this node can become the leader, contact the configured peers that are not members, since they
+	// may belong to another cluster. A sole voter has not contacted any node so far.
 	if j.gossip.outnumbered() {
 		helloAll(j.gossip.configuredPeers(j.cfg.Roster.IsMember), j.gossip.sayHello)
 	}
@@ -263,15 +275,15 @@ func (j *Joiner) confirmStart() error {
 	return nil
 }
 
-// staleLog reports whether the log may lack the entry at which this node last rejoined. Its
-// configuration may then even name it as the only voter. The length alone does not show that:
-// an old copy may end with entries of an earlier term that were never committed.
+// staleLog reports whether the log may lack the entry at which this node last rejoined. The configuration
+// in such a log may even name this node as the only voter. The term is compared as well as the index,
+// because an old copy of the log may end with uncommitted entries of an earlier term.
 func (j *Joiner) staleLog() bool {
 	last, state := j.cfg.Raft.LastEntry(), j.cfg.Identity.State()
 	return last.Index < state.RenewedAt || last.Term < state.RenewedIn
 }
 
-// rejoin asks the leader to admit this node without a vote, whatever it had before.
+// rejoin asks the leader to admit this node as a non-voter, whatever role the node had before.
 func (j *Joiner) rejoin() error {
 	j.cfg.Self.confirmed.Store(false)
 	if j.cfg.Raft.State() == raft.Leader {
@@ -302,14 +314,15 @@ func (j *Joiner) requestRole() error {
 	if !reply.Done {
 		return errCatchingUp
 	}
-	// Trust the leader: this node's own log may still give it a vote that was taken away.
+	// Trust the leader's reply, because the local log may still list this node as a voter after a demotion.
 	if err := j.cfg.Identity.Rejoined(); err != nil || j.Settled() {
 		return err
 	}
 	return errors.New("the leader has not sent the last change of the configuration yet")
 }
 
-// join asks the leader to take one step, and stores the admission or the refusal.
+// join sends one join request to the leader, and records whether this node was admitted or has been
+// removed.
 func (j *Joiner) join(fresh bool) (joinReply, error) {
 	reply, asked, err := j.askJoin(joinRequest{
 		Member:  peer.Member{ID: j.cfg.ID, Address: j.cfg.Address},
@@ -320,7 +333,7 @@ func (j *Joiner) join(fresh bool) (joinReply, error) {
 		Info:    j.cfg.Info(),
 		Again:   j.wantsBack(),
 	})
-	if fault.Is(err, fault.Unauthorized) { // it was removed; the leader's hello says at which index
+	if fault.Is(err, fault.Unauthorized) { // This node was removed. Fetch its tombstone from the leader.
 		if hello, err := j.gossip.sayHello(asked); err == nil {
 			j.cfg.Self.learn(map[string]identity.Removal{j.cfg.ID: hello.Removed[j.cfg.ID]}, nil)
 		}
@@ -333,8 +346,9 @@ func (j *Joiner) join(fresh bool) (joinReply, error) {
 	return reply, j.cfg.Identity.Admitted(reply.Index, j.cfg.joinSetting(), "")
 }
 
-// askJoin asks the known nodes, and then the leader that they name. It returns the first refusal that is
-// about this node, and who made it. Only if no node names a leader is the error consensus.NotWritten.
+// askJoin sends req to the known nodes in turn, following their redirects to the leader. If none accepts
+// it, askJoin returns the first refusal that concerns this node, and the node that refused. The error
+// satisfies consensus.NotWritten only if no node knows a leader.
 func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ error) {
 	if j.cfg.Leadership.Leads() {
 		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)

@@ -1,16 +1,20 @@
-// Package membership makes a node a member of its cluster, and keeps it one.
+// Package membership founds and joins clusters, and adds and removes their members.
 //
-//	self.go    Self: whether this node may vote, and whether it was removed
-//	gossip.go  Gossip: hellos between nodes; clock.go: the clocks that they carry;
-//	           sightings.go: nodes of other clusters; twins.go: two processes with one id
-//	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests;
-//	           votes.go: why a member has no vote; status.go: what the members report
-//	joiner.go  Joiner: the states of this node, and the step that leads out of each;
-//	           founding.go: the steps that begin a cluster, empty or restored
-//	elastic.go what Admin and Joiner do in a cluster whose members are the nodes that run
+//	self.go       Self tracks whether this node may vote, and whether it was removed
+//	gossip.go     Gossip exchanges hello messages with other nodes
+//	clock.go      the clock readings that hellos carry
+//	sightings.go  detecting nodes of other clusters
+//	twins.go      detecting two processes with the same node id
+//	admin.go      Admin makes the changes that an operator requests
+//	admission.go  the changes that a joining node requests
+//	votes.go      recording why a member is a non-voter
+//	status.go     collecting the status of all members
+//	joiner.go     Joiner takes this node through the states that lead to full membership
+//	founding.go   starting a new cluster, either empty or from restored data
+//	elastic.go    clusters whose membership follows the nodes that are running
 //
-// Each of these types uses only those before it. Decision 30 has the table of the states, which
-// Joiner.state and Joiner.step follow row by row.
+// Each of the four types uses only the types listed before it. Joiner.state and Joiner.step follow the table
+// of states in docs/decisions/0030-bootstrap-and-removal.md row by row.
 package membership
 
 import (
@@ -32,13 +36,14 @@ import (
 
 // Settings say which cluster a node belongs to, and what it exchanges with the other members.
 type Settings struct {
-	Peers    []peer.Member // founding members, including this node; empty = a single node
+	Peers    []peer.Member // the founding members, including this node; empty for a single node
 	Join     []string      // peer addresses of a running cluster to join
-	NonVoter bool          // join as a read replica
-	// Permanent makes the cluster elastic, unless it is empty. It has the ids of the members that
-	// remain while they are down.
+	NonVoter bool          // whether to join as a read replica
+	// Permanent lists the ids of the nodes that remain members while they are down. If it is not empty, the
+	// cluster is elastic: all other nodes are transient, and are members only while they run.
 	Permanent []string
-	// Configured is what the operator has set for Join and NonVoter, if this start overrides them.
+	// Configured holds the operator's original values of Join and NonVoter if the caller has overridden
+	// those fields for this run. Otherwise it is nil.
 	Configured *JoinSetting
 
 	// Info returns the Status.Info of this node.
@@ -67,8 +72,8 @@ func (s Settings) configured() JoinSetting {
 // joinSetting returns the configured Join in the form in which it is stored.
 func (s Settings) joinSetting() string { return strings.Join(s.configured().Join, ",") }
 
-// voteSetting returns the configured NonVoter in the form in which it is stored; empty for
-// a node that does not join, or that asks for its role at every start.
+// voteSetting returns the configured NonVoter in the form in which it is stored. It returns "" if the node
+// has no join addresses, or if the cluster is elastic, where a node asks for its role at every start.
 func (s Settings) voteSetting() string {
 	switch c := s.configured(); {
 	case len(c.Join) == 0 || s.elastic():
@@ -79,7 +84,7 @@ func (s Settings) voteSetting() string {
 	return "voter"
 }
 
-// listed returns the ids of CLUSTER_PEERS.
+// listed returns the ids of the nodes in CLUSTER_PEERS.
 func (s Settings) listed() []string {
 	if s.elastic() {
 		return s.Permanent
@@ -91,7 +96,7 @@ func (s Settings) listed() []string {
 	return ids
 }
 
-// Config is what Gossip, Admin and Joiner need.
+// Config holds the settings and dependencies that Gossip, Admin and Joiner share.
 type Config struct {
 	Settings
 	ID, Address string
@@ -105,17 +110,22 @@ type Config struct {
 	Port       *peer.Port
 	Applied    *machine.Watermark
 
-	LastStored   func() uint64                              // index of the last entry on this node's disk
-	SnapshotTurn func() int32                               // returns the Status.SnapshotTurn of this node
-	HandOver     func(ctx context.Context, to string) error // transfers the leadership; empty = to any voter
-	Halted       func() error                               // is not nil once this node has halted
-	OnConfirmed  func()                                     // this node may now stand for election
+	// LastStored returns the index of the last log entry on this node's disk.
+	LastStored func() uint64
+	// SnapshotTurn returns this node's Status.SnapshotTurn.
+	SnapshotTurn func() int32
+	// HandOver transfers the leadership to the given voter, or to the best successor if the id is empty.
+	HandOver func(ctx context.Context, to string) error
+	// Halted returns an error once this node has halted, and nil until then.
+	Halted func() error
+	// OnConfirmed is called when this node becomes eligible for election.
+	OnConfirmed func()
 
 	Tasks  *task.Group
 	Logger *slog.Logger
 }
 
-// contacts returns the other nodes that the settings name; those of Join have no id.
+// contacts returns the other nodes that Join and Peers name. Nodes from Join have an address but no id.
 func (c *Config) contacts() (all []peer.Member) {
 	for _, address := range c.Join {
 		if address != c.Address {
@@ -133,7 +143,8 @@ func (c *Config) contacts() (all []peer.Member) {
 // retryPause is the shortest pause between two attempts of a step.
 const retryPause = 100 * time.Millisecond
 
-// reason is an explanation for operators; empty = none. It is safe for concurrent use.
+// reason holds an explanation for operators, or "" if there is nothing to explain. It is safe for
+// concurrent use.
 type reason struct{ text atomic.Value }
 
 func (r *reason) set(text string) { r.text.Store(text) }
@@ -143,7 +154,8 @@ func (r *reason) get() string {
 	return text
 }
 
-// shortError returns the error of the network or the peer, without its context.
+// shortError unwraps err to the underlying network error or peer's message, dropping the prefixes that
+// callers have added.
 func shortError(err error) error {
 	var network *net.OpError
 	var refused *peer.RefusedError

@@ -14,23 +14,23 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Self is the standing of this node in its cluster. It does not depend on raft, which already
-// reports configurations to it while it starts. It is safe for concurrent use.
+// Self tracks this node's own membership status. It does not depend on raft, because raft already reports
+// configurations to Self while raft is starting. It is safe for concurrent use.
 type Self struct {
 	id        string
-	address   string // its peer address
+	address   string // this node's peer address
 	identity  *identity.Store
 	log       *slog.Logger
 	onRemoved func()
 
-	confirmed atomic.Bool // a majority has confirmed this start; written by the Joiner
+	confirmed atomic.Bool // set by the Joiner when a majority has confirmed the boot number
 	unsettled task.Signal // wakes the Joiner
 
 	mu      sync.Mutex // held by update and markLost
 	current atomic.Pointer[membership]
 }
 
-// membership lasts while this node is not known to be removed.
+// membership holds a context that is canceled when this node learns that it was removed.
 type membership struct {
 	ctx context.Context
 	end context.CancelCauseFunc
@@ -41,8 +41,8 @@ func newMembership() *membership {
 	return &membership{ctx: ctx, end: end}
 }
 
-// NewSelf returns the standing that ident has stored, for a node at an address. onRemoved is called
-// when the node learns of its removal, and must not block.
+// NewSelf returns the Self of the node with the given peer address, initialized from ident. onRemoved is
+// called when the node learns of its removal, and must not block.
 func NewSelf(ident *identity.Store, address string, log *slog.Logger, onRemoved func()) *Self {
 	s := &Self{
 		id: ident.State().NodeID, address: address, identity: ident, log: log, onRemoved: onRemoved,
@@ -53,16 +53,16 @@ func NewSelf(ident *identity.Store, address string, log *slog.Logger, onRemoved 
 	return s
 }
 
-// Confirmed reports whether a majority has confirmed this start, and no peer has contradicted since,
-// so that the node may vote.
+// Confirmed reports whether this node may vote: a majority has confirmed that its boot number is current,
+// and no peer has reported it as outdated since.
 func (s *Self) Confirmed() bool { return s.confirmed.Load() && !s.identity.State().Lost }
 
-// Joining reports whether this start is unconfirmed, or the node is still catching up after it
-// has joined without data.
+// Joining reports whether this node is not Confirmed yet, or is still catching up after joining without
+// data.
 func (s *Self) Joining() bool { return !s.Confirmed() || s.identity.State().Joining }
 
-// IsCopy reports whether the directory was refused as the copy of a running member, and is not at
-// that member's address.
+// IsCopy reports whether the data directory was refused as a copy of a running member's directory. The
+// refusal does not apply if this process runs at that member's address.
 func (s *Self) IsCopy() bool {
 	stored := s.identity.State()
 	return stored.CopyOf != "" && s.address != stored.CopyOf && s.address != stored.Members[s.id]
@@ -73,7 +73,7 @@ func (s *Self) IsCopy() bool {
 // Membership returns another context.
 func (s *Self) Membership() context.Context { return s.current.Load().ctx }
 
-// Removed returns the cause when this node was removed from the cluster.
+// Removed returns an error if this node was removed from the cluster, and nil otherwise.
 func (s *Self) Removed() error {
 	if ctx := s.Membership(); ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -81,8 +81,8 @@ func (s *Self) Removed() error {
 	return nil
 }
 
-// AdoptCluster stores the id of the cluster. It is called on the goroutine that applies or, for
-// a node that joins, before any entry.
+// AdoptCluster stores c as the cluster id. It is called on the goroutine that applies entries or, on a
+// joining node, before any entry is applied.
 func (s *Self) AdoptCluster(c peer.ClusterID) error {
 	known := s.identity.Cluster().Known()
 	if err := s.identity.SetCluster(c); err != nil {
@@ -101,7 +101,8 @@ func (s *Self) Configured(index uint64, servers []raft.Server) error {
 	return s.identity.Configured(index, servers)
 }
 
-// learn stores the tombstones and rulings of a peer. The stable store reports an error.
+// learn stores the tombstones and rulings that a peer has sent. It ignores write errors, which the stable
+// store reports itself.
 func (s *Self) learn(removed map[string]identity.Removal, rulings map[string]identity.Ruling) {
 	if len(removed) > 0 && s.identity.Learn(removed) == nil {
 		s.update()
@@ -109,9 +110,9 @@ func (s *Self) learn(removed map[string]identity.Removal, rulings map[string]ide
 	_ = s.identity.LearnRulings(rulings)
 }
 
-// markLost is called when the directory may lack votes or entries of its member.
+// markLost records that the data directory may lack votes or entries, and wakes the Joiner to join again.
 func (s *Self) markLost() error {
-	s.mu.Lock() // several peers may say so at once
+	s.mu.Lock() // Several peers may report the loss concurrently.
 	defer s.mu.Unlock()
 	if s.identity.State().Lost {
 		return nil
@@ -122,13 +123,15 @@ func (s *Self) markLost() error {
 	return s.identity.MarkLost()
 }
 
-// markCopy is called when the member runs at another address.
+// markCopy records that this process runs on a copy of the data directory, while the real member runs at
+// address.
 func (s *Self) markCopy(address string) error {
 	defer s.unsettled.Notify()
 	return s.identity.MarkCopy(address)
 }
 
-// update is called after every change of the tombstones.
+// update cancels or renews the Membership context according to whether this node is removed. It must be
+// called after every change of the tombstones.
 func (s *Self) update() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,8 +143,8 @@ func (s *Self) update() {
 	case out:
 		err := fault.New(fault.NoLeader,
 			"node %s was removed from the cluster, and neither reads nor writes: ask another one. "+
-				"To take it in again, add it there as a member (POST /v1/cluster/members)", s.id)
-		s.log.Info("this node was removed from the cluster; to take it in again, add it as a member, " +
+				"To readmit it, add it there as a member (POST /v1/cluster/members)", s.id)
+		s.log.Info("this node was removed from the cluster; to readmit it, add it as a member, " +
 			"or start it with a --join value that differs from its last one")
 		now.end(err)
 		s.onRemoved()

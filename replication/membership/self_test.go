@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// TestRemovalAndReturn: a removal ends the membership once and outlasts a restart. A later
-// configuration begins a new membership.
+// TestRemovalAndReturn checks that a removal is reported once and survives a restart, and that a later
+// configuration makes the node a member again.
 func TestRemovalAndReturn(t *testing.T) {
 	stable, removals := raft.NewInmemStore(), 0
 	start := func() *Self {
@@ -33,7 +33,7 @@ func TestRemovalAndReturn(t *testing.T) {
 	configure(1, n1, n2)
 	first := self.Membership()
 	configure(5, n1)
-	configure(1, n1, n2) // the log is replayed
+	configure(1, n1, n2) // Replaying an older configuration must not undo the removal.
 	if !fault.Is(context.Cause(first), fault.NoLeader) || self.Removed() == nil || removals != 1 {
 		t.Fatalf("after the removal: %v, reported %d times", self.Removed(), removals)
 	}

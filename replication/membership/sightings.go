@@ -13,13 +13,13 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A holder is a node that has the data of a cluster to which this node does not belong. It is known
-// because it calls this node, because it answers at a listed address, or because a peer has seen it.
-// An empty node joins a holder. For all others, it is a rival.
+// A holder is a node that has the data of a cluster to which this node does not belong. This node learns of
+// a holder when the holder calls it or answers at a configured address, or when a peer reports it. An empty
+// node joins the holder's cluster. A node that already has data regards the holder as a rival.
 
-// memory is how long a node counts after it was last heard of. A member calls the voters and the
-// listed nodes at least once per gossipPeriod.
-const memory = 2 * gossipPeriod
+// sightingTTL is how long a node is remembered after it was last heard from. A running member calls the
+// voters and its configured peers at least once per gossipPeriod.
+const sightingTTL = 2 * gossipPeriod
 
 // maxSightings limits the nodes that are remembered, because a peer can make up ids.
 const maxSightings = 256
@@ -27,9 +27,9 @@ const maxSightings = 256
 // sighting says to which cluster a node belonged when it was last heard of.
 type sighting struct {
 	Node    string        `json:"node"`
-	Address string        `json:"address,omitempty"` // empty = not known
-	Cluster string        `json:"cluster"`           // empty = none
-	Age     time.Duration `json:"age"`               // when it is sent to a peer
+	Address string        `json:"address,omitempty"` // the node's peer address; empty if unknown
+	Cluster string        `json:"cluster"`           // the node's cluster id; empty if it has no cluster
+	Age     time.Duration `json:"age"`               // the age of the sighting when it is sent to a peer
 
 	at time.Time
 }
@@ -54,7 +54,7 @@ func (all *sightings) note(s sighting) {
 	defer all.mu.Unlock()
 	last, known := all.byNode[s.Node]
 	if !known && len(all.byNode) >= maxSightings {
-		maps.DeleteFunc(all.byNode, func(_ string, old sighting) bool { return time.Since(old.at) > memory })
+		maps.DeleteFunc(all.byNode, func(_ string, old sighting) bool { return time.Since(old.at) > sightingTTL })
 	}
 	if last.at.After(s.at) || !known && (s.Cluster == "" || len(all.byNode) >= maxSightings) {
 		return
@@ -66,14 +66,15 @@ func (all *sightings) note(s sighting) {
 	all.byNode[s.Node] = s
 }
 
-// clusterOf returns the cluster in which a node was last seen.
+// clusterOf returns the cluster in which the node with the given id was last seen.
 func (all *sightings) clusterOf(id string) string {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	return all.byNode[id].Cluster
 }
 
-// outside returns the recent sightings in other clusters than this one, by node.
+// outside returns the recent sightings of nodes that belong to a cluster other than the given one, sorted
+// by node id.
 func (all *sightings) outside(cluster string) (found []sighting) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -81,7 +82,7 @@ func (all *sightings) outside(cluster string) (found []sighting) {
 		if s.Cluster == "" || s.Cluster == cluster {
 			continue
 		}
-		if s.Age = time.Since(s.at); s.Age <= memory {
+		if s.Age = time.Since(s.at); s.Age <= sightingTTL {
 			found = append(found, s)
 		}
 	}
@@ -89,7 +90,8 @@ func (all *sightings) outside(cluster string) (found []sighting) {
 	return found
 }
 
-// Met must be called for each handshake with a node, also if it is refused. It does not block.
+// Met records the cluster of the node that sent p. It must be called for every handshake, even a refused
+// one. It does not block.
 func (g *Gossip) Met(p peer.Preface) {
 	s := sighting{Node: p.Node, at: time.Now()}
 	if p.Cluster.Known() {
@@ -101,11 +103,13 @@ func (g *Gossip) Met(p peer.Preface) {
 	g.sightings.note(s)
 }
 
-// greet notes the cluster that a node names in a hello or its reply. It fails if that is another one than
-// this node's, which the handshake has not shown if one of the two was still empty.
-func (g *Gossip) greet(m peer.Member, cluster string) error {
+// noteCluster records the cluster id that m has sent in a hello or its reply, and fails if this node
+// belongs to a different cluster. The handshake misses such a mismatch if either node was still empty when
+// they connected.
+func (g *Gossip) noteCluster(m peer.Member, cluster string) error {
 	if m.ID != "" {
-		cluster = cmp.Or(cluster, g.sightings.clusterOf(m.ID)) // release 0.3 names it only in the handshake
+		// Release 0.3 sends its cluster id only in the handshake.
+		cluster = cmp.Or(cluster, g.sightings.clusterOf(m.ID))
 		g.sightings.note(sighting{Node: m.ID, Address: m.Address, Cluster: cluster, at: time.Now()})
 	}
 	if own := g.cfg.Identity.State().Cluster; own == "" || cluster == "" || cluster == own {
@@ -117,8 +121,8 @@ func (g *Gossip) greet(m peer.Member, cluster string) error {
 	return fault.New(fault.InvalidArgument, "the two nodes belong to different clusters")
 }
 
-// learnSightings notes the holders that a peer has reported, in the reply to a hello that was sent
-// at the given time.
+// learnSightings records the nodes of other clusters that a peer has reported in its reply to a hello. sent
+// is the time at which the hello was sent.
 func (g *Gossip) learnSightings(reported []sighting, sent time.Time) {
 	for _, s := range reported {
 		s.at = sent.Add(-max(s.Age, 0))
@@ -128,7 +132,8 @@ func (g *Gossip) learnSightings(reported []sighting, sent time.Time) {
 	}
 }
 
-// holders returns the holders. The nodes with which an empty node founds a cluster are none.
+// holders returns the recently seen nodes that have the data of a cluster to which this node does not
+// belong. While this node has no cluster id, its fellow founders are omitted.
 func (g *Gossip) holders() []sighting {
 	cluster := g.cfg.Identity.State().Cluster
 	return slices.DeleteFunc(g.sightings.outside(cluster), func(s sighting) bool {
@@ -145,19 +150,19 @@ func names(nodes []sighting) string {
 	return strings.Join(all, " and ")
 }
 
-// Rivals returns a description of the rivals; empty if there are none.
+// Rivals returns a warning that names the known nodes of other clusters, or "" if there are none.
 func (g *Gossip) Rivals() string {
 	rivals := g.holders()
 	if len(rivals) == 0 || !g.cfg.Identity.Cluster().Known() {
 		return ""
 	}
 	return fmt.Sprintf("the data of another cluster is on %s, which this node lists or was contacted by: "+
-		"decide whose data is to stay, and start the others with an empty DATA_DIR. "+
+		"decide which cluster to keep, and start the nodes of the other cluster with an empty DATA_DIR. "+
 		"To keep both clusters, give them different addresses in CLUSTER_PEERS", names(rivals))
 }
 
-// Contested returns Rivals if they may be serving, because the members of this cluster are no
-// majority of the configured peers. Otherwise it returns the empty string.
+// Contested returns the warning of Rivals if the other cluster may be serving clients too, because this
+// cluster's members are not a majority of the configured peers. Otherwise it returns "".
 func (g *Gossip) Contested() string {
 	if rivals := g.Rivals(); rivals != "" && g.outnumbered() {
 		return rivals
@@ -171,10 +176,12 @@ func (g *Gossip) outnumbered() bool {
 	return outsiders > 0 && 2*outsiders >= len(g.cfg.Peers)
 }
 
-// configuredPeers returns the other nodes of CLUSTER_PEERS and CLUSTER_JOIN, but for those with certain ids.
+// configuredPeers returns the other nodes of CLUSTER_PEERS and CLUSTER_JOIN, omitting the ids for which
+// except returns true.
 func (g *Gossip) configuredPeers(except func(id string) bool) []peer.Member {
-	// The nodes of Join have no id. A larger cluster has joined them already, and an empty node has
-	// no other way to learn of its removal.
+	// Addresses from CLUSTER_JOIN have no id to pass to except. They are included only while this node is
+	// the sole member, since it has otherwise joined them already, or while it is an empty node of an
+	// elastic cluster, which has no other way to learn of its removal.
 	members := len(g.cfg.Roster.Servers())
 	joining := members == 1 || members == 0 && g.cfg.elastic()
 	return slices.DeleteFunc(g.cfg.contacts(), func(m peer.Member) bool {

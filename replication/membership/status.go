@@ -15,14 +15,14 @@ type Status struct {
 	peer.Member
 	Voter        bool
 	Role         string // leader, follower, candidate, non-voter, halted, or unknown when it does not answer
-	Reachable    bool   // it answers and has not halted
-	Applied      uint64 // index
-	Start        uint64 // changes with each restart; 0 for a member of version 0.4
-	Info         []byte // from its Settings.Info
-	SnapshotTurn int32  // see package snapshot
+	Reachable    bool   // whether the member answers and has not halted
+	Applied      uint64 // index of the last entry that the member has applied
+	Start        uint64 // a nonce that changes with each restart; 0 for a member of version 0.4
+	Info         []byte // the result of the member's Settings.Info
+	SnapshotTurn int32  // whether the member is writing a snapshot or waiting to; see package snapshot
 
-	// DisplayInfo replaces Info for a member that has halted, or that is copying its first snapshot. The other
-	// members decide as if that member were down.
+	// DisplayInfo is set instead of Info for a member that has halted or is receiving its first snapshot.
+	// It is only for display: in all decisions, such a member counts as down.
 	DisplayInfo []byte
 }
 
@@ -36,10 +36,11 @@ type info struct {
 	Start        uint64 `json:"start,omitempty"`
 	Info         []byte `json:"info"`
 	SnapshotTurn int32  `json:"snapshot,omitempty"`
-	Complete     bool   `json:"complete,omitempty"` // its start is confirmed, and it does not rejoin
+	Complete     bool   `json:"complete,omitempty"` // whether the member is confirmed and has finished joining
 }
 
-// List asks all members for their status. It waits for Timeouts.Probe and the round trips of a call.
+// List asks all members for their status. It waits at most Timeouts.Probe plus an allowance for network
+// latency.
 func (a *Admin) List(ctx context.Context) []Status {
 	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
@@ -73,7 +74,8 @@ func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 	return peer.CallJSON[info](ctx, a.cfg.Port, m, peer.MethodInfo, struct{}{})
 }
 
-// Copying returns the status of this node while it copies its first snapshot, and so is missing in List.
+// Copying returns the status of this node while it is receiving its first snapshot, during which List does
+// not include it. At all other times ok is false.
 func (a *Admin) Copying() (_ Status, ok bool) {
 	if a.cfg.Raft.Receiving() == "" || a.cfg.Roster.IsMember(a.cfg.ID) {
 		return Status{}, false
@@ -82,7 +84,8 @@ func (a *Admin) Copying() (_ Status, ok bool) {
 	return Status{Member: self, Role: "non-voter", DisplayInfo: a.cfg.Info()}, true
 }
 
-// askCopyInfo completes the status of a member that does not know this node yet.
+// askCopyInfo fills in the status m of a member that is still receiving its first snapshot, and therefore
+// does not recognize this node as a member yet.
 func (a *Admin) askCopyInfo(ctx context.Context, m *Status) {
 	in, err := peer.CallJSON[info](ctx, a.cfg.Port, m.Member, peer.MethodCopyInfo, struct{}{})
 	if err != nil {
@@ -105,7 +108,7 @@ func (a *Admin) ServeCopyInfo(ctx context.Context, from string, _ struct{}) (inf
 // ServeInfo serves peer.MethodInfo.
 func (a *Admin) ServeInfo(context.Context, string, struct{}) (info, error) {
 	if a.cfg.Halted() != nil {
-		return info{Role: RoleHalted, Info: a.cfg.Info()}, nil //nolint:nilerr // the halt is the status
+		return info{Role: RoleHalted, Info: a.cfg.Info()}, nil //nolint:nilerr // The halt is reported as a status.
 	}
 	return info{
 		Role: a.cfg.Roster.Role(), Applied: a.cfg.Applied.Index(),

@@ -16,24 +16,26 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A member is the process that answers a new connection to the member's address. Any other process
-// with its id is a twin: a copy of its directory that runs elsewhere, or a process whose address was
-// given to its replacement.
+// Several processes may claim the same node id. The real member is the process that answers a new
+// connection to the member's address. Any other process with that id is called a twin. A twin either runs
+// elsewhere on a copy of the member's data directory, or is an old process whose address was given to its
+// replacement.
 
-// moveDelay is how long the address of a member must be silent before a process at another one may
-// take its place. An address that refuses connections is given up at once.
+// moveDelay is how long a member's address must be unresponsive before a process at a different address may
+// take the member's place. There is no delay if the old address refuses connections.
 const moveDelay = 5 * time.Second
 
-// errTwin refuses a process whose id belongs to another one.
+// errTwin returns the error for a process whose node id is in use by another process.
 func errTwin(id string) error {
 	return fault.New(fault.AlreadyExists, "another process runs as node %s: this one joins the cluster once the other "+
 		"has ended. To run both, give one a NODE_ID of its own and an empty DATA_DIR", id)
 }
 
-// errCopy refuses a directory for good. recorded is the address of its member.
+// errCopy returns the error for a data directory that is permanently refused as a copy. recorded is the
+// address of the real member.
 func errCopy(id, recorded string) error {
 	return fault.New(fault.AlreadyExists, "another process runs as node %s at %s, or did when this data directory was "+
-		"refused as its copy. To use the copy all the same, make a new cluster of it (kissvdb restore) with addresses "+
+		"refused as its copy. To use the copy anyway, make a new cluster of it (kissvdb restore) with addresses "+
 		"of its own, or stop the other process and start this one at that address. Otherwise start it with an empty "+
 		"DATA_DIR", id, recorded)
 }
@@ -42,21 +44,28 @@ func errCopy(id, recorded string) error {
 // concurrent use.
 type twins struct {
 	mu      sync.Mutex
-	callers map[string]*callers // by the id of a member
+	callers map[string]*callers // keyed by member id
 }
 
-// callers are the processes of one member, known by their nonces.
+// callers tracks the processes that have claimed one member's id. Each process is identified by the random
+// nonce that it chose at startup.
 type callers struct {
-	latest, previous uint64 // at the member's address
+	// latest and previous are the nonces of the last two processes that were seen at the member's address.
+	latest, previous uint64
 
-	mover       uint64    // at another address
-	silentSince time.Time // the member's address has not answered since, while mover waits
+	// mover is the nonce of a process at a different address that is waiting to take the member's place, or
+	// 0.
+	mover uint64
+	// silentSince is when the member's address first failed to answer while mover was waiting.
+	silentSince time.Time
 
-	copyAddress string // of a copy that was refused
+	// copyAddress is the address of a process that runs on a refused copy of the member's data directory,
+	// and copyHeard is when that process was last reported.
+	copyAddress string
 	copyHeard   time.Time
 }
 
-// with calls f with the callers of a member.
+// with calls f, under the lock, with the callers of the member with the given id.
 func (t *twins) with(id string, f func(*callers)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,8 +78,8 @@ func (t *twins) with(id string, f func(*callers)) {
 	f(t.callers[id])
 }
 
-// superseded notes a call from a member's address, and reports whether another process has called
-// from there since the last call of this one.
+// superseded records that the process with the given nonce has called from the address of member id. It
+// reports whether a newer process has been seen at that address since this process first called.
 func (t *twins) superseded(id string, nonce uint64) (yes bool) {
 	t.with(id, func(c *callers) {
 		yes = nonce == c.previous
@@ -81,7 +90,7 @@ func (t *twins) superseded(id string, nonce uint64) (yes bool) {
 	return yes
 }
 
-// answered notes which process answers at a member's address.
+// answered records that the process with the given nonce answers at the address of member id.
 func (t *twins) answered(id string, nonce uint64) {
 	t.with(id, func(c *callers) {
 		c.mover = 0
@@ -91,7 +100,8 @@ func (t *twins) answered(id string, nonce uint64) {
 	})
 }
 
-// silence returns for how long a member's address has not answered while a process at another one waits.
+// silence returns how long the address of member id has been unresponsive while the process with nonce
+// mover has been waiting to take the member's place.
 func (t *twins) silence(id string, mover uint64) (d time.Duration) {
 	t.with(id, func(c *callers) {
 		if c.mover != mover {
@@ -102,26 +112,28 @@ func (t *twins) silence(id string, mover uint64) (d time.Duration) {
 	return d
 }
 
-// noteCopy notes that a refused copy of a member runs at an address.
+// noteCopy records that a process at address runs on a refused copy of the data directory of member id.
 func (t *twins) noteCopy(id, address string) {
 	t.with(id, func(c *callers) { c.copyAddress, c.copyHeard = address, time.Now() })
 }
 
-// copies returns the addresses of the refused copies that run, by member.
+// copies returns, by member id, the addresses of the processes that were recently reported to run on a
+// refused copy of a data directory.
 func (t *twins) copies() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	found := map[string]string{}
 	for id, c := range t.callers {
-		if c.copyAddress != "" && time.Since(c.copyHeard) <= memory {
+		if c.copyAddress != "" && time.Since(c.copyHeard) <= sightingTTL {
 			found[id] = c.copyAddress
 		}
 	}
 	return found
 }
 
-// isTwin reports whether a caller is a twin, or an error if that is not known yet. The member's
-// address is asked only if there is a doubt, or if the caller wants to replace the member's data.
+// isTwin reports whether caller uses the id of a member that is running as a different process. It returns
+// an error if that cannot be decided yet. The member's address is probed only if the caller's nonce is
+// unexpected, or if replaces is true, which means that the caller wants to replace the member's data.
 func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Start, replaces bool) (bool, error) {
 	server, ok := g.cfg.Roster.Lookup(caller.ID)
 	if !ok || caller.ID == g.cfg.ID {
@@ -136,7 +148,8 @@ func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Star
 	if !doubt && !replaces {
 		return false, nil
 	}
-	ctx, cancel := g.cfg.Port.WithTimeout(ctx, g.cfg.Timeouts.Probe*3/4, peer.CallTrips) // the caller waits longer
+	// Use a shorter timeout than the caller does, so that the caller still gets the answer.
+	ctx, cancel := g.cfg.Port.WithTimeout(ctx, g.cfg.Timeouts.Probe*3/4, peer.CallTrips)
 	defer cancel()
 	probe := g.hello()
 	probe.Probe = true
@@ -147,7 +160,7 @@ func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Star
 	case err == nil:
 		g.twins.answered(caller.ID, reply.Start.Nonce)
 		return reply.Start.Nonce != s.Nonce, nil
-	case errors.As(err, &starting): // which the caller is not
+	case errors.As(err, &starting): // The process at that address is still starting, so it is not the caller.
 		return true, nil
 	case moved && errors.As(err, &network) && network.Timeout() && g.twins.silence(caller.ID, s.Nonce) < moveDelay:
 		return false, fault.New(fault.Timeout, "node %s may still run at %s", member.ID, member.Address)
@@ -155,14 +168,15 @@ func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Star
 	return false, nil
 }
 
-// yield is called when a peer has found this process to be a twin. recorded is the member's address
-// in the configuration of that peer; empty before release 0.4.
+// yield gives up this process's claim to its node id after a peer has found that another process is the
+// real member. recorded is the member's address in that peer's configuration. Releases before 0.4 leave it
+// empty.
 func (g *Gossip) yield(recorded string) error {
-	g.cfg.Port.DisconnectCallers() // they are to call whoever has the address
+	g.cfg.Port.DisconnectCallers() // Make the peers reconnect to whichever process has the address now.
 	own := g.cfg.Identity.State().Members[g.cfg.ID]
 	switch {
 	case own == "":
-		return nil // it has no data of the member
+		return nil // This process has none of the member's data, so there is nothing to mark.
 	case g.cfg.Address == own || g.cfg.Address == recorded:
 		return g.cfg.Self.markLost()
 	case recorded == "":
@@ -171,7 +185,8 @@ func (g *Gossip) yield(recorded string) error {
 	return g.cfg.Self.markCopy(recorded)
 }
 
-// reportCopy tells the voters that this refused copy runs, and returns the refusal.
+// reportCopy tells the voters that this process runs on a refused copy of a data directory. It always
+// returns the error that explains the refusal.
 func (g *Gossip) reportCopy() error {
 	helloAll(g.cfg.Roster.OtherVoters(), func(v peer.Member) (helloReply, error) {
 		ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.CallTrips)
@@ -187,7 +202,8 @@ func (g *Gossip) ServeCopy(_ context.Context, from, address string) (struct{}, e
 	return struct{}{}, nil
 }
 
-// Copies returns a description of the refused copies that run; empty if there are none.
+// Copies returns a warning about the processes that run on a refused copy of a member's data directory, or
+// "" if there are none.
 func (g *Gossip) Copies() string {
 	copies := g.twins.copies()
 	if len(copies) == 0 {

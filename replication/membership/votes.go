@@ -12,11 +12,11 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Raft's configuration does not say why a member has no vote. The leader rules on that when it
-// takes one, and the hellos spread its rulings (package identity).
+// Raft's configuration does not say why a member is a non-voter. The leader therefore records the reason as
+// an identity.Ruling when it demotes a member, and gossip spreads the ruling to the other nodes.
 
-// suspend takes the vote of a member that has lost data. The ruling comes first, so that no such
-// demotion is ever without one.
+// suspend demotes the member with the given id because it has lost data. The reason is stored first, so
+// that such a demotion is never left without its ruling.
 func (a *Admin) suspend(ctx context.Context, id string) error {
 	a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", id)
 	if err := a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex() + 1, Vote: identity.Suspended}); err != nil {
@@ -25,7 +25,7 @@ func (a *Admin) suspend(ctx context.Context, id string) error {
 	return a.cfg.Roster.Demote(ctx, id)
 }
 
-// withdraw rules that a non-voter is one by the will of an operator.
+// withdraw records that the member with the given id is a non-voter because an operator asked for it.
 func (a *Admin) withdraw(id string) error {
 	if a.cfg.Identity.State().Rulings[id].Vote == identity.Withdrawn {
 		return nil
@@ -41,13 +41,14 @@ func (a *Admin) rule(id string, r identity.Ruling) error {
 	return nil
 }
 
-// suspended reports whether a member has no vote only because it has lost data.
+// suspended reports whether s is a non-voter only because it has lost data.
 func (c *Config) suspended(s raft.Server) bool {
 	return s.Suffrage != raft.Voter && c.Identity.State().Rulings[string(s.ID)].Vote == identity.Suspended
 }
 
-// restoreVote returns its vote to a suspended member that is complete and has caught up. Such a
-// member does not ask by itself if it runs on its own directory again, which has never lost the vote.
+// restoreVote promotes m, which was demoted for losing data, if it has finished joining and has caught up.
+// The leader must take the initiative: a member that is back on its original data directory has no record
+// of the loss, and does not ask to be promoted.
 func (a *Admin) restoreVote(m peer.Member) {
 	ctx, cancel := a.cfg.Port.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
@@ -59,7 +60,7 @@ func (a *Admin) restoreVote(m peer.Member) {
 		if !ok || !a.cfg.suspended(s) {
 			return nil
 		}
-		a.cfg.Logger.Info("a member has its data again, and regains its vote", "member", m.ID)
+		a.cfg.Logger.Info("a member has caught up after losing data, and regains its vote", "member", m.ID)
 		return a.cfg.Roster.AddVoter(ctx, peer.Member{ID: m.ID, Address: string(s.Address)})
 	})
 	if err != nil {
@@ -67,8 +68,9 @@ func (a *Admin) restoreVote(m peer.Member) {
 	}
 }
 
-// MissingVotes describes the nodes that have no vote although no operator has taken it: listed
-// peers, and members that have lost data. It is empty if there are none, or this node cannot know.
+// MissingVotes returns a warning about the nodes that are not voters although no operator demoted them. It
+// covers the configured peers, and members that have lost data. It returns "" if there are no such nodes,
+// or if this node cannot tell.
 func (a *Admin) MissingVotes() string {
 	if _, led := a.cfg.Leadership.Leader(); !led || a.cfg.Self.Joining() || a.cfg.Self.Removed() != nil {
 		return ""
