@@ -20,7 +20,7 @@ func (p *Port) accept() {
 			pause = 0
 		case p.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
-		default: // out of file descriptors, for instance
+		default: // The error may be temporary, such as running out of file descriptors.
 			pause = min(max(2*pause, 5*time.Millisecond), longest)
 			p.log.Warn("the peer port cannot accept connections", "error", err)
 			select {
@@ -31,13 +31,13 @@ func (p *Port) accept() {
 			continue
 		}
 		if !p.admitConn(raw) {
-			_ = raw.Close() // too many, or closing
+			_ = raw.Close() // There are too many connections, or the port is closing.
 		}
 	}
 }
 
-// admitConn serves a new connection. If there are too many, the oldest one without a
-// handshake is closed, so that other programs cannot block the nodes.
+// admitConn starts serving raw, and reports whether it did. At the connection limit, the oldest connection
+// that has not completed its handshake is evicted, so that other programs cannot lock the peers out.
 func (p *Port) admitConn(raw net.Conn) bool {
 	if !p.makeRoom() || !p.track(raw, &connInfo{inbound: true, since: time.Now()}) {
 		return false
@@ -49,7 +49,8 @@ func (p *Port) admitConn(raw net.Conn) bool {
 	return true
 }
 
-// makeRoom reports whether one more connection is allowed.
+// makeRoom reports whether one more inbound connection is allowed. If necessary, it evicts the oldest
+// connection that is still in its handshake.
 func (p *Port) makeRoom() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,7 +68,7 @@ func (p *Port) makeRoom() bool {
 		return false
 	}
 	p.conns[oldest].evicted = true
-	p.inbound-- // its own goroutine does the rest
+	p.inbound-- // The goroutine that serves the evicted connection removes it from p.conns.
 	_ = oldest.Close()
 	return true
 }
@@ -101,7 +102,7 @@ func (p *Port) serveConn(raw net.Conn) {
 	}
 }
 
-// acceptHandshake is the handshake of the side that accepts.
+// acceptHandshake performs the server side of the handshake, and returns the peer's preface.
 func (p *Port) acceptHandshake(c *peerConn) (remote Preface, err error) {
 	if err := c.raw.SetDeadline(time.Now().Add(p.cfg.acceptTimeout)); err != nil {
 		return remote, err
@@ -151,7 +152,7 @@ func (p *Port) acceptHandshake(c *peerConn) (remote Preface, err error) {
 	return remote, c.raw.SetDeadline(time.Time{})
 }
 
-// assignNode assigns a connection to its node, unless that has too many.
+// assignNode records that raw belongs to remote.Node, unless that node already has too many connections.
 func (p *Port) assignNode(raw net.Conn, remote Preface) Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -165,14 +166,15 @@ func (p *Port) assignNode(raw net.Conn, remote Preface) Status {
 			n++
 		}
 	}
-	if n >= p.cfg.maxConnsOfPeer && remote.Kind != kindProbe { // a probe ends at once
+	if n >= p.cfg.maxConnsOfPeer && remote.Kind != kindProbe { // Probes are exempt, because they close at once.
 		return statusTooManyConns
 	}
 	info.node, info.kind = remote.Node, remote.Kind
 	return StatusOK
 }
 
-// retryNow ends the backoff before a node is dialled again, because it has just connected.
+// retryNow cancels the backoff for dialing node. It is called when that node has just connected to this
+// node.
 func (p *Port) retryNow(node string) {
 	p.reach.wake(node)
 	for _, r := range p.remotesOf(node) {
@@ -185,7 +187,7 @@ const maxLogged = 256
 
 // LogLimiter suppresses messages that repeat. It must not be copied.
 type LogLimiter struct {
-	Every time.Duration // after which a message is allowed again
+	Every time.Duration // the minimum interval between identical messages
 
 	mu     sync.Mutex
 	logged map[string]time.Time
@@ -207,7 +209,7 @@ func (l *LogLimiter) Allow(message string, now time.Time) bool {
 
 func (p *Port) logRefusal(raw net.Conn, e *RefusedError) {
 	if e.Status == StatusWrongCluster && !p.cfg.Self().Cluster.Known() {
-		return // it is joining, and that cluster's leader was faster
+		return // This node is joining, and the leader has called before the node learned the cluster id.
 	}
 	if p.refusals.Allow(e.Remote.Node+": "+e.Status.String(), time.Now()) {
 		p.log.Warn("connection on the peer port refused", "from", raw.RemoteAddr().String(),

@@ -22,10 +22,10 @@ type Class uint8
 // The classes, each with a connection of its own.
 const (
 	Control Class = iota // small calls
-	Bulk                 // batches of writes
+	Bulk                 // calls that carry batches of writes
 )
 
-// The two kinds of failure of a call.
+// These errors tell whether a failed call may have reached the peer.
 var (
 	// ErrNotSent means that the peer did not get the request.
 	ErrNotSent = errors.New("the request was not sent")
@@ -50,10 +50,10 @@ const (
 	replyFault = 1
 )
 
-// Call sends req to the peer at addr, which must be node wantID ("" = any), and returns its
-// reply. An error of the peer is a *fault.Error; all others wrap ErrNotSent or
-// ErrMaybeSent. The deadline of ctx is sent along. req must not be changed afterwards,
-// even after an error.
+// Call sends req to the peer at addr and returns its reply. The peer must have the id wantID, unless wantID
+// is empty. An error that the peer returns is a *fault.Error; all other errors wrap ErrNotSent or
+// ErrMaybeSent. The deadline of ctx is sent to the peer. req must not be modified afterwards, even after an
+// error.
 func (p *Port) Call(ctx context.Context, addr, wantID string, class Class, method byte, req []byte) ([]byte, error) {
 	c, err := p.connection(ctx, endpoint{addr: addr, id: wantID, class: class})
 	if err != nil {
@@ -73,19 +73,21 @@ type clientConn struct {
 	out   *outbox
 	stall time.Duration // how long a peer that works on a call may be silent
 
-	measured func(roundTrip time.Duration) // may be nil
+	measured func(roundTrip time.Duration) // an optional callback that receives round-trip samples
 
-	mu      sync.Mutex              // guards what follows
-	pending map[uint64]*pendingCall // nil if the caller has abandoned the call
+	mu      sync.Mutex              // guards the fields below
+	pending map[uint64]*pendingCall // unanswered calls by sequence number; an abandoned call maps to nil
 	lastSeq uint64
-	busy    time.Time // since when pending has not been empty
+	busy    time.Time // when pending last became non-empty
 	err     error     // why the connection ended
 
-	// One call at a time is timed, even after its caller has abandoned it.
+	// timedSeq and timedSince are the sequence number and start time of the call whose round trip is being
+	// measured. One call is measured at a time, even after its caller has abandoned it.
 	timedSeq   uint64
 	timedSince time.Time
 
-	silent int // checks in a row that found the peer silent; used by the reader
+	// silent counts the consecutive checks that found the peer silent. Only the reading goroutine uses it.
+	silent int
 }
 
 // pendingCall is a call that waits for its reply.
@@ -138,11 +140,11 @@ func (c *clientConn) call(ctx context.Context, method byte, req []byte) ([]byte,
 	if err := c.abandon(x, context.Cause(ctx)); err != nil {
 		return nil, err
 	}
-	<-x.done // it has just ended
+	<-x.done // The call completed before it could be abandoned.
 	return x.result()
 }
 
-// budgetOf returns how long the caller will wait, in ms.
+// budgetOf returns the milliseconds until the deadline of ctx, or 0 if ctx has no deadline.
 func budgetOf(ctx context.Context) uint32 {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -152,8 +154,8 @@ func budgetOf(ctx context.Context) uint32 {
 	return uint32(min(max(ms, 1), math.MaxUint32))
 }
 
-// unanswered returns the error of a call without a reply. It was not sent if its frame can
-// still be taken back from the writer.
+// unanswered returns the error for call x, which got no reply. The error wraps ErrNotSent if the request
+// could still be withdrawn from the write queue, and ErrMaybeSent otherwise.
 func unanswered(x *pendingCall, cause error) error {
 	kind := ErrMaybeSent
 	if x.claim() {
@@ -199,8 +201,9 @@ func (c *clientConn) start(x *pendingCall) error {
 	return nil
 }
 
-// abandon stops waiting for a call and returns its error, or nil if it has just ended. A reply is
-// still expected, so that a dead peer is noticed even if callers have little time.
+// abandon stops waiting for call x and returns its error, or nil if the call has just completed. If the
+// request was sent, the connection still expects a reply, so that a dead peer is detected even if all
+// callers have short deadlines.
 func (c *clientConn) abandon(x *pendingCall, cause error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -227,7 +230,7 @@ func (c *clientConn) fail(err error) {
 	err = c.err
 	c.mu.Unlock()
 	c.out.close()
-	_ = c.conn.Close() // the first error is already recorded
+	_ = c.conn.Close() // The first error is already recorded.
 	for _, x := range calls {
 		if x != nil {
 			x.err = unanswered(x, err)
@@ -236,7 +239,7 @@ func (c *clientConn) fail(err error) {
 	}
 }
 
-// read finishes calls until the connection ends.
+// read reads replies and completes their calls until the connection ends.
 func (c *clientConn) read() error {
 	if err := c.conn.SetReadDeadline(time.Now().Add(c.checkInterval())); err != nil {
 		return err
@@ -268,20 +271,21 @@ func (c *clientConn) read() error {
 	}
 }
 
-// silentChecks is how many checks in a row must find a busy peer silent. They are counted,
-// because after a pause of this process there may still be something to read.
+// silentChecks is the number of consecutive checks without data after which a peer with pending calls
+// counts as stalled. A single deadline would not do, because it can expire while this process is paused
+// although data is waiting.
 const silentChecks = 3
 
 func (c *clientConn) checkInterval() time.Duration { return c.stall / silentChecks }
 
-// Read implements io.Reader for the reader's buffer. The read deadline is no
-// error, but the time to check whether the peer still works.
+// Read implements io.Reader for the buffered reader of replies. An expired read deadline is not returned as
+// an error, but triggers a check of whether the peer has stalled.
 func (c *clientConn) Read(b []byte) (int, error) {
 	for {
 		n, err := c.conn.Read(b)
 		if n > 0 {
 			c.silent = 0
-			return n, nil // an error will come again
+			return n, nil // The next Read will return any error again.
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return 0, err
@@ -307,15 +311,15 @@ func (c *clientConn) expectsData(now time.Time) bool {
 	return len(c.pending) > 0 && now.Sub(c.busy) >= c.checkInterval()
 }
 
-// An error reply: code, flags, operation u32, offset u64, leader (u16 length
-// and bytes), message to the end.
+// An error reply consists of the error code (1 byte), flags (1 byte), operation (u32), offset (u64), leader
+// (u16 length and bytes), and the message, which takes the rest of the payload.
 const (
 	faultHasOffset    = 1
 	faultHasOperation = 2
 	faultHeadLen      = 1 + 1 + 4 + 8 + 2
 )
 
-// encodeFault encodes an error for the caller. Any other than a *fault.Error is Internal.
+// encodeFault encodes err for a reply. An error that is not a *fault.Error gets the code fault.Internal.
 func encodeFault(err error) []byte {
 	var f *fault.Error
 	if !errors.As(err, &f) {

@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// echo answers who asked what.
+// echo replies with the caller's id and the request.
 func echo(_ context.Context, from string, req []byte) ([]byte, error) {
 	return append([]byte(from+":"), req...), nil
 }
@@ -123,7 +123,7 @@ func TestCallTimesOut(t *testing.T) {
 	a := startPeer(t, "a", nil, map[byte]Handler{1: echo, 2: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		ended <- ctx.Err()
-		<-left // else its answer may still be in time
+		<-left // Wait until the caller has given up, so that the reply is certainly too late.
 		return nil, nil
 	}})
 	b := startPeer(t, "b", nil, nil)
@@ -183,7 +183,7 @@ func TestMaybeSentWhenTheConnectionBreaks(t *testing.T) {
 	}
 }
 
-// silentPeer shakes hands and then does nothing, like a stopped process.
+// silentPeer starts a peer that completes the handshake and then never answers, like a paused process.
 func silentPeer(t *testing.T) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -197,7 +197,7 @@ func silentPeer(t *testing.T) (address string) {
 			if err != nil {
 				return
 			}
-			defer c.Close() // the garbage collector would close it at once
+			defer c.Close() // Keep c referenced, because the garbage collector would otherwise close it.
 			if _, _, err := readPreface(c); err == nil {
 				_ = replyPreface(c, StatusOK, Preface{Node: "a", Cluster: ClusterID{1}})
 			}
@@ -206,8 +206,8 @@ func silentPeer(t *testing.T) (address string) {
 	return l.Addr().String()
 }
 
-// TestSilentPeerFailsCalls: calls fail within the stall time, and those that
-// never left say so.
+// TestSilentPeerFailsCalls checks that calls to a silent peer fail within the stall timeout, with an error
+// that says whether the request may have been sent.
 func TestSilentPeerFailsCalls(t *testing.T) {
 	b := startPeer(t, "b", func(c *Config) { c.stall = 300 * time.Millisecond }, nil)
 	_, err := b.Call(within(t, 10*time.Second), silentPeer(t), "a", Control, 1, nil)
@@ -216,8 +216,8 @@ func TestSilentPeerFailsCalls(t *testing.T) {
 	}
 }
 
-// TestShortCallsFindASilentPeer: nobody waits for long, and still the connection
-// is given up, so that the next call has a new one.
+// TestShortCallsFindASilentPeer checks that the connection to a silent peer is dropped even if every call
+// has a short deadline, so that the next call dials again.
 func TestShortCallsFindASilentPeer(t *testing.T) {
 	b := startPeer(t, "b", func(c *Config) { c.stall = 300 * time.Millisecond }, nil)
 	peer := endpoint{addr: silentPeer(t), id: "a"}
@@ -245,7 +245,7 @@ func TestNotSentWhileTheWriterIsStuck(t *testing.T) {
 		_, err := c.call(ctx, 1, make([]byte, 1<<20))
 		first <- err
 	}()
-	if _, err := far.Read(make([]byte, 1)); err != nil { // the writer is at it
+	if _, err := far.Read(make([]byte, 1)); err != nil { // Wait until the writer has begun to write.
 		t.Fatal(err)
 	}
 	_, err := c.call(within(t, 20*time.Millisecond), 1, nil)
@@ -260,8 +260,8 @@ func TestNotSentWhileTheWriterIsStuck(t *testing.T) {
 	<-done
 }
 
-// TestSlowHandlersPushBack: with the window full the server stops reading;
-// nothing is lost, other classes continue, and no one is taken for dead.
+// TestSlowHandlersPushBack checks that the server stops reading while its request window is full. No call
+// may be lost, calls of other classes must continue, and the server must not be mistaken for dead.
 func TestSlowHandlersPushBack(t *testing.T) {
 	release := make(chan struct{})
 	var working, most atomic.Int64
@@ -291,7 +291,7 @@ func TestSlowHandlersPushBack(t *testing.T) {
 	if _, err := b.Call(within(t, 5*time.Second), a.Address(), "a", Control, 1, nil); err != nil {
 		t.Errorf("control call beside it: %v", err)
 	}
-	// Longer than the stall time: only the keep-alives keep the connection.
+	// Wait longer than the stall timeout, so that the connection survives only thanks to keep-alives.
 	<-within(t, 1200*time.Millisecond).Done()
 	close(release)
 	wg.Wait()
@@ -325,7 +325,8 @@ func TestTooManyPendingCalls(t *testing.T) {
 	<-done
 }
 
-// TestDamagedFrameEndsTheConnection: a reply with a flipped bit is no reply.
+// TestDamagedFrameEndsTheConnection checks that a reply with a flipped bit ends the connection instead of
+// being delivered.
 func TestDamagedFrameEndsTheConnection(t *testing.T) {
 	near, far := net.Pipe()
 	c := newClientConn(near, time.Minute)
@@ -363,7 +364,7 @@ func BenchmarkCallSmall(b *testing.B) {
 	}
 }
 
-// BenchmarkCallBatches is 64 callers, each with a batch of 64 writes of 300 bytes.
+// BenchmarkCallBatches measures 64 concurrent callers, each sending batches of 64 writes of 300 bytes.
 func BenchmarkCallBatches(b *testing.B) {
 	a := startPeer(b, "a", nil, map[byte]Handler{1: func(_ context.Context, _ string, req []byte) ([]byte, error) {
 		return req[:64*20], nil

@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// ClusterID identifies a cluster permanently. The first leader generates it and the
-// log carries it, so that two clusters never mix; all zero = not known yet.
+// ClusterID identifies a cluster permanently, so that two clusters never mix. The first leader generates
+// the id and replicates it through the log. The zero value means that the id is not known yet.
 type ClusterID [16]byte
 
 // String returns c in hexadecimal digits.
 func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 
-// Known reports whether c is the id of a cluster.
+// Known reports whether c is set, that is, not zero.
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 
 // ParseClusterID parses the result of String.

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// After a failed attempt to connect, calls fail at once for a while, which doubles each time.
+// After a failed dial, calls fail immediately for a backoff period, which doubles from shortestRedial up to
+// longestRedial.
 const (
 	shortestRedial = 20 * time.Millisecond
 	longestRedial  = 200 * time.Millisecond
@@ -16,18 +17,18 @@ const (
 // endpoint identifies a connection for calls.
 type endpoint struct {
 	addr  string
-	id    string // of the node there, "" = any
+	id    string // the id of the expected node; empty accepts any node
 	class Class
 }
 
-// remote is the connection to an endpoint, which is dialled on demand.
+// remote holds the connection to an endpoint, which is dialed on demand.
 type remote struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	conn    *clientConn
-	attempt *attempt // in progress; may be nil
+	attempt *attempt // the dial in progress, or nil
 	retryAt time.Time
 	pause   time.Duration
-	err     error // of the last attempt
+	err     error // the error of the last dial
 }
 
 // attempt is a dial that any number of calls wait for.
@@ -54,7 +55,7 @@ func (p *Port) connection(ctx context.Context, e endpoint) (*clientConn, error) 
 	}
 	p.mu.Unlock()
 
-	a, conn, err := p.attemptOf(r, e)
+	a, conn, err := p.connOrAttempt(r, e)
 	if a == nil {
 		return conn, err
 	}
@@ -66,8 +67,10 @@ func (p *Port) connection(ctx context.Context, e endpoint) (*clientConn, error) 
 	}
 }
 
-// attemptOf returns the connection, or the attempt to dial it, or an error.
-func (p *Port) attemptOf(r *remote, e endpoint) (*attempt, *clientConn, error) {
+// connOrAttempt returns the live connection of r if there is one. Otherwise it returns a dial attempt to
+// wait for, which it starts if necessary. During the backoff after a failed dial, it returns the error of
+// that dial.
+func (p *Port) connOrAttempt(r *remote, e endpoint) (*attempt, *clientConn, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -105,7 +108,8 @@ func (p *Port) maintain(r *remote, e endpoint, a *attempt) {
 	}
 }
 
-// finish ends an attempt.
+// finish records the result of dial attempt a, updates the backoff, and wakes the calls that wait for the
+// attempt.
 func (r *remote) finish(a *attempt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,14 +123,15 @@ func (r *remote) finish(a *attempt) {
 	close(a.done)
 }
 
-// retryNow lets the next call try at once.
+// retryNow clears the backoff, so that the next call dials immediately.
 func (r *remote) retryNow() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.retryAt, r.pause = time.Time{}, 0
 }
 
-// remotesOf returns the connections to a node. It must not be called with the lock of one.
+// remotesOf returns the remotes for the node with the given id. The caller must not hold the lock of any
+// remote.
 func (p *Port) remotesOf(id string) (known []*remote) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,8 +143,8 @@ func (p *Port) remotesOf(id string) (known []*remote) {
 	return known
 }
 
-// Refusal returns why the last handshake with a node was refused, by either side; nil if it was
-// not.
+// Refusal returns the reason why either side refused the last handshake with the node that has the given
+// id. It returns nil if the handshake was not refused.
 func (p *Port) Refusal(id string) *RefusedError {
 	for _, r := range p.remotesOf(id) {
 		r.mu.Lock()

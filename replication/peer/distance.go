@@ -16,17 +16,17 @@ const (
 )
 
 const (
-	// keptSamples is the number of samples of which the shortest counts. A single slow answer, as from a process
-	// that was paused, therefore changes nothing.
+	// keptSamples is the number of round-trip samples kept per node. Their minimum is used, so a single
+	// slow answer, for example from a paused process, has no effect.
 	keptSamples = 3
-	// sampleLifetime is how long the distance of a silent node is remembered.
+	// sampleLifetime is how long the round-trip time to a node is remembered without a new sample.
 	sampleLifetime = time.Minute
 	// longestRoundTrip limits how much a measurement can extend a timeout.
 	longestRoundTrip = time.Second
 )
 
-// timed reports whether the handler of a method waits for no other node, so that its calls measure the round trip.
-// Members make these calls every few seconds anyway.
+// timed reports whether calls of method are used to measure the round-trip time. The handlers of these
+// methods normally wait for no other node, and members call them every few seconds anyway.
 func timed(method byte) bool {
 	return method == MethodTerm || method == MethodInfo || method == MethodHello
 }
@@ -89,8 +89,8 @@ func (p *Port) Farthest() (roundTrip time.Duration) {
 	return roundTrip
 }
 
-// WithTimeout returns a context for calls to any node. It ends after the time that the calls may take on a local
-// network, plus a number of round trips to the farthest node.
+// WithTimeout returns a context for calls to any node. Its timeout is local, the time that the calls may
+// take on a local network, plus roundTrips times the round-trip time to the farthest node.
 func (p *Port) WithTimeout(
 	ctx context.Context, local time.Duration, roundTrips int,
 ) (context.Context, context.CancelFunc) {

@@ -30,7 +30,7 @@ import (
 // Sizes of a frame.
 const (
 	frameHeadLen    = 4 + 4 + 8 + 4 + 1
-	MaxMessageBytes = 40 << 20 // of payload
+	MaxMessageBytes = 40 << 20 // the maximum size of a frame's payload
 
 	// payloadStep is the most memory that is allocated before the payload arrives.
 	payloadStep = 1 << 20
@@ -38,21 +38,21 @@ const (
 
 var (
 	castagnoli     = crc32.MakeTable(crc32.Castagnoli)
-	errFrameTooBig = fmt.Errorf("a message of more than %d bytes", MaxMessageBytes)
+	errFrameTooBig = fmt.Errorf("the message is larger than %d bytes", MaxMessageBytes)
 	errFrameSum    = errors.New("a message was damaged on its way")
 )
 
 // frame is the header of a message that is being read.
 type frame struct {
-	sum    uint32 // of the whole, as announced
-	head   uint32 // computed over the header
+	sum    uint32 // the checksum of header and payload, as sent by the peer
+	head   uint32 // the checksum computed so far, over the header only
 	length int
 	seq    uint64
 	budget uint32
 	code   byte
 }
 
-// putFrameHead fills head for a message.
+// putFrameHead encodes into head the frame header for payload, including the checksum.
 func putFrameHead(head *[frameHeadLen]byte, seq uint64, budget uint32, code byte, payload []byte) {
 	binary.BigEndian.PutUint32(head[4:], uint32(len(payload)))
 	binary.BigEndian.PutUint64(head[8:], seq)
@@ -62,7 +62,8 @@ func putFrameHead(head *[frameHeadLen]byte, seq uint64, budget uint32, code byte
 	binary.BigEndian.PutUint32(head[:], sum)
 }
 
-// readFrameHead reads a header. An error without any byte read is io.EOF.
+// readFrameHead reads a frame header. It returns io.EOF only if the stream ends before the header's first
+// byte.
 func readFrameHead(r *bufio.Reader) (f frame, err error) {
 	head, err := r.Peek(frameHeadLen)
 	if err != nil {
@@ -85,10 +86,11 @@ func readFrameHead(r *bufio.Reader) (f frame, err error) {
 	return f, err
 }
 
-// readPayload reads what follows f's header and checks the sum of both.
+// readPayload reads the payload of f from r, and verifies the checksum of header and payload.
 func (f frame) readPayload(r io.Reader) ([]byte, error) {
 	var b bytes.Buffer
-	b.Grow(min(f.length, payloadStep) + bytes.MinRead) // with room to find the end
+	// The extra bytes.MinRead keeps the buffer from growing just to detect the end of the payload.
+	b.Grow(min(f.length, payloadStep) + bytes.MinRead)
 	if _, err := io.CopyN(&b, r, int64(f.length)); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
@@ -102,14 +104,14 @@ func (f frame) readPayload(r io.Reader) ([]byte, error) {
 	return payload, nil
 }
 
-// outgoing is a frame that waits to be written. If the caller claims it before the writer
-// does, it is not sent.
+// outgoing is a frame that waits to be written. The writer must claim a frame before sending it, so a
+// caller can withdraw the frame by claiming it first.
 type outgoing struct {
 	seq     uint64
 	code    byte
 	budget  uint32
 	payload []byte
-	weight  int64 // of the request in the server's window
+	weight  int64 // the share of the server's request window to release once this reply is written
 	claimed atomic.Bool
 }
 
@@ -117,18 +119,18 @@ func (f *outgoing) claim() bool { return f.claimed.CompareAndSwap(false, true) }
 
 // outbox is a queue of frames for the writer of a connection.
 type outbox struct {
-	wake task.Signal // the queue may have changed
+	wake task.Signal // notified when a frame is queued or the outbox is closed
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	queue  []*outgoing
-	bytes  int // of payload in queue
+	bytes  int // the total payload size of the queued frames
 	closed bool
 }
 
 func newOutbox() *outbox { return &outbox{wake: task.NewSignal()} }
 
-// put queues f. It returns false if the outbox is closed or would exceed limit bytes (0 = no
-// limit).
+// put queues f. It returns false if the outbox is closed or would exceed limit bytes. A limit of zero means
+// no limit.
 func (o *outbox) put(f *outgoing, limit int) bool {
 	o.mu.Lock()
 	ok := !o.closed && (limit == 0 || o.bytes == 0 || o.bytes+len(f.payload) <= limit)
@@ -143,7 +145,7 @@ func (o *outbox) put(f *outgoing, limit int) bool {
 	return ok
 }
 
-// take returns all frames. The queue reuses the memory of spare.
+// take removes and returns all queued frames. The emptied queue reuses the memory of spare.
 func (o *outbox) take(spare []*outgoing) (batch []*outgoing, closed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -151,7 +153,7 @@ func (o *outbox) take(spare []*outgoing) (batch []*outgoing, closed bool) {
 	return batch, o.closed
 }
 
-// close makes the writer end after what it is writing.
+// close makes the writer stop once it has written its current batch of frames.
 func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
@@ -164,11 +166,11 @@ func (o *outbox) close() {
 type writer struct {
 	out  *outbox
 	conn net.Conn
-	// timeout limits the write of progressBytes; 0 = none.
+	// timeout limits the time for writing each chunk of progressBytes. Zero means no limit.
 	timeout time.Duration
 	// written is called for every frame that has left the outbox; may be nil.
 	written func(*outgoing)
-	// beat, if set, asks every interval whether to send a keep-alive.
+	// beat, if not nil, is called once per interval and reports whether to send a keep-alive.
 	beat     func() bool
 	interval time.Duration
 }
@@ -188,7 +190,7 @@ func (w *writer) run() error {
 		if closed {
 			return net.ErrClosed
 		}
-		spare = batch // the two slices alternate
+		spare = batch // The next take reuses this slice for the queue.
 		if len(batch) > 0 {
 			if err := w.writeAll(buf, batch); err != nil {
 				return err

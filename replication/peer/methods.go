@@ -27,22 +27,23 @@ const (
 	MethodInfo       = 8 // asks a member for its status
 	MethodLeaderView = 9 // asks a member whether it sees a leader
 
-	MethodForwardTraced    = 10 // is MethodForward with the ids of spans
-	MethodForwardUndecided = 11 // is MethodForward for a batch that may have been written
+	MethodForwardTraced    = 10 // like MethodForward, but includes the ids of trace spans
+	MethodForwardUndecided = 11 // like MethodForward, for a retried batch that may already be in the log
 
-	// Version 0.3 lacks this one.
-	MethodCopy = 12 // reports that a refused copy of a member's directory runs
+	// Version 0.3 does not support MethodCopy.
+	MethodCopy = 12 // reports that the caller runs on a refused copy of a member's data directory
 
-	// Version 0.4 lacks these.
+	// Version 0.4 does not support the following methods.
 	MethodHalted   = 13 // reports that the caller has halted
 	MethodRebuild  = 14 // asks a member that has halted to replace its data
 	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
-	MethodCopyInfo = 16 // is MethodInfo for a node that learns the members from the snapshot that it receives
+	MethodCopyInfo = 16 // like MethodInfo, for a node that is still receiving its first snapshot
 )
 
 var errMalformed = errors.New("replication: malformed message")
 
-// ServeJSON returns the Handler of a method whose messages are rare and small.
+// ServeJSON adapts h to a Handler whose request and reply are JSON. It is meant for methods whose messages
+// are rare and small.
 func ServeJSON[Req, Resp any](h func(context.Context, string, Req) (Resp, error)) Handler {
 	return func(ctx context.Context, from string, b []byte) ([]byte, error) {
 		var req Req
@@ -64,8 +65,8 @@ func CallJSON[Resp any](ctx context.Context, p *Port, to Member, method byte, re
 	})
 }
 
-// CallJSONOnce is like CallJSON over a connection of its own, so it reaches the process that has the
-// address now.
+// CallJSONOnce is like CallJSON, but dials a new connection, so that it reaches whichever process listens
+// at the address now.
 func CallJSONOnce[Resp any](ctx context.Context, p *Port, to Member, method byte, req any) (Resp, error) {
 	return callJSON[Resp](req, func(b []byte) ([]byte, error) {
 		conn, _, err := p.dialPeer(ctx, kindRPC, to.Address, to.ID)
@@ -74,7 +75,7 @@ func CallJSONOnce[Resp any](ctx context.Context, p *Port, to Member, method byte
 		}
 		c := newClientConn(conn, p.cfg.stall)
 		defer c.fail(errClosed)
-		if !p.spawn(func() { _ = c.run() }) { // the call gets its error
+		if !p.spawn(func() { _ = c.run() }) { // c.call below returns any error of the connection.
 			return nil, errClosed
 		}
 		return c.call(ctx, method, b)
@@ -96,8 +97,8 @@ func callJSON[Resp any](req any, call func([]byte) ([]byte, error)) (resp Resp, 
 	return resp, nil
 }
 
-// FoundingHash returns Preface.Founding for a list of founders in any order; zero without a
-// list. It identifies fellow founders until the cluster has an id.
+// FoundingHash returns the hash of founders for Preface.Founding, regardless of their order, or zero if the
+// list is empty. Founders recognize each other by this hash until the cluster has an id.
 func FoundingHash(founders []Member) [8]byte {
 	lines := make([]string, len(founders))
 	for i, m := range founders {
@@ -107,7 +108,7 @@ func FoundingHash(founders []Member) [8]byte {
 	return ShortHash(strings.Join(lines, "\n"))
 }
 
-// ShortHash returns 8 bytes of a hash; zero for an empty text.
+// ShortHash returns the first 8 bytes of the SHA-256 hash of text, or zero if text is empty.
 func ShortHash(text string) (h [8]byte) {
 	if text != "" {
 		sum := sha256.Sum256([]byte(text))

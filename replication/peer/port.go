@@ -27,48 +27,58 @@ import (
 
 // Limits of the peer port.
 const (
-	maxPeerConns   = 1024 // accepted connections, including those in their handshake, which are closed first
-	maxConnsOfPeer = 64   // accepted connections of one node
+	// maxPeerConns limits the inbound connections. Connections that are still in their handshake count too,
+	// and are evicted first.
+	maxPeerConns = 1024
+	// maxConnsOfPeer limits the inbound connections from a single node.
+	maxConnsOfPeer = 64
 
-	acceptTimeout = 5 * time.Second        // for the handshake of an accepted connection
-	DialTimeout   = time.Second            // for each step of a connection, on a local network
-	probeTimeout  = 300 * time.Millisecond // after which another probe is sent although the last has no answer
-	probePause    = 100 * time.Millisecond // between two probes
-	stallTimeout  = 3 * time.Second        // a peer that works on a call and is silent for so long is down
+	// acceptTimeout limits the handshake of an inbound connection.
+	acceptTimeout = 5 * time.Second
+	// DialTimeout limits each step of establishing a connection on a local network.
+	DialTimeout = time.Second
+	// probeTimeout is how long to wait for the answer to a probe before another probe is sent in parallel.
+	probeTimeout = 300 * time.Millisecond
+	// probePause is the minimum interval between two probes.
+	probePause = 100 * time.Millisecond
+	// stallTimeout is how long a peer with pending calls may be silent before it counts as down.
+	stallTimeout = 3 * time.Second
 
-	userTimeout = 30 * time.Second // how long the kernel retransmits data without an acknowledgement
+	// userTimeout is how long the kernel retransmits unacknowledged data.
+	userTimeout = 30 * time.Second
 )
 
 var errClosed = errors.New("the peer port is closed")
 
-// Config is what a Port needs. Zero durations and limits mean the constants above.
+// Config configures a Port. Durations and limits that are zero default to the constants above.
 type Config struct {
-	Bind    string // listened on
-	Address string // advertised to other nodes; empty = what was bound
+	Bind    string // the address to listen on
+	Address string // the address that is advertised to other nodes; defaults to the listener's address
 	Logger  *slog.Logger
 
-	// Self returns this node's current preface, without want and kind.
+	// Self returns this node's current handshake preface. The port fills in the fields Kind and want.
 	Self func() Preface
-	// Admit decides on both sides whether to accept the other node. It is called
-	// after ids and clusters were compared.
+	// Admit decides whether to accept the other node, for both inbound and outbound connections. It is
+	// called after the node ids and cluster ids have been checked.
 	Admit func(Preface) Status
-	// Met is called on both sides with the preface of the other node, if the dialer has reached the
-	// node that it wanted, even if the connection is refused. It must not block; nil = not needed.
+	// Met, if not nil, is called with the other node's preface during inbound and outbound handshakes. It
+	// is called even if the connection is refused, unless the dialer has reached the wrong node. It must
+	// not block.
 	Met func(Preface)
-	// Hidden reports whether to refuse all callers, as if another node had this address; nil = never.
+	// Hidden, if not nil, reports whether to refuse all callers as if they had reached the wrong node.
 	Hidden func() bool
-	// ConnectionEnded is called when a connection with a node has ended, except probes.
+	// ConnectionEnded is called when a connection with a node has ended, unless the connection was a probe.
 	// It must not block.
 	ConnectionEnded func(node string)
-	// NodeAt returns the id of the node at an address, "" = unknown, because raft dials
-	// addresses.
+	// NodeAt returns the id of the node at addr, or "" if it is unknown. Raft dials by address alone, but
+	// the handshake checks the id.
 	NodeAt func(addr string) string
 
-	// Credentials returns what is needed for TLS. It is called for each connection; nil =
-	// plain TCP.
+	// Credentials returns the certificates for TLS, and is called for each connection. If it is nil,
+	// connections use plain TCP.
 	Credentials func() Credentials
 
-	// Dial and Listen are the network; nil = TCP.
+	// Dial and Listen replace the network. If they are nil, TCP is used.
 	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen func(network, addr string) (net.Listener, error)
 
@@ -111,13 +121,13 @@ type Port struct {
 	stream   *streamLayer
 	reach    *reachability
 
-	ctx    context.Context // ends when Close begins
+	ctx    context.Context // canceled when Close begins
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	closed  bool
-	conns   map[net.Conn]*connInfo // by the raw connection
+	conns   map[net.Conn]*connInfo // all open connections, keyed by the connection underneath TLS
 	inbound int
 	remotes map[endpoint]*remote
 
@@ -127,11 +137,11 @@ type Port struct {
 
 // connInfo describes a connection.
 type connInfo struct {
-	node    string // empty until the handshake is done
+	node    string // the peer's id; empty until the handshake is done
 	kind    Kind
 	inbound bool
-	since   time.Time // when it was accepted
-	evicted bool      // closed to make room, and no longer counted
+	since   time.Time // when the connection was accepted
+	evicted bool      // whether makeRoom has closed the connection and subtracted it from Port.inbound
 }
 
 // Open binds the peer port. Connections wait until Serve is called.
@@ -161,13 +171,14 @@ func (p *Port) Handle(method byte, h Handler) { p.handlers[method] = h }
 // Serve starts accepting connections.
 func (p *Port) Serve() { p.spawn(p.accept) }
 
-// Address is what other nodes dial.
+// Address returns the address that other nodes dial.
 func (p *Port) Address() string { return p.cfg.Address }
 
 // StreamLayer returns the part of the port that raft uses.
 func (p *Port) StreamLayer() raft.StreamLayer { return p.stream }
 
-// spawn runs f on a goroutine that Close waits for; false when closing.
+// spawn runs f on a goroutine that Close waits for. If the port is closing, it returns false without
+// running f.
 func (p *Port) spawn(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,7 +221,7 @@ func (p *Port) DisconnectCallers() {
 	p.closeConns(func(c *connInfo) bool { return c.inbound })
 }
 
-// closeConns closes connections; their users get an error.
+// closeConns closes the connections that the predicate selects. Their users get an error.
 func (p *Port) closeConns(which func(*connInfo) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -221,7 +232,7 @@ func (p *Port) closeConns(which func(*connInfo) bool) {
 	}
 }
 
-// track registers a new connection; false when closing.
+// track registers a new connection. It returns false if the port is closing.
 func (p *Port) track(raw net.Conn, info *connInfo) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -249,9 +260,9 @@ func (p *Port) untrack(raw net.Conn) {
 	}
 }
 
-// peerConn is a registered connection. Close removes it.
+// peerConn is a connection that the Port tracks. Close unregisters it.
 type peerConn struct {
-	net.Conn // what is read and written: the TLS connection or the raw one
+	net.Conn // the TLS connection, or raw itself if TLS is disabled
 	raw      net.Conn
 	port     *Port
 }
@@ -263,8 +274,8 @@ func (c *peerConn) Close() error {
 	return c.raw.Close()
 }
 
-// dialPeer connects to addr, where node want is expected. The preface is the peer's, and
-// also valid with a *RefusedError.
+// dialPeer connects to addr and performs the handshake. want is the id of the expected node, or "" for any
+// node. It returns the peer's preface, which is valid even if the error is a *RefusedError.
 func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*peerConn, Preface, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -292,25 +303,26 @@ func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*pee
 	return c, remote, nil
 }
 
-// dialStep returns the context for one round trip of a new connection. Each step has its own timeout, because the
-// distance of a node is unknown before the first connection.
+// dialStep returns the context for one round trip of establishing a connection to node. Each step has its
+// own timeout, because the latency to a node is unknown before the first connection.
 func (p *Port) dialStep(ctx context.Context, node string) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, DialTimeout+2*p.RoundTrip(node))
 }
 
-// handshakeStep runs one exchange of a handshake within the timeout of a step.
+// handshakeStep runs exchange, one round trip of the handshake on c, and aborts it after the timeout of
+// dialStep.
 func (p *Port) handshakeStep(ctx context.Context, c *peerConn, node string, exchange func() error) error {
 	ctx, cancel := p.dialStep(ctx, node)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })
 	err := exchange()
 	if !stop() && err == nil {
-		return ctx.Err() // the deadline is set, or is being set
+		return ctx.Err() // The callback has expired the connection's deadline, or is about to.
 	}
 	return err
 }
 
-// dialHandshake is the handshake of the side that dials.
+// dialHandshake performs the client side of the handshake, and returns the peer's preface.
 func (p *Port) dialHandshake(ctx context.Context, c *peerConn, kind Kind, want string) (remote Preface, err error) {
 	if p.cfg.Credentials != nil {
 		secured := tls.Client(c.raw, p.cfg.Credentials().config(x509.ExtKeyUsageServerAuth))
@@ -336,7 +348,8 @@ func (p *Port) dialHandshake(ctx context.Context, c *peerConn, kind Kind, want s
 	return remote, err
 }
 
-// met calls Config.Met, unless the other node is unknown, has no certificate for its id, or has ours.
+// met calls Config.Met, unless the remote node's id is invalid, equals this node's id, or does not match
+// its certificate.
 func (p *Port) met(c *peerConn, self, remote Preface) {
 	if remote.Node != "" && remote.Node != self.Node && len(remote.Node) <= MaxNodeID &&
 		certifies(c.Conn, remote.Node) {
@@ -344,8 +357,8 @@ func (p *Port) met(c *peerConn, self, remote Preface) {
 	}
 }
 
-// Probe checks whether node want is at addr, with a new connection. The preface is also
-// valid with a *RefusedError.
+// Probe opens a new connection to check whether the node with id want answers at addr. It returns the
+// peer's preface, which is valid even if the error is a *RefusedError.
 func (p *Port) Probe(ctx context.Context, addr, want string) (Preface, error) {
 	c, remote, err := p.dialPeer(ctx, kindProbe, addr, want)
 	if err == nil {

@@ -95,7 +95,7 @@ func TestHandshakeRefusals(t *testing.T) {
 		name     string
 		acceptor func(*Config)
 		dialer   func(*Config)
-		want     string // whom the dialer means
+		want     string // the node id that the dialer expects
 		status   Status
 		byUs     bool
 	}{
@@ -139,7 +139,7 @@ func TestHandshakeRefusals(t *testing.T) {
 	}
 }
 
-// rawDial speaks to a peer port without any of our code.
+// rawDial opens a plain TCP connection to addr, without a handshake.
 func rawDial(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -169,8 +169,8 @@ func TestOtherVersionIsAnswered(t *testing.T) {
 	}
 }
 
-// TestBadHandshakesAreIsolated sends what no peer sends. Each such connection ends
-// within the handshake's time, without an answer, and calls continue beside it.
+// TestBadHandshakesAreIsolated sends malformed handshakes. Each such connection must be closed without an
+// answer within the handshake timeout, while other calls continue.
 func TestBadHandshakesAreIsolated(t *testing.T) {
 	good, err := appendPreface(nil, uint8(kindRPC), Preface{Node: "b", Cluster: ClusterID{1}})
 	if err != nil {
@@ -210,7 +210,7 @@ func TestBadHandshakesAreIsolated(t *testing.T) {
 	testenv.Eventually(t, "only b's connection is left", func() bool { _, n := a.connCount(); return n == 1 })
 }
 
-// TestConnectionLimit: connections without a handshake are evicted, the oldest first.
+// TestConnectionLimit checks that connections without a handshake are evicted, oldest first.
 func TestConnectionLimit(t *testing.T) {
 	a := startPeer(t, "a", func(c *Config) { c.MaxConns = 3 }, map[byte]Handler{1: echo})
 	var silent []net.Conn
@@ -238,7 +238,7 @@ func TestConnectionLimit(t *testing.T) {
 func TestConnectionLimitPerPeer(t *testing.T) {
 	a := startPeer(t, "a", func(c *Config) { c.maxConnsOfPeer = 2 }, nil)
 	b := startPeer(t, "b", nil, nil)
-	go func() { // raft's part, which takes what it gets
+	go func() { // Accept all connections, as raft would.
 		for {
 			c, err := a.StreamLayer().Accept()
 			if err != nil {
@@ -302,7 +302,7 @@ func TestClosePeer(t *testing.T) {
 			t.Errorf("call of the closed peer: %v", err)
 		}
 	case <-time.After(50 * time.Millisecond):
-		a.Disconnect("b") // it came on a new connection
+		a.Disconnect("b") // The call has arrived on a new connection, so close that too.
 		if err := <-result; !errors.Is(err, ErrMaybeSent) {
 			t.Errorf("call of the closed peer: %v", err)
 		}
@@ -350,7 +350,8 @@ func TestCloseWaitsForHandlers(t *testing.T) {
 	}
 }
 
-// TestRefusalNamesBothNodes: every line has the name of the node that writes it.
+// TestRefusalNamesBothNodes checks that the log line for a refusal names the peer under a key of its own,
+// since the key "node" already names the logging node.
 func TestRefusalNamesBothNodes(t *testing.T) {
 	var out bytes.Buffer
 	p := startPeer(t, "a", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&out, nil)).With("node", "a") }, nil)
@@ -370,7 +371,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestLogLimiter lets a message through again when its time is over.
+// TestLogLimiter checks that a suppressed message is allowed again once the interval has passed.
 func TestLogLimiter(t *testing.T) {
 	l := LogLimiter{Every: time.Minute}
 	now := time.Now()

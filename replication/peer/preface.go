@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// Every connection begins with a preface of the side that dials, and a reply. Both have a
+// Every connection begins with a preface from the dialing side and a reply. Both have a
 // header that is the same in all versions, so that a node can say why it refuses another
 // version:
 //
@@ -24,7 +24,7 @@ import (
 //	boot     u64
 //	node     u8 length and bytes: the sender
 //	want     u8 length and bytes: the node that is expected, empty = any;
-//	         in a reply of statusBusy: why
+//	         in a reply of statusBusy: the reason
 
 const (
 	peerMagic      = "KISSPEER"
@@ -40,28 +40,28 @@ type Kind uint8
 // The kinds of connections.
 const (
 	KindRaft  Kind = iota + 1 // raft's own messages
-	kindRPC                   // our calls
-	kindProbe                 // only checks whether the node answers
+	kindRPC                   // calls made with Port.Call
+	kindProbe                 // a handshake that only checks whether the node answers
 )
 
-// Status is the answer to a preface.
+// Status is the result of a handshake, which is sent in the reply to a preface.
 type Status uint8
 
-// The answers; all but the first are refusals.
+// The results of a handshake. Every status except StatusOK refuses the connection.
 const (
-	StatusOK            Status = iota // accepted
-	StatusWrongCluster                // of another cluster, or with another list of founders
-	StatusWrongNode                   // the dialer expects another id, or has the same id as this node
-	StatusUnknownMember               // not in the configuration
+	StatusOK            Status = iota // The connection is accepted.
+	StatusWrongCluster                // The nodes have different cluster ids or lists of founders.
+	StatusWrongNode                   // The dialer expects another id, or both nodes have the same id.
+	StatusUnknownMember               // The peer is not in the cluster configuration.
 	statusWrongVersion
-	statusBusy             // one of the reasons below, as they are sent (version01.go)
-	StatusWrongMachine     // its state machine is of another version
-	statusWrongCertificate // it is for another node
+	statusBusy             // This status is sent in place of newer statuses; see compat.go.
+	StatusWrongMachine     // The nodes have different versions of the state machine.
+	statusWrongCertificate // The peer's certificate was issued for another node.
 
-	StatusStarting // not ready to answer
+	StatusStarting // The node is not ready to answer yet.
 	statusStopping
-	statusTooManyConns // too many connections
-	StatusHalted       // its data differs, so it runs no raft
+	statusTooManyConns // The dialer already has too many connections to the node.
+	StatusHalted       // The node has stopped raft because its data has diverged.
 )
 
 var statusNames = [...]string{
@@ -88,8 +88,8 @@ func (s Status) String() string {
 	return fmt.Sprintf("status %d", uint8(s))
 }
 
-// Preface identifies a node at the beginning of a connection. A reply has no kind, and want
-// only with statusBusy.
+// Preface is the handshake message that identifies a node at the beginning of a connection. In a reply,
+// Kind is not set, and the field want is used only to give the reason for statusBusy.
 type Preface struct {
 	Kind     Kind
 	Cluster  ClusterID
@@ -106,7 +106,8 @@ var (
 	errPrefaceTooLong = errors.New("a node id is longer than 255 bytes")
 )
 
-// appendPreface appends p with code, which is its kind or a status.
+// appendPreface appends the encoding of p to dst. code is the connection's Kind in a request, and the
+// Status in a reply.
 func appendPreface(dst []byte, code uint8, p Preface) ([]byte, error) {
 	if len(p.Node) > 255 || len(p.want) > 255 {
 		return nil, errPrefaceTooLong
@@ -191,7 +192,7 @@ func checkNames(self, other Preface) Status {
 type RefusedError struct {
 	Status Status
 	byUs   bool
-	Remote Preface // as far as it is known
+	Remote Preface // the peer's preface; zero if it could not be read
 }
 
 // Error implements error.
@@ -249,7 +250,7 @@ func offerPreface(
 	return remote, nil
 }
 
-// replyPreface sends the reply.
+// replyPreface answers a peer's preface with status st and this node's own preface.
 func replyPreface(w io.Writer, st Status, self Preface) error {
 	st, self.want = st.toWire()
 	b, err := appendPreface(nil, uint8(st), self)

@@ -37,9 +37,10 @@ func TestPrefaceRoundTrip(t *testing.T) {
 	}
 }
 
-// TestBusyCarriesReason: older nodes know one status for three reasons.
+// TestBusyCarriesReason checks that the statuses that older nodes do not know are sent as statusBusy with a
+// reason.
 func TestBusyCarriesReason(t *testing.T) {
-	for word, why := range busy {
+	for word, why := range busyReasons {
 		var wire bytes.Buffer
 		must(t, replyPreface(&wire, why, Preface{Node: "n1"}))
 		code, _, err := readPreface(bytes.NewReader(wire.Bytes()))
@@ -126,8 +127,8 @@ func TestFrameLengthLimit(t *testing.T) {
 	}
 }
 
-// TestForgedLengthClaimsLittleMemory: a header alone does not reserve what it
-// announces.
+// TestForgedLengthClaimsLittleMemory checks that the payload length in a frame header is not allocated
+// before the payload arrives.
 func TestForgedLengthClaimsLittleMemory(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -16,16 +16,17 @@ const (
 	slowestRate   = 256 << 10
 )
 
-// progressConn is a connection on which raft sends requests. raft sets one deadline for a request and its reply,
-// whatever the size of the request. A progressConn renews that deadline while the request is written, so that a
-// large request on a thin link fails only if it stalls. It must be used by one goroutine at a time.
+// progressConn is a connection on which raft sends requests. Raft sets one deadline for a request and its
+// reply, whatever the size of the request. A progressConn extends that deadline while the request is being
+// written, so that a large request on a slow link fails only if it stalls. It must be used by one goroutine
+// at a time.
 type progressConn struct {
 	net.Conn
-	timeout time.Duration // the time that the last SetDeadline has allowed; 0 = no limit
-	written int           // the bytes written since then
+	timeout time.Duration // the duration that the last SetDeadline allowed; zero means no limit
+	written int           // the number of bytes written since the last SetDeadline
 }
 
-// SetDeadline implements net.Conn. It begins a request.
+// SetDeadline implements net.Conn. Each call marks the beginning of a new request.
 func (c *progressConn) SetDeadline(t time.Time) error {
 	c.timeout, c.written = max(time.Until(t), 0), 0
 	return c.Conn.SetDeadline(t)

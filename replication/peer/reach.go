@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// reachability waits for peers that do not answer.
+// reachability lets callers wait until an unreachable peer answers again.
 type reachability struct {
 	port *Port
 
@@ -16,16 +16,16 @@ type reachability struct {
 	probers map[target]*prober
 }
 
-// target is a node at an address; id "" = any node.
+// target identifies the node to probe. An empty id matches any node at addr.
 type target struct{ addr, id string }
 
 // prober probes one target while somebody waits for it.
 type prober struct {
 	target  target
-	waiters int           // guarded by reach.mu
-	back    chan struct{} // closed when it has answered
-	once    sync.Once     // closes back
-	wake    task.Signal   // the next probe should not wait
+	waiters int           // the number of waiting callers; guarded by reachability.mu
+	back    chan struct{} // closed when the target has answered
+	once    sync.Once     // ensures that the channel back is closed only once
+	wake    task.Signal   // notified to send the next probe immediately
 	ctx     context.Context
 	cancel  context.CancelFunc
 }
@@ -34,7 +34,8 @@ func newReach(p *Port) *reachability {
 	return &reachability{port: p, probers: map[target]*prober{}}
 }
 
-// WaitReachable returns once node id ("" = any) answers a handshake at addr.
+// WaitReachable blocks until the node with the given id answers a handshake at addr. An empty id matches
+// any node.
 func (p *Port) WaitReachable(ctx context.Context, addr, id string) error {
 	w, err := p.reach.join(target{addr: addr, id: id})
 	if err != nil {
@@ -51,7 +52,7 @@ func (p *Port) WaitReachable(ctx context.Context, addr, id string) error {
 	}
 }
 
-// join adds a waiter to t's prober, or starts it.
+// join adds a waiter to the prober of t, and starts the prober if none is running.
 func (r *reachability) join(t target) (*prober, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +80,7 @@ func (r *reachability) leave(w *prober) {
 	}
 }
 
-// drop is called with mu held.
+// drop stops and unregisters the prober w. The caller must hold mu.
 func (r *reachability) drop(w *prober) {
 	w.cancel()
 	if r.probers[w.target] == w {
@@ -87,8 +88,8 @@ func (r *reachability) drop(w *prober) {
 	}
 }
 
-// probeUntilReachable probes until the target answers or nobody waits. It does not end a probe
-// without an answer before it sends the next: over a slow link, all answers are late.
+// probeUntilReachable sends probes until the target answers or nobody waits. An unanswered probe keeps
+// running while the next probe is sent, because over a slow link all answers are late.
 func (r *reachability) probeUntilReachable(w *prober) {
 	for w.ctx.Err() == nil {
 		began := time.Now()
@@ -108,11 +109,11 @@ func (r *reachability) probeUntilReachable(w *prober) {
 	}
 }
 
-// answered ends a prober.
+// answered stops the prober w and wakes its waiters, after the target has answered.
 func (r *reachability) answered(w *prober) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.drop(w) // later callers need a newer answer
+	r.drop(w) // Later callers must start a new prober instead of reusing this answer.
 	w.once.Do(func() { close(w.back) })
 }
 
@@ -124,7 +125,7 @@ func (w *prober) pause(d time.Duration) {
 	}
 }
 
-// wake makes the probers of a node try at once.
+// wake makes all probers of the node with the given id send their next probe immediately.
 func (r *reachability) wake(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

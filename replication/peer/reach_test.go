@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestWaitReachableSeesAReturn waits for a port where nobody listens yet.
+// TestWaitReachableSeesAReturn checks that WaitReachable returns once a peer starts listening on a port
+// that was closed.
 func TestWaitReachableSeesAReturn(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -55,7 +56,7 @@ func TestWaitReachableSeesAReturn(t *testing.T) {
 // process that is stopped.
 type pausable struct {
 	net.Listener
-	gate atomic.Pointer[chan struct{}] // closed = running
+	gate atomic.Pointer[chan struct{}] // Accept blocks until this channel is closed.
 }
 
 func (l *pausable) pause() (resume func()) {
@@ -99,8 +100,8 @@ func TestWaitReachableSeesThroughAStoppedProcess(t *testing.T) {
 	}
 }
 
-// TestInboundWakesAProber: the peer itself calls, so the next probe and the
-// next call do not wait for their turn.
+// TestInboundWakesAProber checks that an inbound connection from a peer cancels the backoff of probes and
+// calls to that peer.
 func TestInboundWakesAProber(t *testing.T) {
 	var cut atomic.Bool
 	cut.Store(true)
@@ -116,7 +117,7 @@ func TestInboundWakesAProber(t *testing.T) {
 			return d.DialContext(ctx, network, addr)
 		}
 	}, nil)
-	for range 10 { // the pause between attempts grows to its longest
+	for range 10 { // Let the redial backoff grow to its maximum.
 		_, _ = b.Call(within(t, time.Second), a.Address(), "a", Control, 1, nil)
 		r := b.remotes[endpoint{a.Address(), "a", Control}]
 		r.mu.Lock()

@@ -18,9 +18,9 @@ import (
 // change its reply afterwards.
 type Handler func(ctx context.Context, from string, req []byte) ([]byte, error)
 
-// The window of one connection limits the requests that are being handled. Each counts for
-// at least minCallWeight, which limits their number too. When the window is full, no more
-// are read.
+// Each connection has a window that limits the total size of the requests being handled. A request counts
+// as at least minCallWeight bytes, which limits the number of requests too. While the window is full, no
+// more requests are read.
 const (
 	windowBytes   = 64 << 20
 	windowCalls   = 256
@@ -39,7 +39,7 @@ type serverConn struct {
 	from     string
 	handlers *[256]Handler
 	window   *semaphore.Weighted
-	working  atomic.Int64 // requests in the window
+	working  atomic.Int64 // the number of requests that are being handled
 	out      *outbox
 }
 
@@ -56,7 +56,7 @@ func serveRPC(ctx context.Context, conn net.Conn, from string, handlers *[256]Ha
 			out: s.out, conn: conn, timeout: replyTimeout, written: s.release,
 			beat: func() bool { return s.working.Load() > 0 }, interval: beat,
 		}
-		_ = w.run() // however it ended, the connection is over
+		_ = w.run() // The connection is closed whatever the error was.
 		cancel()
 		_ = conn.Close()
 	})
@@ -89,8 +89,8 @@ func (s *serverConn) read(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// answer runs the handler and queues its reply; the window is held until the
-// reply was written.
+// answer runs the handler for request f and queues the reply. The request keeps its share of the window,
+// weight, until the reply is written.
 func (s *serverConn) answer(ctx context.Context, f frame, weight int64, payload []byte) {
 	if f.budget > 0 {
 		limited, cancel := context.WithTimeout(ctx, time.Duration(f.budget)*time.Millisecond)

@@ -15,7 +15,7 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 // streamLayer gives raft its connections, after their handshake.
 type streamLayer struct {
 	port  *Port
-	conns chan net.Conn // from the handshake to Accept
+	conns chan net.Conn // passes connections to Accept after their handshake
 	done  chan struct{} // closed by Close
 	once  sync.Once
 }
@@ -60,7 +60,7 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		return nil, err
 	}
 	select {
-	case <-s.done: // closed meanwhile
+	case <-s.done: // The stream layer was closed during the dial.
 		_ = c.Close()
 		return nil, net.ErrClosed
 	default:

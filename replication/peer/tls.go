@@ -32,8 +32,8 @@ func (c Credentials) Check(id string) error {
 	return nil
 }
 
-// verify checks that an authority has signed leaf for usage, and that it is valid now. Its id
-// is compared after the preface.
+// verify checks that a trusted authority has signed leaf for usage, and that leaf is currently valid. The
+// node id in the certificate is checked later, when the peer's preface has arrived.
 func (c Credentials) verify(leaf *x509.Certificate, chain [][]byte, usage x509.ExtKeyUsage) error {
 	intermediates := x509.NewCertPool()
 	for _, der := range chain {
@@ -55,7 +55,7 @@ func (c Credentials) config(usage x509.ExtKeyUsage) *tls.Config {
 		Certificates:           []tls.Certificate{*c.Certificate},
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, // VerifyConnection does it, without a host's name
+		InsecureSkipVerify:     true, // VerifyConnection checks the certificate instead, ignoring the host name.
 		VerifyConnection: func(state tls.ConnectionState) error {
 			var chain [][]byte
 			for _, link := range state.PeerCertificates[1:] {
@@ -79,7 +79,7 @@ func certifies(c net.Conn, node string) bool {
 // certificateError says why a certificate is not accepted.
 type certificateError struct{ error }
 
-// Unwrap implements the interface of errors.As.
+// Unwrap returns the underlying verification error.
 func (e *certificateError) Unwrap() error { return e.error }
 
 // handshakeAdvice returns what an operator should do about a failed handshake, or "" if the

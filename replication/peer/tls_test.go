@@ -63,7 +63,8 @@ func (a *testAuthority) sign(t *testing.T, template *x509.Certificate, key *ecds
 	return signed
 }
 
-// credentials are those of node id, as change has them.
+// credentials issues credentials for the node with the given id. If change is not nil, it modifies the
+// certificate template.
 func (a *testAuthority) credentials(t *testing.T, id string, change func(*x509.Certificate)) Credentials {
 	t.Helper()
 	template := &x509.Certificate{DNSNames: []string{"host.example", id},
@@ -78,22 +79,23 @@ func (a *testAuthority) credentials(t *testing.T, id string, change func(*x509.C
 	return Credentials{Certificate: &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, Authorities: pool}
 }
 
-// secured is a change of a peer's config that gives it credentials.
+// secured returns a function that sets c as the credentials in a Config.
 func secured(c Credentials) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Credentials = func() Credentials { return c }
 	}
 }
 
-// TestSecuredPeers: who has no certificate of the authority, or not one for the
-// name it gives, is refused by both sides, before anything it says counts.
+// TestSecuredPeers checks that a node is refused, as a dialer and as a listener, unless it has a
+// certificate from the trusted authority for the id that it claims. Nothing that such a node sends may take
+// effect.
 func TestSecuredPeers(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	for _, tt := range []struct {
 		name string
 		b    func(*Config)
 
-		answers, isAnswered bool // b, when it is dialled, and when it dials
+		answers, isAnswered bool // whether calls to node b succeed, and whether calls from node b succeed
 	}{
 		{"a member", secured(ours.credentials(t, "b", nil)), true, true},
 		{"in clear", nil, false, false},
@@ -129,7 +131,7 @@ func TestSecuredPeers(t *testing.T) {
 	}
 }
 
-// TestCheckCredentials refuses at the start what no peer would accept.
+// TestCheckCredentials checks that Credentials.Check rejects certificates that no peer would accept.
 func TestCheckCredentials(t *testing.T) {
 	ours := newAuthority(t)
 	if err := ours.credentials(t, "n1", nil).Check("n1"); err != nil {
@@ -149,8 +151,8 @@ func TestCheckCredentials(t *testing.T) {
 	}
 }
 
-// TestTLSFailuresAreLogged, once for the many attempts: an operator must
-// see which node has the wrong certificate.
+// TestTLSFailuresAreLogged checks that repeated TLS failures are logged once, so that an operator can see
+// which node has the wrong certificate.
 func TestTLSFailuresAreLogged(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	var mu sync.Mutex

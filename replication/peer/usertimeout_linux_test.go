@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestUserTimeout looks at both ends of a connection.
+// TestUserTimeout checks that TCP_USER_TIMEOUT is set on both ends of a connection.
 func TestUserTimeout(t *testing.T) {
 	cfg := Config{}.withDefaults()
 	l, err := cfg.Listen("tcp", "127.0.0.1:0")

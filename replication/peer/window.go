@@ -18,8 +18,10 @@ type Window struct{ bytes atomic.Int64 }
 // Bytes returns the current size.
 func (w *Window) Bytes() int { return max(int(w.bytes.Load()), MinWindow) }
 
-// Adapt changes the size after a transfer, to at most limit. A transfer that was quick but left most of the window
-// unused shows nothing about the link, and neither does a small transfer that was slow.
+// Adapt resizes the window after a transfer, so that a full window takes about the target time. sent and
+// took are the size and duration of the transfer, and limit is the maximum window size. It ignores a fast
+// transfer that left most of the window unused and a slow transfer that was small, because neither says
+// anything about the bandwidth.
 func (w *Window) Adapt(sent int, took, target time.Duration, limit int) {
 	size := w.Bytes()
 	factor := min(float64(target)/float64(max(took, 1)), maxWindowGrowth)
