@@ -1,14 +1,15 @@
-// Package read decides when the state of this node may be read: after a read index (index.go,
-// rounds.go), or when no leader can be found (survivor.go).
+// Package read decides when the state of this node may be read: after a read index (index.go, rounds.go),
+// or when no leader can be found (survivor.go).
 //
-// raft's VerifyLeader accepts answers to messages that were sent before it was called, which is
-// wrong if processes pause. Instead, a leader that has applied an entry of its term notes the
-// commit index and then asks every voter for its term. If a majority has no newer one, no newer
-// leader had committed anything when the read began, because voters store a new term before they
-// vote. Waiting reads share the next round, and never join one that has started.
+// Raft's VerifyLeader accepts answers to messages that were sent before it was called, which is wrong if
+// processes pause. Instead, a leader that has applied an entry of its term notes the commit index and then
+// asks every voter for its term. If a majority has no newer term, no newer leader had committed anything
+// when the read began, because voters store a new term before they vote. Waiting reads share the next round
+// of this check, and never join a round that has already started.
 //
-// A follower sends its own term with its request. That is as good as an answer for its own
-// reads, which began before. So among three voters, the leader need not ask anybody for them.
+// A follower includes its own term when it requests a read index. That counts as the follower's answer,
+// because its reads began before the request. With three voters, the leader can therefore answer a follower
+// without asking any other node.
 package read
 
 import (
@@ -25,7 +26,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// Config is what an Index needs.
+// Config holds the settings and dependencies of an Index.
 type Config struct {
 	ID         string
 	Raft       *consensus.Raft
@@ -33,10 +34,10 @@ type Config struct {
 	Leadership *consensus.Leadership
 	Applied    *machine.Watermark
 	Port       *peer.Port
-	Timeout    time.Duration // of one round
+	Timeout    time.Duration // the timeout of one read index round on a local network
 
 	Confirmed func() bool  // reports whether this node may vote
-	Refusal   func() error // is not nil while this node must not read, as after its removal
+	Refusal   func() error // returns an error while this node must not serve reads, such as after its removal
 
 	Tasks *task.Group
 }
@@ -103,8 +104,8 @@ func (x *Index) Recover() {
 	}
 }
 
-// askLeader is one round on a follower. It does not depend on the context of any
-// single reader.
+// askLeader fetches a read index from the leader. Many readers share the call, so it does not use the
+// context of any of them.
 func (x *Index) askLeader() (session.Position, error) {
 	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()
@@ -114,7 +115,7 @@ func (x *Index) askLeader() (session.Position, error) {
 	}
 	ctx, stop := x.cfg.Leadership.While(ctx, leader)
 	defer stop()
-	term, _ := x.ServeTerm(ctx, leader.ID, nil) // none if this node may not vote
+	term, _ := x.ServeTerm(ctx, leader.ID, nil) // The term is omitted if this node may not vote.
 	reply, err := x.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Control, peer.MethodReadIndex, term)
 	if err != nil {
 		return session.Position{}, err
@@ -127,7 +128,8 @@ func (x *Index) askLeader() (session.Position, error) {
 	return c.At, nil
 }
 
-// ServeIndex serves peer.MethodReadIndex: the leader's term, and the index and term to wait for.
+// ServeIndex serves peer.MethodReadIndex. It replies with the leader's term, and with the index and term of
+// the entry that the follower must apply before it reads.
 func (x *Index) ServeIndex(ctx context.Context, from string, theirTerm []byte) ([]byte, error) {
 	term, ok := x.cfg.Leadership.Leading()
 	if !ok {
@@ -145,7 +147,8 @@ func (x *Index) ServeIndex(ctx context.Context, from string, theirTerm []byte) (
 	return binary.AppendUvarint(b, at.Term), nil
 }
 
-// isMajorityWith reports whether this node and another are a majority of the voters.
+// isMajorityWith reports whether this node and the node with id other together form a majority of the
+// voters.
 func (x *Index) isMajorityWith(other string) bool {
 	all, votes := x.cfg.Roster.Voters(), 0
 	for _, v := range all {
@@ -162,8 +165,9 @@ func (x *Index) leadsIn(term uint64) bool {
 	return ok && now == term
 }
 
-// confirmLeadership is one round on the leader. It returns what was committed when the
-// round began, not what was applied: a follower may already have applied more.
+// confirmLeadership checks with a majority that this node is still the leader. It returns the commit index
+// from before the check. The applied index would not do, because a follower may already have applied more
+// than the leader.
 func (x *Index) confirmLeadership() (session.Position, error) {
 	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()
@@ -197,20 +201,20 @@ func (x *Index) confirmLeadership() (session.Position, error) {
 	return at, nil
 }
 
-// hasNoNewerTerm asks a voter for its term. Every call is a message of its own, so the
-// answer is never older than the question.
+// hasNoNewerTerm reports whether voter v answers with a term no greater than term. Every call sends a new
+// request, so the answer cannot predate the call.
 func (x *Index) hasNoNewerTerm(ctx context.Context, v peer.Member, term uint64) bool {
 	reply, err := x.cfg.Port.Call(ctx, v.Address, v.ID, peer.Control, peer.MethodTerm, nil)
 	return err == nil && isAtMost(reply, term)
 }
 
-// isAtMost reports whether an answer of ServeTerm has no newer term than this one.
+// isAtMost reports whether answer, a reply of ServeTerm, holds a term no greater than term.
 func isAtMost(answer []byte, term uint64) bool {
 	theirs, _, err := session.TakeUvarint(answer)
 	return err == nil && theirs <= term
 }
 
-// ServeTerm serves peer.MethodTerm: this node's term, if the node may vote.
+// ServeTerm serves peer.MethodTerm. It replies with this node's term, or fails if the node may not vote.
 func (x *Index) ServeTerm(context.Context, string, []byte) ([]byte, error) {
 	if !x.cfg.Confirmed() {
 		return nil, consensus.ErrNotConfirmed

@@ -26,7 +26,7 @@ type round struct {
 // do returns the result of a round that begins after the call.
 func (s *rounds) do(ctx context.Context) (session.Position, error) {
 	mine, first := s.join()
-	if first && s.step() { // its own round needs no other goroutine
+	if first && s.step() { // The first caller runs its own round, and leaves further rounds to a goroutine.
 		go s.drain()
 	}
 	select {
@@ -37,14 +37,15 @@ func (s *rounds) do(ctx context.Context) (session.Position, error) {
 	}
 }
 
-// request has a round begin after the call, and does not wait for it.
+// request schedules a round that begins after the call, without waiting for its result.
 func (s *rounds) request() {
 	if _, first := s.join(); first {
 		go s.drain()
 	}
 }
 
-// join returns the next round. first reports that none is running, so that the caller must run it.
+// join returns the next round. first is true if no round is running, in which case the caller must run the
+// returned round.
 func (s *rounds) join() (next *round, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,13 +56,13 @@ func (s *rounds) join() (next *round, first bool) {
 	return s.next, first
 }
 
-// drain runs rounds until nobody waits for another.
+// drain runs rounds until no further round is requested.
 func (s *rounds) drain() {
 	for s.step() {
 	}
 }
 
-// step runs the next round, and reports whether somebody waits for another.
+// step runs the next round, and reports whether another round was requested in the meantime.
 func (s *rounds) step() (more bool) {
 	s.mu.Lock()
 	r := s.next

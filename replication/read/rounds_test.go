@@ -9,13 +9,13 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// TestRoundsNeverJoinARunningRound: a caller's answer always comes from a run
-// that began after the call, however many callers share it.
+// TestRoundsNeverJoinARunningRound checks that a caller's result always comes from a round that began after
+// the call, however many callers share the round.
 func TestRoundsNeverJoinARunningRound(t *testing.T) {
 	var clock, runs atomic.Uint64
 	s := rounds{run: func() (session.Position, error) {
 		runs.Add(1)
-		return session.Position{Index: clock.Add(1)}, nil // when the run began
+		return session.Position{Index: clock.Add(1)}, nil // The index records when the round began.
 	}}
 	const callers, each = 16, 200
 	var wg sync.WaitGroup
@@ -49,7 +49,7 @@ func TestRoundsShare(t *testing.T) {
 	}}
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = s.do(context.Background()) })
-	<-started // the first round is under way: everybody below waits for the second
+	<-started // The first round is running, so all callers below wait for the second round.
 	const waiting = 20
 	var joined sync.WaitGroup
 	for range waiting {

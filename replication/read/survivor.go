@@ -13,21 +13,22 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Survivor keeps a node readable whose cluster has lost its majority. raft applies nothing after
-// a start until a leader reports what is committed. If none appears, Survivor has it apply the
+// Survivor keeps a node readable when its cluster has lost its quorum. After a restart, raft applies
+// nothing until a leader reports the commit index. If no leader appears, Survivor makes raft apply the
 // entries that are provably committed. The exported fields must be set before Run.
 type Survivor struct {
 	Raft            *consensus.Raft
 	Log             *storage.Log
 	Applied         *machine.Watermark
-	AppliedAtStart  session.Position // how far the previous run had applied; may be too low
+	AppliedAtStart  session.Position // a lower bound for the last entry that the previous run applied
 	Complete        func() bool      // reports whether this node has a cluster's data, and is not copying it
 	ElectionTimeout time.Duration
 
 	leaderless atomic.Bool
 }
 
-// leaderlessTicks is how many checks in a row, four per election timeout, must find no leader.
+// leaderlessTicks is the number of consecutive checks without a leader after which the node counts as
+// leaderless. There are four checks per election timeout.
 const leaderlessTicks = 8
 
 // Leaderless reports whether no leader was found for several seconds, and this node has applied
@@ -65,9 +66,9 @@ func (s *Survivor) reapplied() bool {
 	return false
 }
 
-// knownCommitted returns the newest entry of the log that is certainly committed: the one that
-// the previous run applied last, or the one before the newest records of a leader, which writes
-// records only after its previous entry was applied.
+// knownCommitted returns the newest log entry that is provably committed. There are two proofs: the
+// previous run has applied the entry, or a later entry with records has the same term. The second holds
+// because a leader appends records only after its previous entry was applied.
 func (s *Survivor) knownCommitted() (known session.Position) {
 	var l raft.Log
 	if s.AppliedAtStart.Index > 0 &&
