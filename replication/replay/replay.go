@@ -20,16 +20,16 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Replay applies a backup, and then the log after it. Found turns the result into the beginning
-// of another cluster. An error of the state machine ends each method and is returned.
+// Replay applies a backup and the subsequent log to a state machine. The function Found can then start a
+// new cluster from the result. Each method stops at the first error of the state machine and returns it.
 type Replay struct {
 	m      *machine.Machine
 	failed error
-	last   uint32 // checksum of the last entry that came from a logpart.Part; 0 = none did
-	known  uint64 // see SourceApplied
+	last   uint32 // checksum of the last entry applied from a logpart.Part, or 0 if there was none
+	known  uint64 // the highest index that the source node is known to have applied
 }
 
-// New returns a Replay into sm.
+// New returns a Replay that applies entries to sm.
 func New(sm machine.StateMachine) *Replay {
 	p := &Replay{}
 	p.m = machine.New(sm, machine.Config{Fatal: func(err error) { p.failed = err }})
@@ -39,8 +39,8 @@ func New(sm machine.StateMachine) *Replay {
 // Index returns the index of the last entry that was applied.
 func (p *Replay) Index() uint64 { return p.m.Applied.Index() }
 
-// SourceApplied reports whether the node that left the log is known to have applied an entry, and
-// so may have acknowledged its writes.
+// SourceApplied reports whether the node that wrote the log is known to have applied the entry at index,
+// and so may have acknowledged its writes.
 func (p *Replay) SourceApplied(index uint64) bool { return index <= p.known }
 
 // Cluster returns the id of the cluster whose backup or log was applied.
@@ -57,9 +57,9 @@ func (p *Replay) entry(l *raft.Log) error {
 // ErrOtherHistory is returned for a part of the log that does not follow what was applied.
 var ErrOtherHistory = errors.New("this part of the log does not follow the one before")
 
-// Log applies the entries of a part that are not applied yet. It refuses them if they follow
-// another entry than the last one: a copy of a data directory that has diverged has the same
-// cluster id and the same indexes.
+// Log applies the entries of part that are not applied yet. It returns ErrOtherHistory if the checksums
+// show that part does not continue from the last applied entry. Checksums are needed because a diverged
+// copy of a data directory has the same cluster id and the same indexes.
 func (p *Replay) Log(part *logpart.Part) error {
 	if part.First > p.Index()+1 {
 		return logpart.ErrMalformed
@@ -95,8 +95,8 @@ func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	return errors.Join(p.storage(s), s.Close())
 }
 
-// storage applies the newest snapshot that the state machine accepts, and the log after it;
-// without a snapshot, a log that goes back to the first entry.
+// storage applies the newest snapshot in s that the state machine accepts, and the log after it. Without
+// such a snapshot, the log must begin at the first entry.
 func (p *Replay) storage(s *storage.Store) error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
@@ -136,8 +136,8 @@ func (p *Replay) storage(s *storage.Store) error {
 	return nil
 }
 
-// Found prepares the empty directory dir, so that a replica starts a cluster of one from it: with
-// this cluster id, and with the state of sm as that after the entry at index.
+// Found initializes the empty directory dir, so that a replica that opens it starts a single-node cluster
+// with the given cluster id. The state of sm is stored as the snapshot at index.
 func Found(dir, cluster string, sm machine.StateMachine, index uint64, log *slog.Logger) (err error) {
 	id, err := peer.ParseClusterID(cluster)
 	if err != nil {
@@ -154,7 +154,8 @@ func Found(dir, cluster string, sm machine.StateMachine, index uint64, log *slog
 	m := machine.New(sm, machine.Config{
 		Cluster: id, Applied: session.Position{Index: index, Term: storage.FoundingTerm},
 	})
-	// It has no members: whoever opens it is the first (storage.Config.Self).
+	// The snapshot lists no members. The node that opens it becomes the first member; see
+	// storage.Config.Self.
 	meta := &raft.SnapshotMeta{Version: 1, Index: index, Term: storage.FoundingTerm, ConfigurationIndex: index}
 	_, err = m.WriteSnapshot(s.Snapshots, meta)
 	return err

@@ -31,7 +31,7 @@ func RewriteSnapshot(dir string, sm machine.StateMachine, log *slog.Logger, chan
 	if err != nil {
 		return err
 	}
-	if err := m.Restore(r); err != nil { // closes r
+	if err := m.Restore(r); err != nil { // Restore closes r.
 		return fmt.Errorf("restore snapshot %s: %w", meta.ID, err)
 	}
 	if err := change(); err != nil {
