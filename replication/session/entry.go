@@ -34,7 +34,8 @@ func AppendBatches(b []byte, parts []Batch) []byte {
 	return b
 }
 
-// TakeBatches reads the header, without the first byte, and returns the state machine's entry.
+// TakeBatches decodes the header that AppendBatches has written. b must begin after the byte with the
+// entry's kind. frame is the rest of b, which is the state machine's entry.
 func TakeBatches(b []byte) (parts []Batch, frame []byte, err error) {
 	n, b, err := TakeUvarint(b)
 	if err != nil || n == 0 || n > MaxRecords {

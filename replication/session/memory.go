@@ -1,6 +1,6 @@
 package session
 
-// Memory returns about how many bytes the results take.
+// Memory estimates how many bytes the stored results use.
 func (s *Table) Memory() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

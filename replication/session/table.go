@@ -8,15 +8,15 @@ import (
 	"sync"
 )
 
-// Limits of the table. They are constants, so that it is equal on all nodes. The last
-// batches of a node that has stopped stay until newer sessions replace them.
+// The limits of the table are constants, so that the table is identical on all nodes. The last batches of a
+// stopped node stay in the table until newer sessions evict them.
 const (
 	maxSessions     = 64
-	maxSessionBytes = 64 << 20 // of results, including the overhead below
+	maxSessionBytes = 64 << 20 // the total size of all results, including batchCost and resultCost
 	batchCost       = 64
 	resultCost      = 24
 
-	// MaxTableBytes is more than EncodeTable can return.
+	// MaxTableBytes is an upper bound for the size of the result of EncodeTable.
 	MaxTableBytes = maxSessionBytes + 64*maxSessions
 )
 
@@ -24,23 +24,23 @@ const (
 // positions. It changes only when entries are applied, and is part of every snapshot.
 type Table struct {
 	mu   sync.Mutex
-	all  []State // ascending by id
-	cost int     // of all done batches
+	all  []State // the sessions, sorted by id
+	cost int     // the total size in bytes of the batches of all sessions
 }
 
 // State is the part of the table for one session.
 type State struct {
 	id   uint64
-	low  uint64         // batches below are closed, and must not be applied
+	low  uint64         // Batches with a lower sequence number are closed, and must not be applied.
 	used uint64         // index of the newest entry that names the session
-	done []appliedBatch // ascending by seq, none below low
+	done []appliedBatch // the applied batches, sorted by seq; every seq is at least low
 }
 
 // appliedBatch is a batch that was applied and may be sent again.
 type appliedBatch struct {
 	seq     uint64
 	At      Position
-	Results [][]byte // one per record
+	Results [][]byte // one result per record
 }
 
 func (d *appliedBatch) cost() int {
@@ -56,12 +56,12 @@ type BatchState int
 
 // The states of a batch.
 const (
-	BatchNew     BatchState = iota // not applied
-	BatchApplied                   // applied, and the results are known
-	BatchClosed                    // abandoned by its node, or its results were evicted
+	BatchNew     BatchState = iota // The batch has not been applied.
+	BatchApplied                   // The batch was applied, and its results are known.
+	BatchClosed                    // The sender will not retry the batch, or its results were evicted.
 )
 
-// Find returns the state of the batch of t, and its results.
+// Find returns the state of the batch that t identifies, and its results if it was applied.
 func (s *Table) Find(t Ticket) (appliedBatch, BatchState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *Table) Add(at Position, parts []Batch, results [][]byte) {
 		state.used = at.Index
 		s.closeBelow(state, p.Low)
 		if p.Seq < state.low {
-			continue // closed by another batch of this entry
+			continue // Another batch in the same entry has already closed this batch.
 		}
 		d := appliedBatch{seq: p.Seq, At: at, Results: own}
 		j, _ := state.search(p.Seq)
@@ -132,7 +132,8 @@ func (s *Table) Add(at Position, parts []Batch, results [][]byte) {
 	s.evict()
 }
 
-// closeBelow removes the batches of a session below low.
+// closeBelow closes the session's batches whose sequence numbers are less than low, and drops their
+// results.
 func (s *Table) closeBelow(state *State, low uint64) {
 	if low <= state.low {
 		return
@@ -164,7 +165,7 @@ func (s *Table) evict() {
 	}
 }
 
-// first returns the session with the lowest key, and of those the one with the lowest id.
+// first returns the position in s.all of the session for which key is lowest. Ties go to the lowest id.
 func (s *Table) first(key func(*State) uint64) int {
 	best := 0
 	for i := range s.all {
@@ -186,7 +187,7 @@ func (s *Table) Freeze() []State {
 	return all
 }
 
-// Restore replaces the table by a copy.
+// Restore replaces the content of the table with the given sessions, which come from a snapshot.
 func (s *Table) Restore(all []State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

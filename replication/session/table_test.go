@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// add1 applies an entry of one batch if it is fresh, as the machine does.
+// add1 adds an entry with a single batch to the table unless the batch is a duplicate, as package machine
+// does.
 func (s *Table) add1(index uint64, t Ticket, results ...[]byte) bool {
 	parts := []Batch{{Ticket: t, Records: len(results)}}
 	if !s.AllNew(parts) {
@@ -19,7 +20,7 @@ func (s *Table) add1(index uint64, t Ticket, results ...[]byte) bool {
 	return true
 }
 
-// sender is a node of the model: a session, and the batches that it may send again.
+// sender models one node, with its session and the batches that it may retry.
 type sender struct {
 	Session
 	sent []uint64
@@ -35,19 +36,19 @@ func TestSessionsAgainstModel(t *testing.T) {
 		senders[i] = &sender{Session: Session{id: rnd.Uint64()}}
 	}
 	type name struct{ session, seq uint64 }
-	applied := map[name][]byte{}  // the twin
-	closed := map[uint64]uint64{} // by session: the highest low that an applied entry carried
+	applied := map[name][]byte{}  // the model: the result of every applied batch
+	closed := map[uint64]uint64{} // the highest Ticket.Low that was applied for each session
 	var s Table
 	seen := map[BatchState]int{}
 	for index := uint64(1); index <= 20_000; index++ {
 		from := senders[rnd.IntN(len(senders))]
 		switch rnd.IntN(4) {
-		case 0: // an outcome became known, or was given up
+		case 0: // The sender ends a batch that was answered or abandoned.
 			if len(from.open) > 0 {
 				from.End(from.open[rnd.IntN(len(from.open))])
 			}
 			continue
-		case 1: // a new batch
+		case 1: // The sender begins a new batch.
 			from.sent = append(from.sent, from.Begin())
 		}
 		if len(from.sent) == 0 {
@@ -78,7 +79,7 @@ func TestSessionsAgainstModel(t *testing.T) {
 			applied[name{from.id, seq}] = result
 			closed[from.id] = max(closed[from.id], tk.Low)
 		}
-		if rnd.IntN(100) == 0 { // the node restarts, or gets a snapshot
+		if rnd.IntN(100) == 0 { // Simulate a restart or the installation of a snapshot.
 			all, err := DecodeTable(EncodeTable(s.Freeze()))
 			if err != nil {
 				t.Fatal(err)
@@ -92,8 +93,8 @@ func TestSessionsAgainstModel(t *testing.T) {
 	}
 }
 
-// TestSessionsAreBounded: many starts of many nodes, and results without end,
-// leave a small table, which is the same where a snapshot came in between.
+// TestSessionsAreBounded checks that the table stays within its limits despite many sessions and large
+// results, and that a table restored from a snapshot evicts the same data.
 func TestSessionsAreBounded(t *testing.T) {
 	var s, other Table
 	big := make([]byte, maxSessionBytes/16)
@@ -130,7 +131,7 @@ func TestSessionsAreBounded(t *testing.T) {
 	}
 }
 
-// TestFrozenSessionsStay: a snapshot is written while further entries are applied.
+// TestFrozenSessionsStay checks that the result of Freeze does not change when further entries are applied.
 func TestFrozenSessionsStay(t *testing.T) {
 	var s Table
 	for seq := uint64(1); seq <= 4; seq++ {
@@ -209,12 +210,12 @@ func FuzzDecodeSessions(f *testing.F) {
 		}
 		var s Table
 		s.Restore(all)
-		s.add1(1, Ticket{Session: 7, Seq: 4, Low: 4}, []byte("c")) // must not panic
+		s.add1(1, Ticket{Session: 7, Seq: 4, Low: 4}, []byte("c")) // Using the decoded table must not panic.
 	})
 }
 
-// TestClosedInItsOwnEntry: a batch may be abandoned when it is already on its way
-// into an entry, and a later one of its session be written beside it.
+// TestClosedInItsOwnEntry covers a batch that is abandoned while it is in flight, and ends up in the same
+// entry as the later batch that closes it.
 func TestClosedInItsOwnEntry(t *testing.T) {
 	var s Table
 	late := Ticket{Session: 1, Seq: 5, Low: 5}

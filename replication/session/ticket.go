@@ -16,18 +16,18 @@ import (
 
 // Ticket identifies a batch.
 type Ticket struct {
-	Session uint64 // random, for each start of a node
-	Seq     uint64 // numbers the batches of the session, from 1; 0 = no ticket
-	Low     uint64 // the lowest number that may still be sent again
+	Session uint64 // a random id that the sending node chooses at each start
+	Seq     uint64 // the batch's sequence number in its session, from 1; zero means no ticket
+	Low     uint64 // the lowest sequence number that the session may still retry
 }
 
-// SameBatch reports whether two tickets are of the same batch.
+// SameBatch reports whether t and other identify the same batch.
 func (t Ticket) SameBatch(other Ticket) bool { return t.Session == other.Session && t.Seq == other.Seq }
 
 // Valid reports whether a session could have issued t.
 func (t Ticket) Valid() bool { return 0 < t.Low && t.Low <= t.Seq }
 
-// AppendTicket writes the session (8 bytes), seq, and how far low is below it.
+// AppendTicket appends t to b: Session as 8 bytes, and then Seq and Seq-Low as varints.
 func AppendTicket(b []byte, t Ticket) []byte {
 	b = binary.BigEndian.AppendUint64(b, t.Session)
 	b = binary.AppendUvarint(b, t.Seq)
@@ -51,17 +51,16 @@ func TakeTicket(b []byte) (t Ticket, rest []byte, err error) {
 	return t, b, nil
 }
 
-// Session issues the tickets for one start of a node. A batch is open until it is answered or
-// abandoned.
+// Session issues the tickets for one run of a node. A batch is open until it is answered or abandoned.
 type Session struct {
 	id uint64
 
 	mu   sync.Mutex
 	last uint64
-	open []uint64 // ascending, and few
+	open []uint64 // the sequence numbers of the few open batches, in ascending order
 }
 
-// Begin returns the number of a new batch.
+// Begin opens a new batch and returns its sequence number.
 func (s *Session) Begin() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
