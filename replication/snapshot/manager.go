@@ -1,6 +1,6 @@
-// Package snapshot limits the size of the log and the time of a start. It decides when to take a
-// snapshot (schedule.go), in which order with the other members (turn.go), and how much of the log
-// to compact afterwards (manager.go).
+// Package snapshot limits the size of the log and the time that a restart takes. It decides when to take a
+// snapshot (schedule.go), in which order the members take theirs (turn.go), and how much of the log to
+// compact afterwards (manager.go).
 package snapshot
 
 import (
@@ -19,16 +19,23 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Retention limits the log.
+// Retention configures how much of the log is kept, and when snapshots are taken.
 type Retention struct {
-	LogBytes         uint64        // size limit of the log on disk; default 1 GiB
-	KeepLog          bool          // keep all entries that LogBytes allows, until the first call of KeepLog
-	TrailingLogs     uint64        // most entries kept before a snapshot; default as many as LogBytes allows
-	SnapshotInterval time.Duration // how often to compare with SnapshotEntries; default never
-	SnapshotEntries  uint64        // entries since the last snapshot that make one due; default 8192
+	// LogBytes limits the size of the log on disk. The default is 1 GiB.
+	LogBytes uint64
+	// KeepLog keeps all entries that LogBytes allows, until the first call of Manager.KeepLog.
+	KeepLog bool
+	// TrailingLogs is the maximum number of entries to keep before a snapshot's index. By default only
+	// LogBytes limits them.
+	TrailingLogs uint64
+	// SnapshotInterval is how often to check whether SnapshotEntries has been reached. Zero disables the
+	// check.
+	SnapshotInterval time.Duration
+	// SnapshotEntries is the number of entries after which a new snapshot is due. The default is 8192.
+	SnapshotEntries uint64
 }
 
-// Config is what a Manager needs.
+// Config holds the settings and dependencies of a Manager.
 type Config struct {
 	Retention
 	ID      string
@@ -36,19 +43,21 @@ type Config struct {
 	Storage *storage.Store
 	Machine *machine.Machine
 
-	Cost           func() (bytes int64, whole bool)          // see machine.StateMachine.SnapshotCost
-	DiskNearlyFull func() bool                               // then one snapshot is kept instead of two
-	Members        func(context.Context) []membership.Status // asks all members
+	Cost func() (bytes int64, whole bool) // see machine.StateMachine.SnapshotCost
+	// DiskNearlyFull reports whether disk space is low, in which case one snapshot is kept instead of two.
+	DiskNearlyFull func() bool
+	// Members asks all members for their status.
+	Members func(context.Context) []membership.Status
 
 	Tasks  *task.Group
 	Logger *slog.Logger
 }
 
-// Manager takes snapshots and compacts the log. It deletes no entry that is not applied here, or
-// that a follower needs after its snapshot. It is safe for concurrent use.
+// Manager takes snapshots and compacts the log. It never deletes an entry that this node has not applied,
+// or that a follower needs to catch up after receiving a snapshot. It is safe for concurrent use.
 type Manager struct {
 	cfg      Config
-	wanted   atomic.Uint64 // see KeepLog
+	wanted   atomic.Uint64 // the first log index that KeepLog has asked to keep
 	turn     atomic.Int32
 	failures atomic.Uint64
 }
@@ -60,7 +69,7 @@ func New(cfg Config) *Manager {
 	return m
 }
 
-// firstWanted returns the argument of KeepLog that is in effect before its first call.
+// firstWanted returns the first log index to keep until Manager.KeepLog is called for the first time.
 func (r Retention) firstWanted() uint64 {
 	if r.KeepLog {
 		return 1
@@ -68,8 +77,8 @@ func (r Retention) firstWanted() uint64 {
 	return math.MaxUint64
 }
 
-// CompactAtStart shrinks a log before raft runs. The newest snapshot is not verified yet, so it
-// keeps what the older one needs.
+// CompactAtStart shrinks the log before raft starts. The newest snapshot is not verified yet, so all
+// entries after the older snapshot are kept.
 func CompactAtStart(store *storage.Store, r Retention) error {
 	_, older, err := store.SnapshotIndexes()
 	if err != nil {
@@ -93,7 +102,7 @@ func (m *Manager) Take(ctx context.Context) error { return m.cfg.Raft.Snapshot(c
 func (m *Manager) Trim(ctx context.Context) error {
 	take := m.Take
 	if m.cfg.DiskNearlyFull() {
-		take = m.cfg.Raft.WholeSnapshot // it holds nothing that was deleted
+		take = m.cfg.Raft.WholeSnapshot // A whole snapshot holds no deleted data.
 	}
 	if err := take(ctx); err != nil {
 		return err
@@ -138,31 +147,33 @@ func (m *Manager) limitLog() {
 	}
 }
 
-// compactLog removes entries that no member needs until the log is within a limit.
+// compactLog removes entries that no member needs, until the log takes at most limit bytes.
 func (m *Manager) compactLog(limit uint64) error {
 	needed := m.cfg.Raft.FirstNeeded(m.cfg.LogBytes)
-	needed = min(needed, m.cfg.Machine.Applied.Index()+1) // the newest snapshot may not have been restored
+	// Keep all unapplied entries too, because the newest snapshot may not have been restored.
+	needed = min(needed, m.cfg.Machine.Applied.Index()+1)
 	return m.cfg.Storage.CompactLog(limit, needed, m.wanted.Load())
 }
 
-// KeepLog keeps the entries from this one on, as long as the log is within Retention.LogBytes.
+// KeepLog keeps the entries at and after the given index, as long as the log stays within
+// Retention.LogBytes.
 func (m *Manager) KeepLog(from uint64) { m.wanted.Store(max(from, 1)) }
 
-// Replay returns how long a start would take to apply the log since the last snapshot, and how
-// many snapshots have failed.
+// Replay returns how long a restart would take to replay the log since the last snapshot, and how many
+// snapshots have failed.
 func (m *Manager) Replay() (took time.Duration, failures uint64) {
 	return m.cfg.Machine.Backlog.ReplayTime(), m.failures.Load()
 }
 
-// throttlePause is how long an entry waits while the log outruns a snapshot, and
-// longestThrottle the limit if the disk is nearly full.
+// throttlePause is how long Throttle delays an entry. If the disk is nearly full, the pause is repeated for
+// up to longestThrottle.
 const (
 	throttlePause   = 50 * time.Millisecond
 	longestThrottle = time.Second
 )
 
-// Throttle slows writes down while a snapshot takes so long that the log would
-// outgrow its limit, or fill the disk, before there is one that lets it shrink.
+// Throttle delays the next entry if the log grows so fast that it could exceed its limit, or fill the disk,
+// before the snapshot in progress is finished and allows a compaction.
 func (m *Manager) Throttle() {
 	bytes, longest := m.cfg.LogBytes/2, throttlePause
 	if m.cfg.DiskNearlyFull() {

@@ -11,24 +11,25 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Snapshots let the log shrink and make starts short, but each writes what has changed in the
-// data, or even all of it. So one is due when the log since the last one has grown by as much as
-// it would write, when replaying that log would delay a start, or before the log exceeds its limit.
+// Snapshots let the log shrink and make restarts fast, but each snapshot writes all changed data, or even
+// all data. A snapshot is therefore due when the log has grown by as many bytes as the snapshot would
+// write, when replaying the log would delay a restart, or before the log exceeds its limit.
 
 const (
-	// maxReplay is how long a start may take to apply the log after the snapshot.
+	// maxReplay is how long a restart may take to replay the log after the snapshot.
 	maxReplay = 5 * time.Second
-	// idlePeriod is after how much time without entries a snapshot delays nobody,
-	// and idleReplay what it must at least save.
+	// A node that has applied no entry for idlePeriod can take a snapshot without delaying any client. It
+	// does so if the snapshot saves at least idleReplay of replay time.
 	idlePeriod = 10 * time.Second
 	idleReplay = 250 * time.Millisecond
-	// retryPause is the least time between two snapshots that fail.
+	// retryPause is the pause after a failed snapshot.
 	retryPause = time.Second
 )
 
-// threshold returns when a snapshot that writes cost bytes is due, and when it can no longer wait
-// for those of other members. The log has room for two snapshots, and for what is appended while
-// the third is written.
+// threshold returns two sizes of the backlog for a snapshot that would write cost bytes. At due, the
+// snapshot should be taken. At urgent, it can no longer wait for other members to finish theirs. The sizes
+// leave room in the log for the entries of two snapshot intervals, plus the entries that arrive while the
+// third snapshot is written.
 func (r Retention) threshold(cost int64) (due, urgent machine.Growth) {
 	urgent = machine.Growth{Bytes: r.LogBytes / 4, Replay: maxReplay}
 	due = machine.Growth{Bytes: urgent.Bytes / 3 * 2, Replay: urgent.Replay / 3 * 2}
@@ -36,7 +37,8 @@ func (r Retention) threshold(cost int64) (due, urgent machine.Growth) {
 	return due, urgent
 }
 
-// nextCount returns when to count entries again: after one to two intervals.
+// nextCount returns the delay until the next check of SnapshotEntries: a random time between one and two
+// times SnapshotInterval.
 func (r Retention) nextCount() time.Duration {
 	if r.SnapshotInterval <= 0 {
 		return consensus.Forever
@@ -54,11 +56,11 @@ func (m *Manager) schedule() {
 	count, idle := time.NewTimer(m.cfg.nextCount()), time.NewTicker(idlePeriod)
 	defer count.Stop()
 	defer idle.Stop()
-	var last machine.Growth // at the last tick of idle
+	var last machine.Growth // the backlog at the previous tick of the idle ticker
 	for backlog := &m.cfg.Machine.Backlog; ; {
 		limit, urgent := m.threshold()
-		// During the cooldown only bytes make one due: replay is slow on a busy machine, which more
-		// snapshots would not help.
+		// During the cooldown, only the size of the backlog can trigger a snapshot. A long replay time may
+		// just mean that the machine is busy, which more snapshots would not help.
 		var cooled <-chan time.Time
 		if cooldown := backlog.Cooldown(); cooldown > 0 {
 			limit.Replay, cooled = math.MaxInt64, time.After(cooldown)
@@ -69,7 +71,7 @@ func (m *Manager) schedule() {
 			return
 		case <-cooled:
 		case <-backlog.Watch(limit):
-			now, _ := m.threshold() // the cost has grown, too
+			now, _ := m.threshold() // Recompute the threshold, because the snapshot's cost has grown too.
 			due = backlog.Size().Reaches(machine.Growth{Bytes: now.Bytes, Replay: limit.Replay})
 		case <-count.C:
 			count.Reset(m.cfg.nextCount())
@@ -85,7 +87,7 @@ func (m *Manager) schedule() {
 	}
 }
 
-// takeInTurn takes a snapshot after those of other members, or once it is urgent.
+// takeInTurn takes a snapshot once it is this member's turn, or once the backlog has reached urgent.
 func (m *Manager) takeInTurn(urgent machine.Growth) {
 	take := m.Take
 	if m.cfg.DiskNearlyFull() {

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// TestSnapshotIsDue: a snapshot may cost what was written since the last one. But no start
-// takes long, and the log stays within its limit.
+// TestSnapshotIsDue checks that a snapshot is due when the log has grown by the snapshot's cost, or earlier
+// if a restart would be slow or the log would exceed its limit.
 func TestSnapshotIsDue(t *testing.T) {
 	const mib = 1 << 20
 	cfg := Retention{LogBytes: 4 << 30}

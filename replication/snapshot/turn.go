@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/machine"
 )
 
-// The members write their snapshots one after the other, the leader last, so that a
-// majority has its disks and processors for writes.
+// The members write their snapshots one at a time, with the leader last, so that the disks and processors
+// of a majority stay available for writes.
 
 // The values of membership.Status.SnapshotTurn.
 const (
@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	turnPause   = 250 * time.Millisecond // between two polls of the others
-	turnTimeout = time.Minute            // the longest wait
+	turnPause   = 250 * time.Millisecond // the interval at which the other members are polled
+	turnTimeout = time.Minute            // the longest that a member waits for its turn
 )
 
 // Turn returns the membership.Status.SnapshotTurn of this node.
@@ -30,8 +30,8 @@ func (m *Manager) Turn() int32 {
 	return m.turn.Load()
 }
 
-// awaitTurn waits until this member may write a snapshot, but only until the backlog reaches
-// limit. Two that ask at the same moment may both write, which does no harm.
+// awaitTurn waits until it is this member's turn to write a snapshot, or until the backlog reaches limit.
+// Two members that check at the same moment may both proceed, which is harmless.
 func (m *Manager) awaitTurn(limit machine.Growth) {
 	m.turn.Store(turnWaiting)
 	defer m.turn.Store(turnWriting)
@@ -43,8 +43,8 @@ func (m *Manager) awaitTurn(limit machine.Growth) {
 	}
 }
 
-// hasTurn reports whether no other member writes a snapshot, and none waits that comes
-// before this one.
+// hasTurn reports whether this member may write a snapshot now: no other member is writing one, and no
+// member with a higher priority is waiting.
 func (m *Manager) hasTurn() bool {
 	leads := m.cfg.Raft.Leadership.Leads()
 	for _, other := range m.cfg.Members(m.cfg.Tasks) {
