@@ -12,7 +12,7 @@ import (
 // committed. It is never synced: it outlives the process, and after a power failure it may have
 // an older position or none.
 type Applied struct {
-	file        *os.File // nil in memory
+	file        *os.File // nil if the storage is in memory
 	index, term uint64
 }
 
@@ -42,5 +42,5 @@ func (a *Applied) Note(index, term uint64) {
 	binary.LittleEndian.PutUint64(b[:], index)
 	binary.LittleEndian.PutUint64(b[8:], term)
 	binary.LittleEndian.PutUint64(b[16:], xxhash.Sum64(b[:16]))
-	_, _ = a.file.WriteAt(b[:], 0) // an older position is still correct
+	_, _ = a.file.WriteAt(b[:], 0) // A failed write is harmless, because an older position is still correct.
 }

@@ -11,7 +11,8 @@ import (
 
 var errOutdated = errors.New("replication: the snapshot is outdated and about to be removed")
 
-// outdated reports whether a snapshot is to be removed, which a check must not delay.
+// outdated reports whether snapshot n is due for removal. A running check then stops, so that it does not
+// delay the removal.
 func (s *Snapshots) outdated(n snapshotName) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,14 +34,14 @@ func (s *Snapshots) check(pace func() error) error {
 	})
 	switch {
 	case errors.Is(err, errOutdated), err != nil && !s.exists(id):
-		return nil // there is a newer one
+		return nil // A newer snapshot has replaced the snapshot that was being checked.
 	case errors.Is(err, fs.ErrNotExist):
 		return asDamage("the newest snapshot", err)
 	}
 	return err
 }
 
-// check reads every entry.
+// check reads every log entry and verifies its checksum. It calls pace before each entry.
 func (s *Log) check(pace func() error) error {
 	first, err := s.FirstIndex()
 	if err != nil {
@@ -63,7 +64,7 @@ func (s *Log) checkEntry(index uint64) (err error) {
 		var l raft.Log
 		err = s.read(index, &l)
 		if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, types.ErrClosed) {
-			return nil // or it was removed meanwhile
+			return nil // The entry is intact, or was removed in the meantime.
 		}
 	}
 	return err

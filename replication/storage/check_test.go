@@ -15,12 +15,12 @@ import (
 
 func noPacing() error { return nil }
 
-// TestCheckSnapshots: damage in any file of the newest snapshot is found, and
-// pace ends the search for it.
+// TestCheckSnapshots checks that damage in any file of the newest snapshot is found, and that an error from
+// the pace callback aborts the check.
 func TestCheckSnapshots(t *testing.T) {
 	src := t.TempDir()
 	s := openTestSnapshots(t, t.TempDir())
-	must(t, s.check(noPacing)) // there is none yet
+	must(t, s.check(noPacing)) // There is no snapshot yet.
 	takeSnapshot(t, s, 1, 1, "an old one")
 	id := takeSnapshot(t, s, 1, 2, "data", writeFile(t, src, "1", "attached"))
 	must(t, s.check(noPacing))
@@ -47,8 +47,8 @@ func TestCheckSnapshots(t *testing.T) {
 	must(t, s.check(noPacing))
 }
 
-// TestCheckReleasesOutdatedSnapshot: a snapshot that has to make room does not wait until it has been
-// read, which may take hours.
+// TestCheckReleasesOutdatedSnapshot checks that a running check, which may take hours, does not delay the
+// removal of an outdated snapshot.
 func TestCheckReleasesOutdatedSnapshot(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	old := takeSnapshot(t, s, 1, 1, strings.Repeat("replaced", attachBuffer))
@@ -65,7 +65,7 @@ func TestCheckReleasesOutdatedSnapshot(t *testing.T) {
 	}
 }
 
-// TestCheckEntries finds a wrong one.
+// TestCheckEntries checks that a damaged log entry is detected.
 func TestCheckEntries(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)
@@ -87,8 +87,8 @@ func TestCheckEntries(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestCheckBusyLog: nothing is wrong while entries are written, cut off and
-// written anew.
+// TestCheckBusyLog checks that no damage is reported while entries are concurrently appended, truncated and
+// rewritten.
 func TestCheckBusyLog(t *testing.T) {
 	s := openTestStorage(t, t.TempDir())
 	var checks atomic.Int64
@@ -108,7 +108,7 @@ func TestCheckBusyLog(t *testing.T) {
 		done <- err
 	}()
 	first, last := uint64(1), uint64(0)
-	for range 20 { // each cut begins another file, with room for 64 MiB
+	for range 20 { // Keep the count low, because each truncation preallocates a new segment.
 		for range 10 {
 			last++
 			must(t, s.Log.StoreLog(&raft.Log{Index: last, Term: last, Data: []byte("easy to find")}))
@@ -121,7 +121,7 @@ func TestCheckBusyLog(t *testing.T) {
 		}
 	}
 	for since := checks.Load(); checks.Load() < since+2 && len(done) == 0; runtime.Gosched() {
-		if last < 1000 { // where a sync is free, the log would outgrow the checks
+		if last < 1000 { // With a very fast fsync, the log would otherwise grow faster than it is checked.
 			last++
 			must(t, s.Log.StoreLog(&raft.Log{Index: last, Term: last, Data: []byte("easy to find")}))
 		}

@@ -14,25 +14,25 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// How much of the log is kept. Entries before a snapshot are still needed by members that are
-// behind, and by the older snapshot if the newest is damaged:
+// Compaction does not delete every entry before a snapshot. Such entries are still needed by lagging
+// members, and by the older snapshot if the newest is damaged:
 //
-//   - entries after the older snapshot, and those that are not in the continuous backup yet,
-//     are kept, up to the limit;
-//   - older ones are kept while the log is small;
+//   - entries after the older snapshot, and entries that are not in the continuous backup yet,
+//     are kept, up to the log's size limit;
+//   - older entries are kept while the log is smaller than SmallLogBytes;
 //   - entries after a snapshot that is being sent to a member are always kept, or the
 //     member would need another snapshot afterwards.
 
-// SmallLogBytes is the size up to which a log counts as small.
+// SmallLogBytes is the log size up to which entries are kept even if no snapshot or backup needs them.
 const SmallLogBytes = 512 << 20
 
 // segmentCatalog is the types.MetaStore of raft-wal: the list of segments.
 type segmentCatalog struct {
 	dir     string
-	limit   uint32 // of a segment's size
+	limit   uint32 // the maximum size of a segment in bytes
 	file    smallFile
 	state   atomic.Pointer[types.PersistentState]
-	changed task.Signal // segments were added or removed
+	changed task.Signal // notified when segments are added or removed
 }
 
 func newSegmentCatalog(segmentBytes uint64) *segmentCatalog {
@@ -41,8 +41,8 @@ func newSegmentCatalog(segmentBytes uint64) *segmentCatalog {
 	return c
 }
 
-// Load implements types.MetaStore. A segment that was created with a larger size limit
-// gets the current one.
+// Load implements types.MetaStore. If the unsealed segment was created with a larger size limit, Load
+// lowers that limit to c.limit.
 func (c *segmentCatalog) Load(dir string) (state types.PersistentState, err error) {
 	c.dir, c.file = dir, smallFile(filepath.Join(dir, "segments"))
 	_, err = c.file.read(&state)
@@ -55,8 +55,8 @@ func (c *segmentCatalog) Load(dir string) (state types.PersistentState, err erro
 	return state, err
 }
 
-// finishRotation creates the next segment if a crash came after the last one was filled. raft-wal
-// (0.4.2) would neither append to that one nor create another.
+// finishRotation seals the last segment and adds a new segment if the process crashed right after filling
+// the last segment. raft-wal 0.4.2 would neither append to the full segment nor create another.
 func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) error {
 	state, err := c.Load(dir)
 	n := len(state.Segments)
@@ -66,7 +66,7 @@ func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) er
 	tail := &state.Segments[n-1]
 	segment, err := files.RecoverTail(*tail)
 	if err != nil {
-		return nil //nolint:nilerr // it does not exist yet, or raft-wal finds the damage too
+		return nil //nolint:nilerr // The segment does not exist yet, or raft-wal will report the damage.
 	}
 	full, indexStart, err := segment.Sealed()
 	last := segment.LastIndex()
@@ -104,7 +104,7 @@ func (*segmentCatalog) Close() error { return nil }
 func (c *segmentCatalog) size(s types.SegmentInfo) uint64 {
 	info, err := os.Stat(filepath.Join(c.dir, segment.FileName(s)))
 	if err != nil {
-		return uint64(s.SizeLimit) // it does not exist yet
+		return uint64(s.SizeLimit) // The segment's file does not exist yet.
 	}
 	return uint64(info.Size())
 }
@@ -117,8 +117,8 @@ func (c *segmentCatalog) bytes() (n uint64) {
 	return n
 }
 
-// excess returns up to which entry to delete, so that the log has at most that many bytes. It
-// keeps segments with entries after limit. 0 = delete nothing.
+// excess returns the last index to delete so that the log shrinks to the given number of bytes, or 0 if
+// nothing is to be deleted. Segments that hold entries after index limit are kept.
 func (c *segmentCatalog) excess(bytes, limit uint64) (last uint64) {
 	have := c.bytes()
 	for _, s := range c.state.Load().Segments {
@@ -131,8 +131,9 @@ func (c *segmentCatalog) excess(bytes, limit uint64) (last uint64) {
 	return last
 }
 
-// SnapshotIndexes returns the last entries of the newest and of the older snapshot; 0 = there
-// is none, or the log does not belong to the newest one (obsoletelog.go).
+// SnapshotIndexes returns the last log indexes of the newest snapshot and of the snapshot before it. An
+// index is 0 if there is no such snapshot. Both are 0 if the log does not contain the newest snapshot's
+// last entry (see obsoletelog.go).
 func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
@@ -151,13 +152,15 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	return snapshots[0].Index, older, err
 }
 
-// CompactLog deletes old entries so that the log has at most logBytes. needed is the first
-// entry that must be kept; wanted is the first one that is kept if logBytes allows it. The last
-// entry of the newest snapshot stays: once there is a later snapshot, raft reads from it the term
-// with which a follower continues after installing this one.
+// CompactLog deletes old entries so that the log takes at most logBytes. Entries from index needed on are
+// always kept, and entries from index wanted on are kept if logBytes allows it.
+//
+// The last entry of the newest snapshot is kept too. A follower that installs this snapshot continues from
+// that entry, and once a later snapshot exists, raft can find the entry's term only in the log.
 func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	small := SmallLog(logBytes)
-	room := 2 * segmentBytes(logBytes) // for the next segment, and for what is written in the meantime
+	// Leave room for the next segment, and for the entries that are written during the compaction.
+	room := 2 * segmentBytes(logBytes)
 	if s.segments.bytes() <= small-room || s.Halt() != nil {
 		return nil
 	}
@@ -170,14 +173,15 @@ func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	return s.Log.compact(min(last, needed-1))
 }
 
-// SmallLog returns the size up to which a log with this size limit counts as small.
+// SmallLog returns the size up to which a log that is limited to logBytes keeps entries that no snapshot or
+// backup needs.
 func SmallLog(logBytes uint64) uint64 { return min(logBytes, SmallLogBytes) }
 
 // segmentBytes returns the size of the log's files, which are deleted as a whole.
 func segmentBytes(logBytes uint64) uint64 { return max(SmallLog(logBytes)/8, logBytes/256) }
 
-// LogBytes returns the size of the log on disk; 0 in memory.
+// LogBytes returns the size of the log on disk, or 0 if the log is in memory.
 func (s *Store) LogBytes() uint64 { return s.segments.bytes() }
 
-// SegmentsChanged receives when segments were added or removed.
+// SegmentsChanged returns a channel that is signaled when log segments are added or removed.
 func (s *Store) SegmentsChanged() <-chan struct{} { return s.segments.changed }

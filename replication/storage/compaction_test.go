@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestCompactionKeepsLastEntryOfSnapshot: also if a segment ends with that entry.
+// TestCompactionKeepsLastEntryOfSnapshot checks that compaction keeps the snapshot's last entry even if a
+// segment ends with that entry.
 func TestCompactionKeepsLastEntryOfSnapshot(t *testing.T) {
 	const logBytes, entries = 1 << 20, 12
 	cfg := testConfig(t.TempDir(), func(err error) { t.Error(err) })
@@ -15,7 +16,7 @@ func TestCompactionKeepsLastEntryOfSnapshot(t *testing.T) {
 	s, err := Open(cfg)
 	must(t, err)
 	defer s.Close()
-	for i := range uint64(entries) { // each fills a segment
+	for i := range uint64(entries) { // Each entry fills a segment.
 		must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: make([]byte, segmentBytes(logBytes))}))
 	}
 	const last = 3

@@ -12,7 +12,7 @@ import (
 // Copy copies the storage in from, which must not be open, into the directory to. Snapshots are
 // immutable, so they are hard-linked if the file system allows.
 func Copy(from, to string) error {
-	from += "/" // follows a symbolic link
+	from += "/" // The trailing slash makes WalkDir follow the root if it is a symbolic link.
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err

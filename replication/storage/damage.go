@@ -93,7 +93,7 @@ func (s *Store) CheckReplay(stored uint64) error {
 	if first > newest+1 {
 		return fmt.Errorf("%w: the log begins at entry %d, the newest snapshot is of %d", ErrDamaged, first, newest)
 	}
-	for i := max(first, newest+1); i <= last; i++ { // older ones are checked when they are needed
+	for i := max(first, newest+1); i <= last; i++ { // Older entries are checked when they are read.
 		var l raft.Log
 		if err := s.Log.read(i, &l); err != nil {
 			return fmt.Errorf("%w: entry %d of the log: %w", ErrDamaged, i, err)

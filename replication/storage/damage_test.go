@@ -12,13 +12,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// damagePrefix is how much of each file is copied and damaged; the rest is the
-// room that the log has taken for later.
+// damagePrefix is how many bytes of each file are copied and damaged. The rest is preallocated space.
 const damagePrefix = 64 << 10
 
-// TestFlippedBits flips bits all over the log, its catalogue and the stable
-// store: a node that starts either says that its files are damaged, or has all
-// that it had. bbolt's file is repaired from its copy.
+// TestFlippedBits flips bits throughout the log, its segment catalog and the stable store. A node that
+// starts on these files must either report the damage or have all its data. The bbolt file is repaired from
+// its copy.
 func TestFlippedBits(t *testing.T) {
 	from := t.TempDir()
 	s := openTestStorage(t, from)
@@ -31,7 +30,7 @@ func TestFlippedBits(t *testing.T) {
 	must(t, s.Stable.Set([]byte("LastVoteCand"), []byte("n2")))
 	must(t, s.Close())
 
-	flips := 100 // in each file
+	flips := 100 // the number of bit flips per file
 	if testing.Short() {
 		flips = 20
 	}
@@ -55,7 +54,8 @@ func TestFlippedBits(t *testing.T) {
 	}
 }
 
-// startDamaged does what a start does, and then compares.
+// startDamaged opens and checks the storage in dir as a starting node does, and then compares its content
+// with what was written.
 func startDamaged(dir string) error {
 	s, err := Open(testConfig(dir, func(error) {}))
 	if err != nil {
@@ -88,7 +88,7 @@ func segmentOf(t *testing.T, dir string) string {
 	return filepath.Base(found[0])
 }
 
-// used returns the places in a file that are not zero.
+// used returns the offsets of the non-zero bytes in the file at path.
 func used(t *testing.T, path string) (places []int) {
 	t.Helper()
 	for at, b := range prefix(t, path) {
@@ -130,13 +130,13 @@ func copyDamaged(t *testing.T, from, to, name string, at int) {
 	}))
 }
 
-// TestDamagedEntryWhileRunning: raft gets something that it neither applies nor
-// sends, the error is fatal, and nothing is written after it.
+// TestDamagedEntryWhileRunning checks that reading a damaged entry returns a placeholder to raft, reports a
+// fatal error, and stops all further writes.
 func TestDamagedEntryWhileRunning(t *testing.T) {
 	var fatal error
 	mem := raft.NewInmemStore()
 	s := newLog(memoryLog{mem}, func(err error) { fatal = err })
-	const last = recentEntries + 1 // the first entry is read from the store again
+	const last = recentEntries + 1 // This many entries evict the first entry from the cache.
 	for i := range uint64(last) {
 		must(t, s.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("right")}))
 	}
@@ -158,7 +158,7 @@ func TestDamagedEntryWhileRunning(t *testing.T) {
 	}
 }
 
-// TestFormatsOfFiles: what a node has written must be read by all later ones.
+// TestFormatsOfFiles pins the file formats, which all later versions must be able to read.
 func TestFormatsOfFiles(t *testing.T) {
 	f := smallFile(filepath.Join(t.TempDir(), "value"))
 	must(t, f.write(map[string]int{"a": 1}))
@@ -178,8 +178,8 @@ const (
 	goldenSum  = `80ac5d0198870e86`
 )
 
-// TestStableStoreIsRebuilt: bbolt's file may be older than the last write, or
-// gone; what was written is in its copy.
+// TestStableStoreIsRebuilt checks that the bbolt file is rebuilt from stable.copy if it is outdated or
+// missing.
 func TestStableStoreIsRebuilt(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "stable.db")

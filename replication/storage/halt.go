@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// haltFile exists once the node has halted.
+// haltFile is the name of the file that marks a halted node.
 const haltFile = "HALTED"
 
 // Halt records that the data of a node differs from the data of the other members. A Store with a Halt
@@ -13,8 +13,8 @@ const haltFile = "HALTED"
 type Halt struct {
 	Offset uint64 `json:"offset"` // the state machine's offset at which the difference was found
 	Reason string `json:"reason"`
-	// Index is the last entry that the node has applied; 0 = it may still be applying. A later snapshot has
-	// come from a leader, and is ignored.
+	// Index is the index of the last entry that the node has applied. Zero means that the node may still be
+	// applying entries. A snapshot with a higher index has come from a leader, and is ignored.
 	Index uint64 `json:"index,omitempty"`
 }
 

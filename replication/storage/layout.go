@@ -9,34 +9,37 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// A snapshot is sent as one stream. So that the receiver can store it in the same files, and
-// share them as the sender does, their sizes are sent in a field that raft only uses in its
-// version 0: a JSON array. Nodes that ignore it store a single file.
+// A snapshot is sent as a single stream. The sender also transmits the snapshot's layout, a JSON array of
+// its file sizes, so that the receiver can split the stream into the same files and hard-link them as the
+// sender does. The layout travels in the Peers field, which raft uses only for snapshot version 0. Nodes
+// that ignore the layout store a single file.
 
 const (
-	// minPart is the size from which on a part gets a file of its own.
+	// minPart is the minimum size of a file that the receiver stores separately. Adjacent smaller files are
+	// merged.
 	minPart = 1 << 20
-	// maxLayout is the size limit of a layout.
+	// maxLayout limits the size of the JSON array of file sizes, in bytes.
 	maxLayout = 1 << 20
 )
 
-// layout returns the sizes of all files.
+// layout returns the sizes of the snapshot's files as a JSON array.
 func (m snapshotMeta) layout() []byte {
 	sizes := make([]int64, len(m.Files))
 	for i, f := range m.Files {
 		sizes[i] = f.Size
 	}
-	text, _ := json.Marshal(sizes) // numbers have no errors
+	text, _ := json.Marshal(sizes) // Encoding integers cannot fail.
 	return text
 }
 
-// parts returns the sizes of the files in which a snapshot is stored, without the last one.
+// parts returns the sizes of the files into which a received snapshot with the given layout is split. Any
+// remaining bytes go into a final file, which is not listed.
 func parts(layout []byte) (cuts []int64) {
 	var sizes []int64
 	if len(layout) > maxLayout || json.Unmarshal(layout, &sizes) != nil {
 		return nil
 	}
-	var small int64 // bytes that belong to no large file
+	var small int64 // the total size of the small files since the last large file
 	for _, size := range sizes {
 		if size < minPart {
 			small += max(size, 0)
@@ -51,7 +54,8 @@ func parts(layout []byte) (cuts []int64) {
 	return cuts
 }
 
-// Expect is called before raft creates a snapshot from the one that another node sends.
+// Expect remembers req, so that the incoming snapshot is split into the same files as on its sender. It
+// must be called before raft creates that snapshot.
 func (s *Store) Expect(req *raft.InstallSnapshotRequest) {
 	if s.disk == nil {
 		return
@@ -61,8 +65,8 @@ func (s *Store) Expect(req *raft.InstallSnapshotRequest) {
 	s.disk.expected = req
 }
 
-// takeCuts returns the sizes of the next parts if the snapshot of this entry comes from another
-// node.
+// takeCuts returns the file sizes for the snapshot with the given index and term if Expect has announced
+// that snapshot, and nil otherwise.
 func (s *Snapshots) takeCuts(index, term uint64) []int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,14 +78,15 @@ func (s *Snapshots) takeCuts(index, term uint64) []int64 {
 	return parts(req.Peers)
 }
 
-// Files is a snapshot as a stream: the content of some files.
+// Files is implemented by snapshot readers whose content is a sequence of files that can be hard-linked.
 type Files interface {
 	durable.Linker
-	// Size returns the size of all files.
+	// Size returns the total size of the files.
 	Size() int64
 }
 
-// Unwrap returns a snapshot with the methods of Files, if raft's wrapper hides them.
+// Unwrap returns a reader that reads from r and also implements Files, if r is raft's wrapper around a
+// reader that implements Files. Otherwise it returns r.
 func Unwrap(r io.Reader) io.Reader {
 	wrapper, ok := r.(raft.ReadCloserWrapper)
 	if !ok {

@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// TestLayout: a snapshot of another node is stored in the same files, if these are large
-// enough, and they can be linked while it is read.
+// TestLayout checks that a received snapshot is split into the same files as on its sender if the files are
+// large enough, and that they can be hard-linked while the snapshot is read.
 func TestLayout(t *testing.T) {
 	dir := t.TempDir()
 	large := func(c string) string { return strings.Repeat(c, minPart) }
@@ -32,7 +32,7 @@ func TestLayout(t *testing.T) {
 		name    string
 		layout  []byte
 		entry   uint64
-		content string // of the second file, if there is one
+		content string // the expected content of the second file, if there is one
 	}{
 		{"known", list[0].Peers, 7, large("a")},
 		{"of another entry", list[0].Peers, 6, ""},
@@ -63,8 +63,8 @@ func TestLayout(t *testing.T) {
 	}
 }
 
-// TestLink: a file of a snapshot can be linked before it is read, if it is exactly what is
-// asked for.
+// TestLink checks that the next unread file of a snapshot can be hard-linked, but only if it has exactly
+// the requested size.
 func TestLink(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestSnapshots(t, filepath.Join(dir, "snapshots"))
@@ -103,7 +103,7 @@ func TestLink(t *testing.T) {
 	read("grown")
 }
 
-// FuzzParts: whatever another node says, the files are neither tiny nor negative.
+// FuzzParts checks that no layout from another node results in tiny files or negative sizes.
 func FuzzParts(f *testing.F) {
 	f.Add([]byte("[1,2,3000000]"))
 	f.Fuzz(func(t *testing.T, layout []byte) {

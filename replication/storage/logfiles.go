@@ -24,7 +24,7 @@ type logFiles struct {
 	types.VFS
 	failpoint failpoint.Hook
 
-	mu   sync.Mutex // guards what follows; taken before that of a segment
+	mu   sync.Mutex // guards open; must be locked before segmentFile.mu
 	open []*segmentFile
 }
 
@@ -35,7 +35,7 @@ func newLogFiles(dir string, hook failpoint.Hook) types.SegmentFiler {
 // Create implements types.VFS.
 func (l *logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f := l.segment(dir, name)
-	f.unsynced.Store(true) // its directory entry is not synced yet
+	f.unsynced.Store(true) // The new file's directory entry is not synced yet.
 	return f, l.add(f, func() (types.WritableFile, error) { return l.VFS.Create(dir, name, size) })
 }
 
@@ -78,7 +78,7 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 		return err
 	}
 	if len(l.open) >= maxOpenSegments {
-		// Close only a synced one: otherwise a write-back error could be lost.
+		// Close only a segment that is synced, because a write-back error could otherwise be lost.
 		if i := slices.IndexFunc(l.open, func(f *segmentFile) bool { return !f.unsynced.Load() }); i >= 0 {
 			first := l.open[i]
 			l.open = slices.Delete(l.open, i, i+1)
@@ -89,19 +89,19 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 	return err
 }
 
-// segmentFile is a segment. Its file is opened when it is needed.
+// segmentFile is a log segment whose file is opened on demand.
 type segmentFile struct {
 	files     *logFiles
 	dir, name string
 	path      string
 	unsynced  atomic.Bool
-	dirSynced atomic.Bool // its directory entry is durable
+	dirSynced atomic.Bool // whether the file's directory entry has been synced
 
 	mu   sync.RWMutex // held for reading while the file is in use
 	file types.WritableFile
 }
 
-// use calls do with the open file.
+// use calls the given function with the segment's file, which it reopens if necessary.
 func (f *segmentFile) use(do func(types.WritableFile) error) error {
 	for {
 		f.mu.RLock()
@@ -136,8 +136,8 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// Sync implements types.WritableFile. The first one also makes the file's name durable, which
-// a process that was killed may have left undone.
+// Sync implements types.WritableFile. The first call also syncs the directory, because the process that
+// created the file may have been killed before doing so.
 func (f *segmentFile) Sync() error {
 	return f.use(func(file types.WritableFile) error {
 		if err := f.files.failpoint.Try(failpoint.Point{Name: failpoint.BeforeSync, Path: f.path}); err != nil {

@@ -56,7 +56,8 @@ func TestFewOpenSegments(t *testing.T) {
 	}
 }
 
-// TestKilledBetweenSegments: the last segment is full, and the next one was not created.
+// TestKilledBetweenSegments simulates a crash after a log segment was filled, but before the next segment
+// was created.
 func TestKilledBetweenSegments(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)
@@ -78,7 +79,7 @@ func TestKilledBetweenSegments(t *testing.T) {
 	_, err = tail.ForceSeal()
 	must(t, errors.Join(err, tail.Close()))
 
-	for round := range uint64(2) { // the second start finds nothing to do
+	for round := range uint64(2) { // The second start has nothing to repair.
 		s = openTestStorage(t, dir)
 		store(11+10*round, 20+10*round)
 		for i := uint64(1); i <= 20+10*round; i++ {

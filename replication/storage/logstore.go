@@ -33,21 +33,21 @@ type Log struct {
 	monotonicLog
 	recent     recent
 	writing    sync.Mutex // held while entries are stored or deleted
-	installed  uint64     // see Installed; guarded by writing
+	installed  uint64     // the snapshot index after which Installed has kept entries, or 0; guarded by writing
 	fatal      func(error)
-	end        atomic.Uint64 // the last index
-	lastAtOpen uint64        // the last index when it was opened
+	end        atomic.Uint64 // index of the last entry
+	lastAtOpen uint64        // index of the last entry when the log was opened
 	// BeforeTruncate is called with the new last index before entries at the end are
 	// deleted; may be nil.
 	BeforeTruncate func(last uint64) error
-	stopped        atomic.Pointer[error] // why nothing more is written
+	stopped        atomic.Pointer[error] // the error that has stopped all writes, or nil
 	Stored         task.Signal           // notified after entries were stored
-	since          atomic.Int64          // when the pending write began, Unix ns; 0 = there is none
+	since          atomic.Int64          // when the pending write began, in Unix nanoseconds; 0 if no write is pending
 	times          syncTimes
 	failpoint      failpoint.Hook
 }
 
-// PendingWrite returns how long the current write has taken; 0 = there is none.
+// PendingWrite returns how long the current write has been running, or 0 if no write is in progress.
 func (s *Log) PendingWrite() time.Duration {
 	since := s.since.Load()
 	if since == 0 {
@@ -109,8 +109,8 @@ func (s *Log) append(logs []*raft.Log, began time.Time) error {
 	return nil
 }
 
-// GetLog implements raft.LogStore. An entry that is not what was written ends
-// the process; raft gets a placeholder, which is neither applied nor sent.
+// GetLog implements raft.LogStore. A damaged entry is a fatal error for the process. Raft then gets a
+// placeholder entry, which is neither applied nor sent.
 func (s *Log) GetLog(index uint64, log *raft.Log) error {
 	s.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeRead, Index: index})
 	if s.recent.get(index, log) && verifyChecksum(log) == nil {
@@ -125,11 +125,11 @@ func (s *Log) GetLog(index uint64, log *raft.Log) error {
 	return nil
 }
 
-// read reads an entry from the disk. It does not return deleted ones, which raft-wal (0.4.2)
-// still finds in the segment that it writes to.
+// read reads the entry at index from the disk and verifies it. It does not return deleted entries, which
+// raft-wal 0.4.2 still finds in its active segment.
 func (s *Log) read(index uint64, log *raft.Log) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // raft-wal does not check what it decodes
+		if p := recover(); p != nil { // raft-wal can panic on damaged data, because it does not validate its input.
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)
 		}
 	}()
@@ -149,16 +149,18 @@ func (s *Log) read(index uint64, log *raft.Log) (err error) {
 	return verifyChecksum(log)
 }
 
-// Compacted reports whether the log begins after an index, or is empty.
+// Compacted reports whether the log is empty or begins after the given index.
 func (s *Log) Compacted(index uint64) bool {
 	first, err := s.FirstIndex()
 	return err == nil && (first == 0 || index < first)
 }
 
-// Installed deletes the entries up to index, which a snapshot from another member has replaced:
-// they may never have been committed. raft empties the log next, but (1.7.3) still believes
-// afterwards that it has the entries after the snapshot, and could lead with a log that lacks
-// them. So those are kept.
+// Installed deletes the entries up to index, which a snapshot from another member has replaced and which
+// may never have been committed.
+//
+// Raft 1.7.3 empties the whole log next, but still believes that it has the entries after the snapshot, and
+// could become the leader without them. If there are such entries, Installed therefore makes that
+// DeleteRange call do nothing.
 func (s *Log) Installed(index uint64) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -172,8 +174,8 @@ func (s *Log) Installed(index uint64) error {
 	return s.deleteRange(1, min(index, last))
 }
 
-// compact deletes the entries up to last, but never the last one of the log, with which the next
-// is compared.
+// compact deletes the entries up to index last. It always keeps the newest entry, which raft needs for the
+// consistency check of the next append.
 func (s *Log) compact(last uint64) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -194,7 +196,7 @@ func (s *Log) DeleteRange(first, last uint64) error {
 	return s.deleteRange(first, last)
 }
 
-// deleteRange is called with writing held.
+// deleteRange deletes the entries from first to last, inclusive. The caller must hold s.writing.
 func (s *Log) deleteRange(first, last uint64) error {
 	if err := s.stopped.Load(); err != nil {
 		return *err

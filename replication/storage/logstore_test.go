@@ -24,8 +24,8 @@ func testConfig(dir string, fatal func(error)) Config {
 	}
 }
 
-// TestDeletedEntriesAreGone: the log answers only what lies between its first
-// and its last index, whatever its segments still hold.
+// TestDeletedEntriesAreGone checks that the log returns only the entries between its first and last index,
+// whatever its segments still hold.
 func TestDeletedEntriesAreGone(t *testing.T) {
 	s := openTestStorage(t, t.TempDir())
 	defer s.Close()
@@ -49,8 +49,8 @@ func TestDeletedEntriesAreGone(t *testing.T) {
 	}
 }
 
-// TestLogOpensAfterItsEndWasCut: a node that followed a lost leader cuts its
-// log where the next one differs, and must start from what it has then.
+// TestLogOpensAfterItsEndWasCut checks that a log can be reopened after its end was truncated, as happens
+// when it conflicts with a new leader's log.
 func TestLogOpensAfterItsEndWasCut(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)

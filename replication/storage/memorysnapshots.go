@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// memorySnapshots are the snapshots of data in memory. They are discarded, since raft takes them
-// only to shorten its log, unless one is taken for a backup.
+// memorySnapshots is the snapshot store of an in-memory node. It discards snapshots, which raft takes only
+// to shorten its log, except while a backup is being taken.
 type memorySnapshots struct {
 	raft.DiscardSnapshotStore
 	taking sync.Mutex
-	kept   atomic.Pointer[Snapshots] // receives them; nil = they are discarded
+	kept   atomic.Pointer[Snapshots] // the store that receives snapshots during a backup; nil otherwise
 }
 
 // Create implements raft.SnapshotStore.
@@ -30,8 +30,9 @@ func (s *memorySnapshots) Create(
 	return s.DiscardSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
 }
 
-// TakeTemporary opens the snapshot that take creates of data in memory. It is in a temporary directory
-// until it is closed. from and files are as in OpenSnapshot.
+// TakeTemporary calls take to create a snapshot of an in-memory node, and opens that snapshot. The snapshot
+// is kept in a temporary directory until content is closed. See OpenSnapshot for the meaning of from and
+// files.
 func (s *Store) TakeTemporary(
 	take func() error, from func(SnapshotFile) int64,
 ) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {

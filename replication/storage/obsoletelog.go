@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// dropObsoleteLog empties the log if it does not belong to the newest snapshot. raft does so
-// after it has installed a snapshot, but the node may have been killed in between. The old
-// entries may never have been committed. If the snapshot cannot be read, the log is kept for
-// an older one.
+// dropObsoleteLog empties the log if it ends before the newest snapshot or conflicts with it. Raft does the
+// same after installing a snapshot, but the node may have been killed in between, and the old entries may
+// never have been committed. If the newest snapshot cannot be read, the log is kept for use with an older
+// snapshot.
 func (s *Store) dropObsoleteLog() error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
@@ -38,13 +38,14 @@ func (s *Store) dropObsoleteLog() error {
 	}
 	_, r, err := s.Snapshots.Open(newest.ID)
 	if err != nil {
-		return nil //nolint:nilerr // raft will report it, and use an older one
+		return nil //nolint:nilerr // Raft will report the error and use an older snapshot.
 	}
 	_, err = io.Copy(io.Discard, r)
 	if err = errors.Join(err, r.Close()); err != nil {
-		return nil //nolint:nilerr // as above
+		return nil //nolint:nilerr // Raft will report the error and use an older snapshot.
 	}
-	if err := s.Log.DeleteRange(1, max(first, last)); err != nil { // a torn end may lie before first
+	// After a torn write, the last index may be lower than the first.
+	if err := s.Log.DeleteRange(1, max(first, last)); err != nil {
 		return fmt.Errorf("empty the log before snapshot %s: %w", newest.ID, err)
 	}
 	return nil

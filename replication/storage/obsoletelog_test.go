@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestKilledBeforeLogWasEmptied: a node that was killed right after it had
-// installed a snapshot continues after it.
+// TestKilledBeforeLogWasEmptied checks that a node that was killed right after installing a snapshot
+// continues from that snapshot.
 func TestKilledBeforeLogWasEmptied(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
-		index, term      uint64 // of the snapshot; the log has 1 to 10 of term 1
+		index, term      uint64 // the snapshot's position; the log has entries 1 to 10 of term 1
 		damaged, emptied bool
 	}{
 		{name: "its own snapshot", index: 5, term: 1},
@@ -56,8 +56,8 @@ func TestKilledBeforeLogWasEmptied(t *testing.T) {
 	}
 }
 
-// TestLogAfterInstalledSnapshot: entries after a snapshot from another member stay, since
-// raft believes so. All others are deleted, and so are entries that another leader replaces.
+// TestLogAfterInstalledSnapshot checks that the entries after an installed snapshot are kept, because raft
+// assumes that they still exist. Earlier entries are deleted, as are entries that a new leader replaces.
 func TestLogAfterInstalledSnapshot(t *testing.T) {
 	for _, tt := range []struct{ snapshot, first, last uint64 }{{snapshot: 6, first: 7, last: 10}, {snapshot: 10}, {snapshot: 20}} {
 		s := openTestStorage(t, t.TempDir())
@@ -65,7 +65,7 @@ func TestLogAfterInstalledSnapshot(t *testing.T) {
 			must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("x")}))
 		}
 		must(t, s.Log.Installed(tt.snapshot))
-		must(t, s.Log.DeleteRange(1, 10)) // as raft does
+		must(t, s.Log.DeleteRange(1, 10)) // Raft empties the log after it installs a snapshot.
 		first, err := s.Log.FirstIndex()
 		must(t, err)
 		last, err := s.Log.LastIndex()
@@ -82,8 +82,8 @@ func TestLogAfterInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// TestLogEndsBeforeItBegins: its last segment has lost all entries that were not compacted. The
-// snapshot has them.
+// TestLogEndsBeforeItBegins covers a log whose last segment has lost all uncompacted entries, while the
+// snapshot still includes them.
 func TestLogEndsBeforeItBegins(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)

@@ -16,7 +16,7 @@ const (
 // it was written: to send it to each follower, to apply it, and to compare it with the next.
 type recent struct {
 	mu      sync.RWMutex
-	entries [recentEntries]raft.Log // an entry's slot follows from its index; Index 0 = none
+	entries [recentEntries]raft.Log // a ring buffer addressed by log index; an empty slot has Index 0
 }
 
 // add caches entries that are on the disk. They must not be changed afterwards.

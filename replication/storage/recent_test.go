@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// countedLog counts what is read from it.
+// countedLog is an in-memory log that counts the calls of GetLog.
 type countedLog struct {
 	memoryLog
 	reads int
@@ -19,7 +19,8 @@ func (c *countedLog) GetLog(index uint64, l *raft.Log) error {
 	return c.memoryLog.GetLog(index, l)
 }
 
-// TestRecentEntries: the end of the log is read from memory, and is always what was stored.
+// TestRecentEntries checks that the newest entries are read from the cache, and that they always match what
+// was stored.
 func TestRecentEntries(t *testing.T) {
 	disk := &countedLog{memoryLog: memoryLog{raft.NewInmemStore()}}
 	s := newLog(disk, func(err error) { t.Error(err) })
@@ -69,8 +70,8 @@ func TestRecentEntries(t *testing.T) {
 	}
 }
 
-// TestChangedEntry: whoever gets an entry must not change it. If one does, the others still get
-// what was stored.
+// TestChangedEntry checks that readers still get the stored content after another reader has wrongly
+// modified a cached entry.
 func TestChangedEntry(t *testing.T) {
 	s := openTestStorage(t, t.TempDir())
 	defer s.Close()

@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// smallFile is the path of a file with one value as JSON and a checksum (xxhash64, little
-// endian). After a crash it has the old value or the new one.
+// smallFile is the path of a file that holds one JSON value followed by its checksum (xxhash64, little
+// endian). Writes are atomic: after a crash the file has either the old or the new value.
 type smallFile string
 
 // read reads the value into v, and reports whether there is one.

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// TestSnapshotKnownPartKeepsItsChecksum: a segment that was damaged after an
-// older snapshot took it is found out, not blessed with a new checksum.
+// TestSnapshotKnownPartKeepsItsChecksum damages a file after an older snapshot has attached it. The next
+// snapshot must keep the old checksum, so that the damage is detected.
 func TestSnapshotKnownPartKeepsItsChecksum(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	part := writeFile(t, t.TempDir(), "segment", "sealed")
 	takeSnapshot(t, s, 1, 1, "", part)
-	if err := os.WriteFile(part, []byte("sEaled"), 0o600); err != nil { // same inode
+	if err := os.WriteFile(part, []byte("sEaled"), 0o600); err != nil { // The file keeps its inode.
 		t.Fatal(err)
 	}
 	id := takeSnapshot(t, s, 2, 1, "", part)
@@ -23,15 +23,15 @@ func TestSnapshotKnownPartKeepsItsChecksum(t *testing.T) {
 	}
 }
 
-// TestSnapshotContinuesAChecksum: of a file that has grown only the new bytes
-// are read. The old ones are damaged here: their old checksum is what is
-// continued, and so whoever reads the snapshot finds out.
+// TestSnapshotContinuesAChecksum checks that only the new bytes of a grown file are read. The test damages
+// the old bytes. Because their stored checksum is extended rather than recomputed, a reader of the snapshot
+// detects the damage.
 func TestSnapshotContinuesAChecksum(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	path := writeFile(t, t.TempDir(), "vectors.bin", "0123")
 	snapshotOf(t, s, 1, openFile(t, path), 2)
 	snapshotOf(t, s, 2, openFile(t, path), 4)
-	if err := os.WriteFile(path, []byte("0X234567"), 0o600); err != nil { // same inode
+	if err := os.WriteFile(path, []byte("0X234567"), 0o600); err != nil { // The file keeps its inode.
 		t.Fatal(err)
 	}
 	id := snapshotOf(t, s, 3, openFile(t, path), 7)
@@ -48,8 +48,8 @@ func TestSnapshotContinuesAChecksum(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfFewerBytesThanKnown: a snapshot that covers less of a file
-// than the older ones has nothing to continue.
+// TestSnapshotOfFewerBytesThanKnown checks that a snapshot computes a new checksum if it covers less of a
+// file than the older snapshots do.
 func TestSnapshotOfFewerBytesThanKnown(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	f := openFile(t, writeFile(t, t.TempDir(), "vectors.bin", "01234567"))
@@ -61,9 +61,8 @@ func TestSnapshotOfFewerBytesThanKnown(t *testing.T) {
 	}
 }
 
-// TestSnapshotKeepsWhatItContinues: the snapshots whose checksums a sink may
-// continue stay until it is closed, or another file could take the place of
-// one of theirs.
+// TestSnapshotKeepsWhatItContinues checks that the snapshots whose checksums a sink may reuse are kept
+// until the sink is closed. Otherwise a new file could reuse the inode of one of their files.
 func TestSnapshotKeepsWhatItContinues(t *testing.T) {
 	for name, end := range map[string]func(*snapshotSink) error{
 		"close": (*snapshotSink).Close, "cancel": (*snapshotSink).Cancel,

@@ -33,7 +33,7 @@ func TestSnapshotFlippedBits(t *testing.T) {
 		}
 		step := 1
 		if name == snapshotMetaFile {
-			step = 9 // every byte, another bit of each
+			step = 9 // Flip a different bit in each successive byte.
 		}
 		for bit := 0; bit < len(good)*8; bit += step {
 			bad := slices.Clone(good)
@@ -70,8 +70,8 @@ func TestSnapshotFlippedBits(t *testing.T) {
 	}
 }
 
-// TestSnapshotDamageOfOneByteReads: also a consumer that reads byte by byte
-// never gets the last bytes of a damaged file.
+// TestSnapshotDamageOfOneByteReads checks that even a consumer that reads byte by byte never gets the last
+// byte of a damaged file.
 func TestSnapshotDamageOfOneByteReads(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	id := takeSnapshot(t, s, 1, 1, "0123456789")
@@ -87,7 +87,8 @@ func TestSnapshotDamageOfOneByteReads(t *testing.T) {
 	}
 }
 
-// TestSnapshotLongerFiles: only what was attached may have grown.
+// TestSnapshotLongerFiles checks that an attached file may grow, whereas growth of any other file counts as
+// damage.
 func TestSnapshotLongerFiles(t *testing.T) {
 	for name, want := range map[string]int{"001.part": 1, snapshotDataFile: 0, snapshotMetaFile: 0} {
 		s := openTestSnapshots(t, t.TempDir())
@@ -111,7 +112,7 @@ func TestSnapshotFallsBackToTheOlder(t *testing.T) {
 				oldest := takeSnapshot(t, s, 1, 1, "older", part)
 				newest := takeSnapshot(t, s, 2, 1, "newer", part)
 				path := filepath.Join(s.dir, newest, name)
-				if name == "001.part" { // it must not lose its link with the other's
+				if name == "001.part" { // Replace the hard link with a copy, so that the older snapshot stays intact.
 					if err := os.Remove(path); err != nil {
 						t.Fatal(err)
 					}
@@ -126,7 +127,7 @@ func TestSnapshotFallsBackToTheOlder(t *testing.T) {
 				if _, _, err := s.Open(newest); err == nil {
 					t.Error("the damaged one was opened")
 				}
-				// It goes when two intact ones are newer.
+				// The damaged snapshot is removed once there are two newer intact snapshots.
 				takeSnapshot(t, s, 3, 1, "3", part)
 				takeSnapshot(t, s, 4, 1, "4", part)
 				if got := folders(t, s.dir); len(got) != 2 {

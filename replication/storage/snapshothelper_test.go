@@ -56,7 +56,7 @@ func attach(t *testing.T, sink *snapshotSink, path string) error {
 	return sink.Attach(f, info.Size())
 }
 
-// takeSnapshot writes data and attaches files.
+// takeSnapshot creates a snapshot that consists of data and the attached files, and returns its id.
 func takeSnapshot(t *testing.T, s *Snapshots, index, term uint64, data string, files ...string) (id string) {
 	t.Helper()
 	sink := createSnapshot(t, s, index, term)
@@ -71,7 +71,7 @@ func takeSnapshot(t *testing.T, s *Snapshots, index, term uint64, data string, f
 	return finish(t, sink)
 }
 
-// snapshotOf attaches the first size bytes of f.
+// snapshotOf creates a snapshot that consists of the first size bytes of f, and returns its id.
 func snapshotOf(t *testing.T, s *Snapshots, index uint64, f *os.File, size int64) (id string) {
 	t.Helper()
 	sink := createSnapshot(t, s, index, 1)

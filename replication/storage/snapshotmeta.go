@@ -30,19 +30,21 @@ type snapshotMeta struct {
 	Term               uint64               `json:"term"`
 	Configuration      raft.Configuration   `json:"configuration"`
 	ConfigurationIndex uint64               `json:"configuration_index"`
-	Private            bool                 `json:"private,omitempty"` // not for other nodes
-	Files              []SnapshotFile       `json:"files"`             // in order of content: data, then the parts
+	// Private is true if the snapshot must not be sent to other nodes.
+	Private bool `json:"private,omitempty"`
+	// Files lists the files in the order in which they are read: the data file first, then the parts.
+	Files []SnapshotFile `json:"files"`
 }
 
 // SnapshotFile is a file of a snapshot.
 type SnapshotFile struct {
 	Name string `json:"name"`
-	Size int64  `json:"size"`   // how many of its first bytes belong to the snapshot
-	Sum  uint32 `json:"crc32c"` // of these
-	// ID is the same in all snapshots of this node that share the file: its first bytes are
-	// the same in all of them. It is empty if it belongs to one snapshot only.
+	Size int64  `json:"size"`   // length of the file's prefix that belongs to the snapshot
+	Sum  uint32 `json:"crc32c"` // checksum of the first Size bytes
+	// ID identifies a file that several snapshots of this node can share. Files with the same ID begin with
+	// the same bytes. ID is empty if the file belongs to one snapshot only.
 	ID   string `json:"id,omitempty"`
-	From int64  `json:"-"` // how many of its first bytes are skipped by OpenSnapshot
+	From int64  `json:"-"` // the offset at which the reader of OpenSnapshot starts in this file
 }
 
 // sealedMeta is the metadata as it is stored, with a checksum.
@@ -67,7 +69,7 @@ func (m snapshotMeta) raft() *raft.SnapshotMeta {
 	}
 }
 
-// write creates meta.json in dir, and makes the names of all files there durable.
+// write creates meta.json in dir and syncs the directory.
 func (m snapshotMeta) write(dir string) error {
 	b, err := json.Marshal(m)
 	if err != nil {
@@ -93,7 +95,7 @@ func readSnapshotMeta(dir, id string) (snapshotMeta, error) {
 		return m, err
 	}
 	if info.Size() > maxSnapshotMeta {
-		return m, fmt.Errorf("%w: meta data of %d bytes", errSnapshotDamaged, info.Size())
+		return m, fmt.Errorf("%w: the metadata is too large (%d bytes)", errSnapshotDamaged, info.Size())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -103,7 +105,7 @@ func readSnapshotMeta(dir, id string) (snapshotMeta, error) {
 		return m, err
 	}
 	if m.ID != id {
-		return m, fmt.Errorf("%w: meta data of %s", errSnapshotDamaged, m.ID)
+		return m, fmt.Errorf("%w: the metadata belongs to snapshot %s", errSnapshotDamaged, m.ID)
 	}
 	for i, f := range m.Files {
 		info, err := os.Stat(filepath.Join(dir, id, f.Name))
@@ -124,7 +126,7 @@ func decodeSnapshotMeta(b []byte) (snapshotMeta, error) {
 		return m, fmt.Errorf("%w: %w", errSnapshotDamaged, err)
 	}
 	if crc32.Checksum(sealed.Meta, crc32c) != sealed.Sum {
-		return m, fmt.Errorf("%w: checksum of its meta data", errSnapshotDamaged)
+		return m, fmt.Errorf("%w: the checksum of its metadata is wrong", errSnapshotDamaged)
 	}
 	if err := json.Unmarshal(sealed.Meta, &m); err != nil {
 		return m, fmt.Errorf("%w: %w", errSnapshotDamaged, err)
@@ -133,11 +135,11 @@ func decodeSnapshotMeta(b []byte) (snapshotMeta, error) {
 		return m, fmt.Errorf("snapshot of format %d and version %d is not known", m.Format, m.Version)
 	}
 	if len(m.Files) == 0 || m.Files[0].Name != snapshotDataFile {
-		return m, fmt.Errorf("%w: meta data without %s", errSnapshotDamaged, snapshotDataFile)
+		return m, fmt.Errorf("%w: the metadata does not list the file %s", errSnapshotDamaged, snapshotDataFile)
 	}
 	for _, f := range m.Files {
 		if !filepath.IsLocal(f.Name) || filepath.Base(f.Name) != f.Name || f.Size < 0 {
-			return m, fmt.Errorf("%w: file %q", errSnapshotDamaged, f.Name)
+			return m, fmt.Errorf("%w: file %q has an invalid name or size", errSnapshotDamaged, f.Name)
 		}
 	}
 	return m, nil

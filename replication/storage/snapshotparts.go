@@ -36,7 +36,7 @@ func (k *snapshotSink) Attach(f *os.File, size int64) error {
 	return nil
 }
 
-// attach creates the file of a part and returns the part with its checksum.
+// attach links or copies f into the snapshot's directory, and returns part with its checksum filled in.
 func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -60,8 +60,8 @@ func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, erro
 	return part, err
 }
 
-// link creates a hard link, and reports whether it is the right file: another one may have that
-// name now.
+// link creates a hard link, and reports whether it refers to the file that want describes. The source path
+// may meanwhile name a different file, in which case the link is removed again.
 func (k *snapshotSink) link(from, to string, want os.FileInfo) (bool, error) {
 	if err := k.store.link(from, to); err != nil {
 		if cannotLink(err) {
@@ -87,7 +87,7 @@ func (s *Snapshots) link(from, to string) error {
 	return os.Link(from, to)
 }
 
-// cannotLink reports whether the file must be copied instead.
+// cannotLink reports whether err, returned by os.Link, means that the file must be copied instead.
 func cannotLink(err error) bool {
 	causes := []error{fs.ErrNotExist, syscall.EXDEV, syscall.EMLINK, syscall.EPERM, syscall.ENOTSUP, syscall.ENOSYS}
 	for _, e := range causes {
@@ -127,15 +127,15 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 // attachBuffer is how much of a file is read at once.
 const attachBuffer = 256 << 10
 
-// readInSteps calls fn with the bytes of f between two offsets. It starts the write-back of the
-// file written in steps.
+// readInSteps calls fn with successive chunks of f in the byte range [from, to). After every
+// durable.FlushStep bytes, it starts flushing the file passed as written to disk.
 func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written *os.File) error {
 	buf := make([]byte, min(attachBuffer, to-from))
 	for at, flushed := from, from; at < to; {
 		b := buf[:min(int64(len(buf)), to-at)]
 		if n, err := f.ReadAt(b, at); n < len(b) {
 			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF // it was truncated a moment ago
+				err = io.ErrUnexpectedEOF // The file was truncated after its size was checked.
 			}
 			return err
 		}
@@ -153,8 +153,8 @@ func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written
 	return nil
 }
 
-// knownParts are the attached files of older snapshots. These are pinned, so that no new file can
-// get the inode of an old one.
+// knownParts lists the files that are attached to older snapshots. Those snapshots are pinned, so that no
+// new file can reuse the inode of a listed file.
 type knownParts struct {
 	ids   []string
 	parts []knownPart
@@ -169,12 +169,12 @@ type knownPart struct {
 	sum  uint32
 }
 
-// knownParts returns the parts of all snapshots, and pins these.
+// knownParts returns the attached files of all intact snapshots, and pins those snapshots.
 func (s *Snapshots) knownParts() *knownParts {
 	k := &knownParts{}
 	metas, err := s.intact()
 	if err != nil {
-		return k // then every file is read
+		return k // Without known checksums, every attached file is simply read in full.
 	}
 	for _, m := range metas {
 		s.pin(m.ID)
@@ -188,7 +188,7 @@ func (s *Snapshots) knownParts() *knownParts {
 	return k
 }
 
-// find returns the longest known prefix of the file, at most size bytes of it.
+// find returns the longest known prefix, of at most size bytes, of the file that info describes.
 func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
 	for _, p := range k.parts {
 		if p.size <= size && p.size >= best.size && os.SameFile(p.info, info) {
@@ -198,11 +198,11 @@ func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
 	return best
 }
 
-// syncAndSum makes the first size bytes of f durable, and returns their checksum. It reads only
-// those that are not part of an older snapshot.
+// syncAndSum makes the first size bytes of f durable, and returns their checksum. It reads only the bytes
+// that follow the known prefix, old.
 func (old knownPart) syncAndSum(f *os.File, size int64) (uint32, error) {
 	if old.info != nil && old.size == size {
-		return old.sum, nil // durable already
+		return old.sum, nil // The older snapshot has already synced these bytes.
 	}
 	sum := old.sum
 	err := readInSteps(f, old.size, size, func(b []byte) error {

@@ -28,7 +28,8 @@ func TestSnapshotFailedAttachLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsInOrder: its content is what was written and attached, in this order.
+// TestSnapshotIsInOrder checks that a snapshot returns written bytes and attached files in the order in
+// which they were added.
 func TestSnapshotIsInOrder(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	sink := createSnapshot(t, s, 1, 1)
@@ -61,7 +62,7 @@ func TestSnapshotPartsAreLinks(t *testing.T) {
 	if errA != nil || errB != nil || !os.SameFile(a, b) {
 		t.Error("the part is a copy")
 	}
-	if err := os.Remove(part); err != nil { // retention takes the original away
+	if err := os.Remove(part); err != nil { // Delete the original file, as retention would.
 		t.Fatal(err)
 	}
 	if got, err := readSnapshot(t, s, id); err != nil || got != "dsealed" {
@@ -88,8 +89,8 @@ func TestSnapshotCopiesWhereLinksFail(t *testing.T) {
 	_ = sink.Cancel()
 }
 
-// TestSnapshotOfAFileThatLostItsName: the bytes are those of the file that
-// was opened, whatever its name stands for when it is attached.
+// TestSnapshotOfAFileThatLostItsName checks that Attach uses the content of the open file, even if its path
+// has since been removed or replaced.
 func TestSnapshotOfAFileThatLostItsName(t *testing.T) {
 	for name, lose := range map[string]func(t *testing.T, path string) error{
 		"removed": func(_ *testing.T, path string) error { return os.Remove(path) },
@@ -122,13 +123,13 @@ func TestSnapshotOfAFileThatLostItsName(t *testing.T) {
 	}
 }
 
-// TestSnapshotPartMayGrow: what is appended after Attach is in no snapshot
-// but the next, and damages none.
+// TestSnapshotPartMayGrow checks that bytes appended to an attached file appear only in the next snapshot,
+// and do not damage earlier snapshots.
 func TestSnapshotPartMayGrow(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	path := writeFile(t, t.TempDir(), "vectors.bin", "0123")
 	sink := createSnapshot(t, s, 1, 1)
-	appendFile(t, path, "45") // between freeze and attach
+	appendFile(t, path, "45") // The file grows after the state is frozen, but before it is attached.
 	if err := sink.Attach(openFile(t, path), 4); err != nil {
 		t.Fatal(err)
 	}
@@ -148,8 +149,8 @@ func TestSnapshotPartMayGrow(t *testing.T) {
 	}
 }
 
-// TestSnapshotTruncatedPart: a file that became shorter than the newest
-// snapshot needs is damage, and the older one, which needs less, will do.
+// TestSnapshotTruncatedPart truncates a file that two snapshots share. The newer snapshot is then damaged,
+// but the older snapshot, which needs fewer bytes, remains usable.
 func TestSnapshotTruncatedPart(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	path := writeFile(t, t.TempDir(), "vectors.bin", "01234567")
@@ -167,14 +168,14 @@ func TestSnapshotTruncatedPart(t *testing.T) {
 	if got, err := readSnapshot(t, s, older); err != nil || got != "0123" {
 		t.Errorf("%q %v", got, err)
 	}
-	appendFile(t, path, "xx") // it grew again, with other bytes
+	appendFile(t, path, "xx") // The file grows again, but with different bytes.
 	if got, err := readSnapshot(t, s, newer); !errors.Is(err, errSnapshotDamaged) {
 		t.Errorf("%q %v", got, err)
 	}
 }
 
-// TestSnapshotOfManySteps attaches more than is sent to the disk at once, as
-// a link, as its continuation from an odd place, and as a copy.
+// TestSnapshotOfManySteps attaches a file that is larger than durable.FlushStep: as a hard link, as a link
+// whose checksum continues from an unaligned offset, and as a copy.
 func TestSnapshotOfManySteps(t *testing.T) {
 	const size = 2*durable.FlushStep + attachBuffer + 5
 	b := make([]byte, size)
@@ -194,7 +195,7 @@ func TestSnapshotOfManySteps(t *testing.T) {
 	}
 }
 
-// TestSnapshotCopyNeedsRoom: a copy does not eat into the disk's reserve.
+// TestSnapshotCopyNeedsRoom checks that copying a file fails rather than use up snapshotReserve.
 func TestSnapshotCopyNeedsRoom(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	s.failpoint = failLinks(syscall.EXDEV)

@@ -15,11 +15,11 @@ import (
 // caller that skips the beginning of a file must verify the checksum itself.
 type snapshotReader struct {
 	dir   string
-	files []SnapshotFile // the one being read and those that follow
+	files []SnapshotFile // the current file and all files after it
 	file  *os.File       // nil before the first read of files[0]
-	left  int64          // its unread bytes
-	sum   uint32         // of the bytes that were read
-	err   error          // sticky
+	left  int64          // the number of unread bytes in the current file
+	sum   uint32         // checksum of the bytes read from the current file so far
+	err   error          // the first error, which all later reads return
 	link  func(from, to string) error
 	once  sync.Once
 	unpin func()
@@ -44,7 +44,8 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// read returns no bytes with an error, and no bytes without one at the end of a file.
+// read reads from the current file, and moves on to the next file at its end. It never returns both data
+// and an error, but returns 0 and nil if the current file has nothing to read.
 func (r *snapshotReader) read(p []byte) (int, error) {
 	if len(r.files) == 0 {
 		return 0, io.EOF
@@ -110,7 +111,7 @@ func (r *snapshotReader) failed(err error) error {
 	return fmt.Errorf("%w: %s of %s: %w", errSnapshotDamaged, r.files[0].Name, filepath.Base(r.dir), err)
 }
 
-// Close implements io.Closer: the snapshot may be removed now.
+// Close implements io.Closer. It unpins the snapshot, which may then be removed.
 func (r *snapshotReader) Close() (err error) {
 	r.once.Do(func() {
 		if r.file != nil {

@@ -50,14 +50,16 @@ func (s *Snapshots) trim(ctx context.Context) error {
 	return s.reap()
 }
 
-// trimmedTo reports whether this snapshot was verified, and all older ones were removed.
+// trimmedTo reports whether trim has verified the snapshot with the given id and discarded all older
+// snapshots.
 func (s *Snapshots) trimmedTo(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.oldestKept.String() == id
 }
 
-// verify checks the checksums of a snapshot. It calls pace before each chunk, and stops at its error.
+// verify checks the checksums of the snapshot with the given id. It calls pace before each chunk, and stops
+// if pace returns an error.
 func (s *Snapshots) verify(id string, pace func() error) error {
 	_, r, err := s.Open(id)
 	if err != nil {
@@ -76,7 +78,8 @@ func (s *Snapshots) verify(id string, pace func() error) error {
 	return err
 }
 
-// reap removes old snapshots, also damaged ones, unless they are pinned.
+// reap removes the snapshots that are too old to be retained, whether intact or damaged, unless they are
+// pinned.
 func (s *Snapshots) reap() error {
 	metas, err := s.intact()
 	if err != nil {
@@ -102,7 +105,8 @@ func (s *Snapshots) reap() error {
 	return errors.Join(errs...)
 }
 
-// remove renames a snapshot before it removes it, so that a crash leaves no incomplete one.
+// remove deletes the snapshot with the given id. It renames the directory first, so that a crash cannot
+// leave a partly deleted snapshot.
 func (s *Snapshots) remove(id string) error {
 	path := filepath.Join(s.dir, id)
 	removed, err := s.hide(id, path)
@@ -112,7 +116,8 @@ func (s *Snapshots) remove(id string) error {
 	return os.RemoveAll(path + snapshotTmp)
 }
 
-// hide renames the directory unless it is pinned or the node has halted.
+// hide gives the snapshot's directory a temporary name, and reports whether it did. It does nothing if the
+// snapshot is pinned or the node has halted.
 func (s *Snapshots) hide(id, path string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,12 +127,12 @@ func (s *Snapshots) hide(id, path string) (bool, error) {
 	delete(s.warned, id)
 	err := os.Rename(path, path+snapshotTmp)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil // another reap was faster
+		return false, nil // A concurrent reap has already removed the snapshot.
 	}
 	return err == nil, err
 }
 
-// RemoveOthers removes all snapshots but one.
+// RemoveOthers removes all snapshots except the snapshot with the given id.
 func (s *Snapshots) RemoveOthers(id string) error {
 	names, err := s.names()
 	if err != nil {

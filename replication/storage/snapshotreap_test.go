@@ -16,7 +16,7 @@ func TestSnapshotListsNewestFirstAndKeepsTwo(t *testing.T) {
 	s := openTestSnapshots(t, dir)
 	takeSnapshot(t, s, 9, 1, "old")
 	second := takeSnapshot(t, s, 10, 1, "2")
-	third := takeSnapshot(t, s, 5, 2, "3") // a newer term counts more than the index
+	third := takeSnapshot(t, s, 5, 2, "3") // A higher term takes precedence over a higher index.
 	if got := listed(t, s); !slices.Equal(got, []string{third, second}) {
 		t.Errorf("list = %v", got)
 	}
@@ -98,15 +98,15 @@ func TestSnapshotTrim(t *testing.T) {
 	if got := folders(t, s.dir); !slices.Equal(got, []string{newest}) {
 		t.Errorf("folders after the reader ended = %v", got)
 	}
-	// From now on there are two again.
+	// After the trim, two snapshots are retained again.
 	takeSnapshot(t, s, 4, 1, "4")
 	if got := folders(t, s.dir); len(got) != 2 {
 		t.Errorf("folders = %v", got)
 	}
 }
 
-// TestSnapshotTrimKeepsWhatIsNeeded: the older ones stay when the newest is
-// damaged, or could not be read to its end.
+// TestSnapshotTrimKeepsWhatIsNeeded checks that trim keeps the older snapshots if the newest is damaged or
+// could not be read to its end.
 func TestSnapshotTrimKeepsWhatIsNeeded(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	takeSnapshot(t, s, 1, 1, "1")
@@ -125,8 +125,8 @@ func TestSnapshotTrimKeepsWhatIsNeeded(t *testing.T) {
 	}
 }
 
-// TestSnapshotAfterTheClockWentBack: of two snapshots of one entry the one
-// that was taken later is the newer.
+// TestSnapshotAfterTheClockWentBack checks that the later of two snapshots with the same index counts as
+// newer, even if the clock was set back in between.
 func TestSnapshotAfterTheClockWentBack(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	future := snapshotName{term: 1, index: 1, millis: 1 << 50}

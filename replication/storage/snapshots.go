@@ -31,16 +31,14 @@ var (
 
 // Layout of the directory of snapshots:
 //
-//	<term>-<index>-<ms>/       one snapshot, complete
+//	<term>-<index>-<ms>/       a finished snapshot
 //	    meta.json              its metadata, with the size and checksum of every file
-//	    data                   what was written to the sink first
-//	    001.part, 002.part ... files that were attached, as hard links: of each only
-//	                           the first bytes, as many as meta.json says, are the
-//	                           snapshot's, and these never change. And what was written
-//	                           after an attached file
-//	<term>-<index>-<ms>.tmp/   one being written, or being removed
+//	    data                   the bytes written before the first attached file
+//	    001.part, 002.part ... hard links to attached files, and bytes written after an attached file
+//	<term>-<index>-<ms>.tmp/   a snapshot that is being written or removed
 //
-// The content of a snapshot is data and then the parts in order.
+// The content of a snapshot is the data file followed by the parts in order. An attached file may grow. Only
+// the prefix whose size meta.json records belongs to the snapshot, and that prefix never changes.
 const (
 	snapshotTmp      = ".tmp"
 	snapshotMetaFile = "meta.json"
@@ -59,12 +57,12 @@ type Snapshots struct {
 	dir    string
 	retain int
 	log    *slog.Logger
-	free   func(dir string) (uint64, error) // bytes left on the disk
-	self   raft.Configuration               // the configuration of a snapshot without members
-	halt   atomic.Pointer[Halt]             // nil = the node has not halted
+	free   func(dir string) (uint64, error) // returns the free bytes on the disk
+	self   raft.Configuration               // the configuration to report for a snapshot that lists no members
+	halt   atomic.Pointer[Halt]             // nil unless the node has halted
 
-	mu         sync.Mutex      // guards what follows
-	oldestKept snapshotName    // older ones are removed
+	mu         sync.Mutex      // guards the fields below
+	oldestKept snapshotName    // Snapshots older than this are removed.
 	pins       map[string]int  // how many readers need a snapshot, by id
 	warned     map[string]bool // damaged snapshots that were logged
 	expected   *raft.InstallSnapshotRequest
@@ -100,7 +98,7 @@ type snapshotName struct {
 	millis      int64
 }
 
-// String is the name of the directory.
+// String returns the name of the snapshot's directory.
 func (n snapshotName) String() string { return fmt.Sprintf("%d-%d-%d", n.term, n.index, n.millis) }
 
 func (n snapshotName) compare(m snapshotName) int {
@@ -119,7 +117,7 @@ func parseSnapshotName(id string) (n snapshotName, ok bool) {
 	return n, e1 == nil && e2 == nil && e3 == nil && n.String() == id
 }
 
-// names returns all complete snapshots, also damaged ones, newest first.
+// names returns the names of all finished snapshots, including damaged snapshots, newest first.
 func (s *Snapshots) names() ([]snapshotName, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -135,8 +133,8 @@ func (s *Snapshots) names() ([]snapshotName, error) {
 	return names, nil
 }
 
-// intact returns the snapshots with valid metadata and files of the right sizes, newest first.
-// It logs the others once.
+// intact returns the snapshots with valid metadata and files of the right sizes, newest first. It logs each
+// damaged snapshot once.
 func (s *Snapshots) intact() ([]snapshotMeta, error) {
 	names, err := s.names()
 	if err != nil {
@@ -149,7 +147,7 @@ func (s *Snapshots) intact() ([]snapshotMeta, error) {
 		case err == nil:
 			metas = append(metas, m)
 		case errors.Is(err, fs.ErrNotExist) && !s.exists(n.String()):
-			// It was removed a moment ago.
+			// The snapshot was removed after the directory was listed.
 		default:
 			s.warn(n.String(), err)
 		}
@@ -171,7 +169,7 @@ func (s *Snapshots) warn(id string, err error) {
 	}
 }
 
-// List implements raft.SnapshotStore: the newest intact snapshots.
+// List implements raft.SnapshotStore. It returns the newest intact snapshots.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	metas, err := s.intact()
 	if err != nil {
@@ -184,8 +182,8 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return list, nil
 }
 
-// describe returns raft's metadata of a snapshot. One that a backup was
-// restored to has no members yet: this node is the first.
+// describe converts m to raft's metadata. A snapshot that was restored from a backup lists no members, so
+// this node is reported as its only member.
 func (s *Snapshots) describe(m snapshotMeta) *raft.SnapshotMeta {
 	meta := m.raft()
 	if len(meta.Configuration.Servers) == 0 {
@@ -194,14 +192,15 @@ func (s *Snapshots) describe(m snapshotMeta) *raft.SnapshotMeta {
 	return meta
 }
 
-// OpenSnapshot opens a snapshot like Snapshots.Open, but skips as many bytes at the beginning
-// of each file as from returns. It also returns the files, in the order of the content.
+// OpenSnapshot opens a snapshot like Snapshots.Open. The callback from returns how many bytes to skip at
+// the beginning of each file. The files are returned in the order in which they are read.
 func (s *Store) OpenSnapshot(id string, from func(SnapshotFile) int64) ([]SnapshotFile, io.ReadCloser, error) {
 	m, content, err := s.disk.open(id, from)
 	return m.Files, content, err
 }
 
-// NewestIsPrivate reports whether the newest snapshot is not for other nodes.
+// NewestIsPrivate reports whether the newest snapshot is private, which means that it must not be sent to
+// other nodes.
 func (s *Store) NewestIsPrivate() bool {
 	if s.disk == nil {
 		return false
@@ -225,7 +224,7 @@ func (s *Snapshots) Create(
 	if err != nil {
 		return nil, err
 	}
-	for ; ; name.millis++ { // another is being written
+	for ; ; name.millis++ { // Try the next name if a concurrent snapshot has taken this name.
 		err := os.Mkdir(filepath.Join(s.dir, name.String()+snapshotTmp), 0o700)
 		if err == nil && s.exists(name.String()) {
 			err = errors.Join(fs.ErrExist, os.Remove(filepath.Join(s.dir, name.String()+snapshotTmp)))
@@ -244,7 +243,8 @@ func (s *Snapshots) Create(
 	}, s.takeCuts(index, term))
 }
 
-// newName returns a name that sorts after those of the same entry, even if the clock was set back.
+// newName returns a name that sorts after all existing snapshots with the same term and index, even if the
+// clock was set back.
 func (s *Snapshots) newName(term, index uint64) (snapshotName, error) {
 	name := snapshotName{term: term, index: index, millis: time.Now().UnixMilli()}
 	names, err := s.names()
@@ -281,7 +281,8 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return s.describe(m), content, nil
 }
 
-// open opens a snapshot, and skips as many bytes at the beginning of each file as from returns.
+// open pins and opens the snapshot with the given id. The callback from returns how many bytes to skip at
+// the beginning of each file.
 func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta, io.ReadCloser, error) {
 	s.pin(id)
 	m, err := readSnapshotMeta(s.dir, id)
@@ -298,22 +299,23 @@ func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta
 	}, nil
 }
 
-// FoundingTerm is the term of the snapshot with which a restored cluster begins. The first
-// election is for the next term, so no other snapshot has this one.
+// FoundingTerm is the term of the snapshot with which a restored cluster begins. The first election is for
+// the next term, so no other snapshot has this term.
 const FoundingTerm = 1
 
 // ErrNoSnapshot means that a data directory has no snapshot: all its data is
 // in its log.
 var ErrNoSnapshot = errors.New("replication: the data directory has no snapshot")
 
-// OpenSnapshots opens the snapshots in the data directory of a node that is not
-// running. Without any the error is ErrNoSnapshot.
+// OpenSnapshots opens the snapshots in the data directory of a node that is not running. It returns
+// ErrNoSnapshot if there is no snapshot directory.
 func OpenSnapshots(dir string, log *slog.Logger) (*Snapshots, error) {
 	dir = filepath.Join(dir, snapshotsDir)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNoSnapshot
 	}
-	room := func(string) (uint64, error) { return math.MaxUint64, nil } // it may be called because the disk is full
+	// Skip the check for free space, because the caller may be trying to free space on a full disk.
+	room := func(string) (uint64, error) { return math.MaxUint64, nil }
 	s, err := newSnapshots(dir, retainSnapshots, room, log)
 	if err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
@@ -339,7 +341,7 @@ func (s *Snapshots) NewestVerified() (*raft.SnapshotMeta, error) {
 	}
 	names, err := s.names()
 	if err == nil && len(names) > 0 {
-		err = fmt.Errorf("%w: none of %d is intact", errSnapshotDamaged, len(names))
+		err = fmt.Errorf("%w: none of the %d snapshots is intact", errSnapshotDamaged, len(names))
 	} else if err == nil {
 		err = ErrNoSnapshot
 	}

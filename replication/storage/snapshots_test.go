@@ -106,7 +106,7 @@ func TestSnapshotCrashLeftovers(t *testing.T) {
 	if _, err := sink.Write([]byte("half")); err != nil {
 		t.Fatal(err)
 	}
-	// The process ends here; another opens the directory.
+	// Simulate a crash by opening the directory again.
 	s = openTestSnapshots(t, dir)
 	if got := folders(t, dir); !slices.Equal(got, []string{id}) {
 		t.Errorf("folders = %v", got)
@@ -141,8 +141,8 @@ func (zeros) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestSnapshotConcurrently takes, lists and reads at once: whatever is listed
-// and can be opened is whole.
+// TestSnapshotConcurrently creates, lists and reads snapshots concurrently. Every listed snapshot that can
+// be opened must be complete.
 func TestSnapshotConcurrently(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	part := writeFile(t, t.TempDir(), "segment", "sealed")
@@ -165,7 +165,7 @@ func TestSnapshotConcurrently(t *testing.T) {
 				for _, m := range metas {
 					_, r, err := s.Open(m.ID)
 					if errors.Is(err, os.ErrNotExist) {
-						continue // reaped meanwhile
+						continue // The snapshot was removed after it was listed.
 					}
 					if err != nil {
 						t.Error(err)

@@ -13,21 +13,21 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// roomStep is after how many bytes the free space is checked again.
+// roomStep is the number of bytes written between two checks of the free disk space.
 const roomStep = 8 << 20
 
 var errSnapshotClosed = errors.New("snapshot: use after close")
 
-// snapshotSink receives a snapshot: bytes and attached files, in the order of the content. The
-// snapshot exists once Close has made it durable.
+// snapshotSink writes a snapshot, whose content is the written bytes and the attached files in the order of
+// the calls. The snapshot becomes visible once Close has made it durable.
 type snapshotSink struct {
 	store *Snapshots
-	dir   string // the unfinished directory
+	dir   string // the temporary directory, which Close renames
 	meta  snapshotMeta
 
 	file    *os.File // the current file; nil after Attach
 	buf     *bufio.Writer
-	data    SnapshotFile // describes it
+	data    SnapshotFile // name, size and checksum of the current file
 	checked int64        // data.Size when free space was last checked
 	known   *knownParts  // nil before the first Attach
 	cuts    []int64      // sizes of the next files, if they are known
@@ -77,10 +77,10 @@ func (k *snapshotSink) nextPart() string { return fmt.Sprintf("%03d.part", len(k
 // ID implements raft.SnapshotSink.
 func (k *snapshotSink) ID() string { return k.meta.ID }
 
-// Index returns the index under which raft files the snapshot.
+// Index returns the log index that raft has assigned to the snapshot.
 func (k *snapshotSink) Index() uint64 { return k.meta.Index }
 
-// Private marks the snapshot as one that is not for other nodes.
+// Private marks the snapshot as private, so that it is not sent to other nodes.
 func (k *snapshotSink) Private() { k.meta.Private = true }
 
 // Write implements io.Writer.

@@ -26,7 +26,7 @@ import (
 // is created again from the copy.
 type stableStore struct {
 	*raftboltdb.BoltStore
-	path  string // of bbolt's file
+	path  string // path of the bbolt file
 	copy  smallFile
 	fatal func(error)
 
@@ -42,7 +42,7 @@ type stableCopy struct {
 	Sum    uint64            `json:"sum"`
 }
 
-// openStableStore opens or creates the store in a directory. exists reports which.
+// openStableStore opens or creates the store in dir. exists reports whether the store existed before.
 func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool, err error) {
 	s = &stableStore{
 		path:  filepath.Join(dir, "stable.db"),
@@ -57,7 +57,7 @@ func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool
 		return nil, exists, err
 	}
 	intact := exists && err == nil && sum == s.copied.Sum
-	if !intact && err == nil { // keep it: the copy may have been deleted by mistake
+	if !intact && err == nil { // Keep the old bbolt file, because stable.copy may have been deleted by mistake.
 		if err := os.Rename(s.path, s.path+".aside"); err != nil {
 			return nil, exists, err
 		}
@@ -79,7 +79,7 @@ func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool
 	return s, exists, nil
 }
 
-// restoreFromCopy writes the values of the copy to an empty file.
+// restoreFromCopy writes the values from stable.copy to the newly created bbolt file.
 func (s *stableStore) restoreFromCopy() error {
 	for key, val := range s.copied.Values {
 		if err := s.BoltStore.Set([]byte(key), val); err != nil {
@@ -106,7 +106,8 @@ func (s *stableStore) Set(key, val []byte) error {
 	return err
 }
 
-// copyValue is called with mu held.
+// copyValue writes key and val to stable.copy, along with the new checksum of the bbolt file. The caller
+// must hold mu.
 func (s *stableStore) copyValue(key, val []byte) (err error) {
 	if s.copied.Values == nil {
 		s.copied.Values = map[string][]byte{}
@@ -123,7 +124,8 @@ func (s *stableStore) SetUint64(key []byte, val uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, val))
 }
 
-// IsNotFound reports whether a key was never set. raft also compares the text.
+// IsNotFound reports whether err means that a key is missing from the stable store. It compares the error's
+// text, as raft itself does.
 func IsNotFound(err error) bool { return err.Error() == raftboltdb.ErrKeyNotFound.Error() }
 
 // sumOfFile returns the checksum of a small file.

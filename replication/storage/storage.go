@@ -7,10 +7,10 @@
 //	obsoletelog.go              a log that a snapshot has replaced
 //	stablestore.go              term, vote and identity
 //	applied.go                  how far the log was applied
-//	halt.go                     the mark of a node whose data differs
+//	halt.go                     the marker file of a node whose data has diverged
 //	snapshots.go                the snapshots; snapshotsink.go writes one,
 //	                            snapshotreader.go reads it, snapshotreap.go removes it
-//	memorysnapshots.go          those of data in memory
+//	memorysnapshots.go          the snapshots of an in-memory node
 //	damage.go, check.go         checksums
 //	unsynced.go                 writes that the last process did not sync
 package storage
@@ -30,15 +30,20 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// Config is what a Store needs.
+// Config configures a Store.
 type Config struct {
-	Dir       string                           // empty = in memory
-	Self      raft.Server                      // this node, the only member of a cluster that begins with a backup
-	LogBytes  uint64                           // size limit of the log on disk
-	FreeSpace func(dir string) (uint64, error) // returns the bytes that can still be written to a directory
-	Fatal     func(error)                      // called for every failed write: raft would continue after some of them
+	// Dir is the directory of the storage. If it is empty, everything is kept in memory.
+	Dir string
+	// Self is this node. It becomes the only member of a cluster that is restored from a backup.
+	Self raft.Server
+	// LogBytes limits the size of the log on disk.
+	LogBytes uint64
+	// FreeSpace returns how many bytes can still be written to dir.
+	FreeSpace func(dir string) (uint64, error)
+	// Fatal is called for every failed write, because raft itself would continue after some failures.
+	Fatal     func(error)
 	Logger    *slog.Logger
-	WalLogger hclog.Logger // of raft-wal
+	WalLogger hclog.Logger // the logger for raft-wal
 	Failpoint failpoint.Hook
 }
 
@@ -51,9 +56,9 @@ type Store struct {
 	Snapshots raft.SnapshotStore
 	Applied   *Applied
 
-	segments *segmentCatalog // of the log; none in memory
-	disk     *Snapshots      // is Snapshots; nil in memory
-	memory   memorySnapshots // is Snapshots in memory
+	segments *segmentCatalog // the log's segments; empty if the storage is in memory
+	disk     *Snapshots      // the implementation of Snapshots on disk; nil if the storage is in memory
+	memory   memorySnapshots // the implementation of Snapshots if the storage is in memory
 	closers  []func() error
 }
 
@@ -109,7 +114,8 @@ func (s *Store) open(dir string) error {
 	s.closers = append(s.closers, w.Close)
 	s.Log = newLog(w, func(err error) { s.cfg.Fatal(errors.Join(err, markUnsynced(dir))) })
 	s.Log.failpoint = s.cfg.Failpoint
-	// Check this before a new identity is written, which the next start would accept.
+	// Detect a missing stable store now. Once a new identity has been written, the next start could not
+	// notice the loss.
 	if !known && s.Log.lastAtOpen > 0 {
 		return fmt.Errorf("%w: the log exists, but the stored term and vote are missing", ErrDamaged)
 	}
@@ -146,9 +152,9 @@ func (s *Store) Trim(ctx context.Context) error {
 	return s.disk.trim(ctx)
 }
 
-// Check verifies the checksums of the newest snapshot and of the whole log; if they are wrong, the
-// error wraps ErrDamaged. It calls pace after every few 100 KiB, which can slow it down, or end it
-// with an error.
+// Check verifies the checksums of the newest snapshot and of the whole log. If a checksum is wrong, the
+// error wraps ErrDamaged. Check calls pace before each snapshot chunk and each log entry; pace can sleep to
+// slow the check down, or return an error to abort it.
 func (s *Store) Check(pace func() error) error {
 	if s.disk != nil {
 		if err := s.disk.check(pace); err != nil {

@@ -18,11 +18,12 @@ var syncBuckets = [...]time.Duration{
 type SyncTimes struct {
 	Count   uint64
 	Sum     time.Duration
-	Buckets map[float64]uint64 // how many took at most so many seconds
+	Buckets map[float64]uint64 // the cumulative number of writes for each upper bound in seconds
 
-	// Of the writes of the last minute, at most the newest 128:
+	// Recent is the number of writes on which Typical and Worst are based: the writes of the last minute,
+	// but at most the newest 128.
 	Recent  int
-	Typical time.Duration // their median
+	Typical time.Duration // the median duration of the recent writes
 	Worst   time.Duration
 }
 
@@ -31,7 +32,7 @@ type syncTimes struct {
 	mu     sync.Mutex
 	count  uint64
 	sum    time.Duration
-	within [len(syncBuckets)]uint64 // by bucket
+	within [len(syncBuckets)]uint64 // the number of writes in each bucket of syncBuckets
 	newest [128]syncTime
 }
 

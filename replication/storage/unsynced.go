@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// syncInherited makes durable what a process that was killed may have written and not synced:
-// the end of the log, and the names of the vote, the list of segments and the snapshots. A start
-// reads all that from the page cache, and the node confirms it to others as if it were on disk.
+// syncInherited fsyncs everything that a killed process may have written without syncing: the log segments,
+// and the directories that hold the vote, the list of segments and the snapshots. The node would otherwise
+// read that data from the page cache and acknowledge it to its peers as if it were durable.
 func syncInherited(dir string, hook failpoint.Hook) error {
 	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal")
 	if err != nil {
@@ -35,12 +35,12 @@ func syncInherited(dir string, hook failpoint.Hook) error {
 	return nil
 }
 
-// After a failed fsync, the system may keep the data in memory and treat it as written. No later
-// fsync writes it, and a power failure would lose it from the middle of the log. So a node whose
-// log has failed creates a file, and writes the end of the log again at its next start.
+// After a failed fsync, the kernel may keep the data in memory and treat it as written. No later fsync
+// writes that data, and a power failure would leave a hole in the middle of the log. So a node whose log
+// has failed creates a marker file, and rewrites the end of the log at its next start.
 
-// unsyncedFile is that file. It needs no fsync, because a power failure also removes the reason
-// for it.
+// unsyncedFile marks a log whose last fsync may have failed. The marker itself needs no fsync, because a
+// power failure also discards the cached data that it warns of.
 const unsyncedFile = "log.unsynced"
 
 func markUnsynced(dir string) error {
@@ -53,7 +53,7 @@ func rewriteUnsynced(dir string) error {
 	if _, err := os.Stat(marker); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal") // in their order
+	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal") // The names sort from the oldest segment to the newest.
 	if err == nil && len(segments) > 0 {
 		err = rewriteFile(filepath.Join(dir, segments[len(segments)-1]))
 	}
