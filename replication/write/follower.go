@@ -19,8 +19,8 @@ import (
 // current entry, and one waits for the next.
 const forwardsInFlight = 2
 
-// route is the leader that gets the batches, and how many are in flight to it. A new
-// leader has its own count, so that it does not wait for calls to the old one.
+// route holds the leader to which batches are forwarded, and a semaphore for the batches in flight. Each
+// new leader gets a new semaphore, so that calls that hang on the former leader do not block forwarding.
 type route struct {
 	leader peer.Member
 	slots  chan struct{}
@@ -32,19 +32,20 @@ func (r *route) set(leader peer.Member) {
 	}
 }
 
-// forward starts to send one batch to the leader. It returns false if nothing waits.
+// forward starts sending one batch to the leader. It returns false if no proposal is waiting.
 func (w *Writer) forward() bool {
 	slots := w.route.slots
 	select {
 	case slots <- struct{}{}:
 	case <-w.cfg.Reroute:
-		return true // the leader may have changed
+		return true // The leader may have changed, so let the caller look again.
 	case <-w.cfg.Tasks.Done():
 		return false
 	}
 	var own []*proposal
 	queued := w.queue.due()
-	// Connect first: what stays in the queue is certainly not written.
+	// Connect before taking proposals. If the leader is unreachable they stay queued, and their clients can
+	// be told that nothing was written.
 	if queued && w.connect(w.route.leader) != nil {
 		w.cfg.Leadership.WaitChange(w.cfg.Tasks)
 	} else if queued {
@@ -71,9 +72,9 @@ func (w *Writer) connect(leader peer.Member) error {
 	return w.cfg.Port.Connect(ctx, leader.Address, leader.ID, peer.Bulk)
 }
 
-// forwardUntilDecided sends a batch to the leader, or to the next ones, until the outcome
-// is known, the time is up or no client waits. It answers the clients once this node has
-// applied the batch. If it was certainly not written, it goes back to the queue.
+// forwardUntilDecided sends b to the current leader, and retries across leader changes until the outcome is
+// known, the timeout expires or no client is waiting. It answers the clients once this node has applied the
+// batch. If the batch was certainly not written, its proposals go back to the queue.
 func (w *Writer) forwardUntilDecided(b *batch) {
 	ctx, cancel := context.WithTimeout(w.cfg.Tasks, w.cfg.Timeout)
 	defer cancel()
@@ -92,13 +93,14 @@ func (w *Writer) forwardUntilDecided(b *batch) {
 			return
 		}
 		switch {
-		case fault.Is(err, fault.Timeout): // the outcome will never be known
+		case fault.Is(err, fault.Timeout): // The leader cannot report the outcome, so a retry would not help.
 			w.finish(b, err)
 			return
 		case b.outcomeUnknown:
 			b.retryDespiteFullDisk = b.retryDespiteFullDisk || fault.Is(err, fault.InsufficientStorage)
 			w.cfg.Leadership.WaitChange(ctx)
-		case consensus.NotWritten(err), fault.Is(err, fault.Unauthorized): // this node may have to join again
+		// Unauthorized means that the leader does not list this node, which may have to join again.
+		case consensus.NotWritten(err), fault.Is(err, fault.Unauthorized):
 			w.session.End(b.seq)
 			w.queue.requeue(b.own)
 			w.cfg.Leadership.WaitChange(w.cfg.Tasks)
@@ -120,8 +122,9 @@ func (w *Writer) forwardUntilDecided(b *batch) {
 	}
 }
 
-// refused answers a batch that the leader has refused. If the disk is full, it returns the
-// proposals above the batch's lowest Urgency as a new batch. It returns nil if nothing is left to send.
+// refused fails the proposals of b, which the leader has refused with err. If the leader's disk is full,
+// only the least urgent proposals fail, and the rest are returned as a new batch. The result is nil if
+// nothing is left to send.
 func (w *Writer) refused(b *batch, err error) *batch {
 	if !fault.Is(err, fault.InsufficientStorage) {
 		w.finish(b, err)
@@ -145,7 +148,7 @@ func (w *Writer) refused(b *batch, err error) *batch {
 	return w.newBatch(urgent)
 }
 
-// send sends b to the leader once. This node may have become the leader.
+// send makes one attempt to deliver b to the leader, which may by now be this node.
 func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
 	t := w.session.Ticket(b.seq)
 	if w.cfg.Leadership.Leads() {

@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// commit writes what was taken from the queue as one entry, and answers it once it is
-// applied. If the outcome of this node's own records is unknown, it returns them, so that
-// they can be sent to the next leader.
+// commit writes the proposals in taken as one log entry, and answers them once the entry is applied. If the
+// outcome is unknown, it returns the batch of this node's own records, so that the caller can send it to
+// the next leader.
 func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	own, forwarded := split(taken)
 	own, forwarded = w.admit(own), w.admit(w.dropDuplicates(term, forwarded))
@@ -52,8 +52,8 @@ func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	return nil
 }
 
-// dropDuplicates answers the batches that were applied before, and returns the others.
-// The table has them all, because everything committed so far is applied here.
+// dropDuplicates answers the forwarded batches that were already applied, and returns the remaining
+// batches. The session table is up to date, because the leader has applied everything that is committed.
 func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal {
 	var repeated []*proposal
 	fresh := forwarded[:0]
@@ -65,7 +65,9 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 		case state == session.BatchClosed:
 			p.finish(outcome{err: errUnknown})
 		case slices.ContainsFunc(fresh, func(f *proposal) bool { return f.ticket.SameBatch(p.ticket) }):
-			repeated = append(repeated, p) // its answer is known when it is taken again
+			// A second copy of the same batch is requeued, and is answered from the session table next
+			// time.
+			repeated = append(repeated, p)
 		default:
 			fresh = append(fresh, p)
 		}
@@ -76,12 +78,13 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 	return fresh
 }
 
-// admit refuses proposals if the disk is nearly full, and returns the others. The higher the Urgency of
-// a proposal, the less free space it needs. A forwarded batch is accepted or refused as a whole; its node
-// then sends the more urgent records again in a separate batch.
+// admit refuses proposals if the disk is nearly full, and returns the accepted proposals. The higher the
+// Urgency of a proposal, the less free space it needs. A forwarded batch is accepted or refused as a whole;
+// its sender then retries the more urgent records in a separate batch.
 //
-// An undecided batch is accepted for longer too, because only the log can decide it. There are
-// few: those that were on their way when a leader or a connection was lost.
+// A retried batch whose outcome is unknown counts as at least Freeing, because only writing it to the log
+// can settle its outcome. Such batches are rare: they were in flight when a leader or a connection was
+// lost.
 func (w *Writer) admit(all []*proposal) []*proposal {
 	refusal := w.cfg.Admit(Growing)
 	if refusal == nil {
@@ -103,7 +106,8 @@ func (w *Writer) admit(all []*proposal) []*proposal {
 	})
 }
 
-// write appends an entry with all these records to the log.
+// write appends one entry with the records of all the given proposals to the log, and waits until it is
+// applied.
 func (w *Writer) write(term uint64, batches []session.Batch, all []*proposal) outcome {
 	records, oldest := w.scratch[:0], all[0].arrived
 	for _, p := range all {
@@ -124,7 +128,7 @@ func (w *Writer) write(term uint64, batches []session.Batch, all []*proposal) ou
 	return o
 }
 
-// entryCapacity is the size of an entry, or a little more.
+// entryCapacity returns a slightly generous estimate of the encoded size of an entry.
 func entryCapacity(batches []session.Batch, all []*proposal) int {
 	const perRecord, perBatch, perEntry = 5, 24, 64
 	n := perEntry + perBatch*len(batches)

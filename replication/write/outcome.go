@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// outcome is err, or one result per record and the position of their entry.
+// outcome is the result of writing a batch: either an error, or one result per record and the position of
+// their log entry.
 type outcome struct {
 	results    [][]byte
 	at         session.Position
@@ -16,12 +17,12 @@ type outcome struct {
 	err        error
 }
 
-// errUnknown is the answer if the time is up, or the node stops, during a write.
+// errUnknown is returned to a client if the timeout expires or the node stops while its write is in flight.
 var errUnknown = fault.New(fault.Timeout, "the write was not confirmed in time: its outcome is unknown")
 
 var errStopping = fault.New(fault.NoLeader, "this node is stopping")
 
-// asFault returns the error for a client, which says whether nothing was written or the
+// asFault converts err to an error for the client, which says either that nothing was written or that the
 // outcome is unknown.
 func asFault(err error) *fault.Error {
 	var f *fault.Error
@@ -50,7 +51,7 @@ func resolveAll(all []*proposal, o outcome) {
 	}
 }
 
-// finishAll is resolveAll, and answers the clients.
+// finishAll calls resolveAll and then wakes the waiting clients.
 func finishAll(all []*proposal, o outcome) {
 	resolveAll(all, o)
 	for _, p := range all {

@@ -25,29 +25,30 @@ const MaxRecordBytes = 32 << 20
 // The states of a proposal.
 const (
 	stateQueued    int32 = iota
-	stateTaken           // on its way to the log: the outcome is unknown until it is resolved
-	stateResolved        // the outcome is known, and will not change
-	stateAbandoned       // its client no longer waits
+	stateTaken           // The proposal is on its way to the log, and its outcome is not known yet.
+	stateResolved        // The outcome is known and will not change.
+	stateAbandoned       // The client has stopped waiting.
 )
 
-// proposal is what waits in the queue: a record of a client, or a batch with a ticket from
-// a follower. Such a batch is only committed here, and never sent to another leader.
+// A proposal is an item in the write queue: either one record from a local client, or a batch that a
+// follower has forwarded with its ticket. A forwarded batch is committed by this node or refused, but never
+// forwarded again.
 type proposal struct {
 	records [][]byte
 	bytes   int
-	arrived time.Time     // in the queue
-	linger  time.Duration // how long it waits for another proposal; see Linger
+	arrived time.Time     // when the proposal was queued
+	linger  time.Duration // how long the proposal may wait to share an entry with another; see Linger
 	ticket  session.Ticket
 	forwardOptions
 	state   atomic.Int32
 	done    chan struct{} // closed when the client may be answered
-	outcome outcome       // readable once resolved
+	outcome outcome       // valid once state is stateResolved
 }
 
 // forwardOptions are what a follower sends with a batch in addition to its content.
 type forwardOptions struct {
-	parents   *traceParents // nil = not traced
-	undecided bool          // an earlier attempt may take effect, so a refusal is no answer
+	parents   *traceParents // the parent spans; nil if the batch is not traced
+	undecided bool          // whether an earlier attempt may still take effect, even if this attempt is refused
 }
 
 func newProposal(records [][]byte, t session.Ticket) *proposal {
@@ -61,8 +62,9 @@ func newProposal(records [][]byte, t session.Ticket) *proposal {
 // forwarded reports whether p is a batch that a follower has sent.
 func (p *proposal) forwarded() bool { return p.ticket.Seq != 0 }
 
-// abandon is called when the client stops waiting. It returns the previous state: if that is
-// queued, nothing will be written; if taken, the outcome is unknown; if resolved, it is set.
+// abandon is called when the client stops waiting, and returns the previous state. After stateQueued
+// nothing will be written, after stateTaken the outcome is unknown, and after stateResolved p.outcome is
+// valid.
 func (p *proposal) abandon() int32 {
 	for {
 		state := p.state.Load()
@@ -72,8 +74,8 @@ func (p *proposal) abandon() int32 {
 	}
 }
 
-// resolve sets the outcome of a proposal that was taken. The client waits for done, unless
-// its time is up.
+// resolve sets the outcome of a proposal that was taken from the queue, without waking the client. The
+// client reads the outcome when p.done is closed or its own deadline expires.
 func (p *proposal) resolve(o outcome) {
 	p.outcome = o
 	p.state.Store(stateResolved)
@@ -84,19 +86,19 @@ func (p *proposal) finish(o outcome) {
 	close(p.done)
 }
 
-// queue holds proposals until the pump takes them.
+// queue holds proposals until Writer.Run takes them.
 type queue struct {
 	mu     sync.Mutex
 	items  []*proposal
 	bytes  int
 	closed bool
-	wakeAt int         // put notifies wake only from so many items on
+	wakeAt int         // the minimum number of items at which put notifies wake
 	wake   task.Signal // notified when there may be something to take
 }
 
 func newQueue() *queue { return &queue{wake: task.NewSignal()} }
 
-// put appends p, unless too much waits already.
+// put appends p to the queue. It fails if the queue is full or closed.
 func (q *queue) put(p *proposal) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -122,8 +124,8 @@ func (q *queue) len() int {
 	return len(q.items)
 }
 
-// setWakeThreshold reports whether fewer than n proposals wait. If so, put notifies wake only
-// once there are n, until the next call.
+// setWakeThreshold reports whether fewer than n proposals are queued. If so, put does not notify q.wake
+// until the queue holds n proposals. The threshold applies until the next call.
 func (q *queue) setWakeThreshold(n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -133,13 +135,13 @@ func (q *queue) setWakeThreshold(n int) bool {
 	}
 	q.wakeAt = n
 	select {
-	case <-q.wake: // drop an earlier notification
+	case <-q.wake: // Drop an earlier notification.
 	default:
 	}
 	return true
 }
 
-// due reports whether there is something to take.
+// due reports whether the queue holds a proposal that has no linger time, or whose linger time has passed.
 func (q *queue) due() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -153,9 +155,10 @@ const (
 	overtakingBytes = 64 << 10
 )
 
-// take removes the proposals for one batch, and marks them taken. Abandoned proposals are dropped. It takes up to
-// limit bytes from the front, and at least one proposal, so none starves. If a large proposal is next, small
-// proposals behind it are added. That is allowed because proposals that wait together are concurrent.
+// take removes the proposals for one batch from the queue and marks them as taken. Abandoned proposals are
+// dropped. It takes up to limit bytes from the front, but always at least one proposal, so that none
+// starves. Small proposals may overtake a large proposal that does not fit. The reordering is safe because
+// proposals that are queued at the same time are concurrent.
 func (q *queue) take(limit int) []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -188,21 +191,21 @@ func (q *queue) take(limit int) []*proposal {
 	clear(q.items[:n])
 	q.items = q.items[n:]
 	if len(q.items) == 0 {
-		q.items = nil // free the array
+		q.items = nil // Release the backing array.
 	} else {
 		q.wake.Notify()
 	}
 	return batch
 }
 
-// requeue puts proposals that were not written back to the front.
+// requeue returns proposals that were not written to the front of the queue.
 func (q *queue) requeue(batch []*proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items := make([]*proposal, 0, len(batch)+len(q.items))
 	for _, p := range batch {
 		if !p.state.CompareAndSwap(stateTaken, stateQueued) {
-			continue // its client no longer waits
+			continue // The client has stopped waiting.
 		}
 		q.bytes += p.bytes
 		items = append(items, p)
@@ -215,7 +218,7 @@ func (q *queue) requeue(batch []*proposal) {
 	q.wake.Notify()
 }
 
-// rejectForwarded refuses the batches of followers: this node does not lead.
+// rejectForwarded fails all queued batches from followers. It is called when this node is not the leader.
 func (q *queue) rejectForwarded() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -234,7 +237,7 @@ func (q *queue) rejectForwarded() {
 	q.items = kept
 }
 
-// close refuses what waits and everything after.
+// close fails all queued proposals, and makes later calls of put fail.
 func (q *queue) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -242,7 +245,7 @@ func (q *queue) close() {
 	q.reject(errStopping)
 }
 
-// reject refuses what waits.
+// reject fails all queued proposals with err.
 func (q *queue) reject(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -128,8 +128,8 @@ func TestQueueCloseRefusesAll(t *testing.T) {
 	}
 }
 
-// TestQueueConcurrent lets many clients put and give up while one pump takes:
-// every proposal is either taken once or abandoned.
+// TestQueueConcurrent has many clients queue and abandon proposals while one goroutine takes them. Every
+// proposal must be either taken exactly once or abandoned.
 func TestQueueConcurrent(t *testing.T) {
 	q := newQueue()
 	const clients, each = 8, 500

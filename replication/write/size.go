@@ -7,22 +7,24 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// One entry is in flight at a time, so its size decides the throughput of a long link. An entry gets about the
-// bytes that the cluster can transfer and apply in one round trip. On a local or thin link, that is peer.MinWindow.
+// Only one entry is in flight at a time, so the entry size determines the throughput on a high-latency
+// link. An entry holds about as many bytes as the cluster can transfer and apply in one round trip. On a
+// local or low-bandwidth link, the size stays at peer.MinWindow.
 
 const (
 	// maxBatchBytes limits an entry and a forwarded batch, unless a single record is larger.
 	maxBatchBytes = 4 << 20
-	// memoryShare is the part of the memory that the entries for one lagging member may take.
+	// memoryShare limits the entries that raft reads for one lagging member to 1/memoryShare of the memory
+	// limit.
 	memoryShare = 8
-	// logShare is the least number of entries that fit the limit of the log.
+	// logShare limits one entry to 1/logShare of the log's size limit.
 	logShare = 16
 
 	// entryTrips is the number of round trips that a full entry should take.
 	entryTrips = 2
 )
 
-// sizeLimit returns the most bytes to which a window may grow on this node.
+// sizeLimit returns the size in bytes up to which entries and forwarded batches may grow on this node.
 func (w *Writer) sizeLimit() int {
 	limit := min(maxBatchBytes, w.cfg.LogBytes/logShare)
 	if memory := w.cfg.MemoryLimit(); memory > 0 {
@@ -31,8 +33,8 @@ func (w *Writer) sizeLimit() int {
 	return int(limit)
 }
 
-// sizeEntries adapts the size of entries after one was committed. If the entry was large, it returns the round trip
-// to a majority, and otherwise 0.
+// sizeEntries adapts the size limit for entries after the proposals in taken were committed as one entry.
+// If that entry was large, it returns the round-trip time to a majority, and otherwise 0.
 func (w *Writer) sizeEntries(taken []*proposal, took time.Duration) (roundTrip time.Duration) {
 	if bytes := sizeOf(taken); bytes > peer.MinWindow/2 {
 		roundTrip, _ = w.cfg.Raft.VoterRoundTrips()
@@ -41,8 +43,9 @@ func (w *Writer) sizeEntries(taken []*proposal, took time.Duration) (roundTrip t
 	return roundTrip
 }
 
-// sizeBatches adapts the size of forwarded batches after the leader has answered one. A batch travels to the leader,
-// waits for the current entry, and then for its own.
+// sizeBatches adapts the size limit for forwarded batches after the leader has answered a batch of the
+// given size. The target time allows for the trip to the leader, the wait for the entry in flight, and the
+// commit of the batch's own entry.
 func (w *Writer) sizeBatches(leader peer.Member, bytes int, took time.Duration) {
 	if bytes > peer.MinWindow/2 {
 		majority, _ := w.cfg.Raft.VoterRoundTrips()

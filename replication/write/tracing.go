@@ -15,15 +15,16 @@ import (
 // A write is traced if Config.Tracer is set and its context has a sampled span. Its stages become
 // children of that span:
 //
-//	queue    it waits on a node, for the batches before it
+//	queue    the write waits on a node for earlier batches
 //	forward  a follower sends it to the leader, and waits for the answer
 //	log      a majority writes it to disk
 //	apply    the node applies it
 //
-// The leader's spans are children of the follower's forward, whose id is sent with the batch.
+// The leader's spans are children of the follower's "forward" span, whose id is sent with the batch.
 // Ids are never part of the log.
 
-// tracer creates these spans. Without a trace.Tracer it does nothing, and does not allocate.
+// tracer creates the spans for the stages of a write. Without a trace.Tracer it does nothing, and does not
+// allocate.
 type tracer struct {
 	otel    trace.Tracer
 	machine *machine.Machine
@@ -32,10 +33,11 @@ type tracer struct {
 // traceParents are the parents of the spans of a proposal, one for each traced write.
 type traceParents struct {
 	spans  []trace.SpanContext
-	queued time.Time // zero once the time in the queue has its spans
+	queued time.Time // when the proposal was queued; zero once its "queue" spans are recorded
 }
 
-// parents returns those of a write whose client waits with ctx; nil = it is not traced.
+// parents returns the span in ctx as the parent for the spans of a write, or nil if the write is not
+// traced.
 func (t tracer) parents(ctx context.Context) *traceParents {
 	if t.otel == nil {
 		return nil
@@ -47,7 +49,8 @@ func (t tracer) parents(ctx context.Context) *traceParents {
 	return &traceParents{spans: []trace.SpanContext{span}, queued: time.Now()}
 }
 
-// joinParents returns the parents of a proposal that repeats others.
+// joinParents merges the parent spans of the given proposals, which are being resubmitted as a single
+// proposal.
 func joinParents(all []*proposal) (joined *traceParents) {
 	for _, p := range all {
 		switch {
@@ -61,10 +64,11 @@ func joinParents(all []*proposal) (joined *traceParents) {
 	return joined
 }
 
-// spans are those of one stage, for all traced writes of a batch; nil if there are none.
+// spans holds one span for each traced write in a batch, all for the same stage. It is nil if no write is
+// traced.
 type spans []trace.Span
 
-// start begins the next stage of these proposals.
+// start starts a span with the given name for each traced write among the proposals.
 func (t tracer) start(name string, kind trace.SpanKind, all []*proposal) spans {
 	if t.otel == nil {
 		return nil
@@ -112,7 +116,7 @@ func (t tracer) endLog(log spans, all []*proposal, o outcome) {
 		)
 	}
 	began, ok := t.machine.ApplyStart(o.at.Index)
-	if !ok { // the entry has failed, or another one follows already
+	if !ok { // The entry has failed, or the next entry is already being applied.
 		log.end(o.err)
 		return
 	}

@@ -54,8 +54,9 @@ func decodeForwarded(b []byte, want int) (outcome, error) {
 	return o, nil
 }
 
-// A traced batch is a list: for each span its trace id, its own id, flags and the state of the
-// trace, and then the batch.
+// spanIDLen is the encoded size of a span's trace id, span id and flags. A traced request is a list with
+// one item per span, consisting of these fields and the trace state, and with the encoded batch as its last
+// item.
 const spanIDLen = 16 + 8 + 1
 
 func encodeTraced(forward spans, batch []byte) []byte {
@@ -79,7 +80,7 @@ func decodeTraced(req []byte) (parents []trace.SpanContext, batch []byte, err er
 		if len(item) < spanIDLen {
 			return nil, nil, session.ErrMalformed
 		}
-		state, _ := trace.ParseTraceState(string(item[spanIDLen:])) // an invalid one is left out
+		state, _ := trace.ParseTraceState(string(item[spanIDLen:])) // An invalid trace state is dropped.
 		parents = append(parents, trace.NewSpanContext(trace.SpanContextConfig{
 			TraceID:    trace.TraceID(item[:16]),
 			SpanID:     trace.SpanID(item[16:24]),

@@ -1,10 +1,10 @@
-// Package write brings records into the log, from any member, each at most once.
+// Package write appends records to the log from any member, each at most once.
 //
-// It uses group commit. All writes of a node wait in one queue (queue.go), and one goroutine, the
-// pump, takes them in batches. On the leader, a batch becomes an entry (leader.go), and the next
-// one is taken when it is committed. So a single writer does not wait, and many share one fsync.
-// A follower sends its batches to the leader (follower.go, wire.go). Package session recognizes
-// a batch that is sent twice.
+// It uses group commit. All writes of a node wait in one queue (queue.go), and one goroutine, the pump,
+// takes them in batches. On the leader, a batch becomes a log entry (leader.go), and the next batch is
+// taken when that entry is committed. So a single writer does not wait, and concurrent writers share one
+// fsync. A follower sends its batches to the leader (follower.go, wire.go). Package session recognizes a
+// batch that is sent twice.
 package write
 
 import (
@@ -23,31 +23,33 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// Config is what a Writer needs.
+// Config holds the settings and dependencies of a Writer.
 type Config struct {
-	Session    uint64 // random for each start
+	Session    uint64 // the session id for tickets, chosen randomly at each start
 	Raft       *consensus.Raft
 	Leadership *consensus.Leadership
 	Machine    *machine.Machine
 	Port       *peer.Port
-	Timeout    time.Duration // of a forwarded batch
+	Timeout    time.Duration // how long a batch is forwarded and retried
 
-	// These limit the size of entries; see size.go.
-	LogBytes    uint64
-	MemoryLimit func() uint64 // in bytes; 0 = unknown
+	// LogBytes is the size limit of the log. It also limits the size of entries; see size.go.
+	LogBytes uint64
+	// MemoryLimit returns the process's memory limit in bytes, or 0 if it is unknown. It also limits the
+	// size of entries.
+	MemoryLimit func() uint64
 
-	// Encode is machine.StateMachine.EncodeEntry.
+	// Encode encodes records as a log entry; see machine.StateMachine.EncodeEntry.
 	Encode func(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 
 	Admit    func(Urgency) error         // refuses records on a leader whose disk is nearly full
 	Urgency  func(record []byte) Urgency // classifies a record for Admit
-	Throttle func()                      // may delay an entry
-	Refusal  func() error                // is not nil while this node must not write, as after its removal
-	Reroute  task.Signal                 // must be notified when the leader changes, or Refusal begins
+	Throttle func()                      // called before each entry is written; may block to slow writes down
+	Refusal  func() error                // returns an error while this node must not accept writes
+	Reroute  task.Signal                 // must be notified when the leader changes or Refusal starts to fail
 
 	Tasks  *task.Group
 	Logger *slog.Logger
-	Tracer trace.Tracer // nil = writes are not traced
+	Tracer trace.Tracer // nil disables tracing
 }
 
 // Writer is the write path of one node. Its exported methods are safe for concurrent use.
@@ -58,16 +60,16 @@ type Writer struct {
 	tracer  tracer
 
 	entrySize peer.Window
-	batchSize peer.Window // for the batches that this node forwards
+	batchSize peer.Window // the size limit for the batches that this node forwards
 
-	// Only the pump uses these.
+	// The following fields are used only by the goroutine of Run.
 	route         route
 	scratch       [][]byte
-	gatherSkips   int // entries until it gathers again
-	gatherBackoff int // the last value of gatherSkips; 0 = the last gather succeeded
+	gatherSkips   int // the number of entries for which gather is still skipped
+	gatherBackoff int // the value to which gatherSkips was last set; 0 if the last gather succeeded
 }
 
-// New returns a Writer, which queues writes until Run.
+// New returns a Writer. Writes stay queued until Run is called.
 func New(cfg Config) *Writer {
 	return &Writer{
 		cfg: cfg, queue: newQueue(), session: session.New(cfg.Session),
@@ -75,13 +77,13 @@ func New(cfg Config) *Writer {
 	}
 }
 
-// Close refuses the writes that are queued, and all later ones.
+// Close fails all queued writes, and refuses new writes.
 func (w *Writer) Close() { w.queue.close() }
 
 type lingerKey struct{}
 
-// Linger returns a context for small records that are not urgent. Each waits up to d for a later record of this
-// node, with which it shares an entry. No later record overtakes it.
+// Linger returns a context for proposing small records that are not urgent. Such a record waits up to d for
+// another record from this node, so that both share one log entry. Later records never overtake it.
 func Linger(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, lingerKey{}, d)
 }
@@ -93,7 +95,7 @@ func Linger(ctx context.Context, d time.Duration) context.Context {
 // must not be changed afterwards.
 func (w *Writer) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	if len(rec) > MaxRecordBytes {
-		return nil, fault.New(fault.PayloadTooLarge, "a record of %d bytes, at most %d are allowed",
+		return nil, fault.New(fault.PayloadTooLarge, "the record has %d bytes, at most %d are allowed",
 			len(rec), MaxRecordBytes)
 	}
 	if err := w.cfg.Refusal(); err != nil {
@@ -124,7 +126,7 @@ func (w *Writer) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	return p.outcome.results[0], nil
 }
 
-// Run is the pump. It empties the queue until Config.Tasks ends.
+// Run takes batches from the queue and commits or forwards them, until Config.Tasks ends.
 func (w *Writer) Run() {
 	for {
 		select {
@@ -141,7 +143,7 @@ func (w *Writer) Run() {
 	}
 }
 
-// pumpOnce takes one batch. It returns false if nothing waits or no leader is known.
+// pumpOnce commits or forwards one batch. It returns false if no proposal is waiting or no leader is known.
 func (w *Writer) pumpOnce() bool {
 	if term, ok := w.cfg.Leadership.Leading(); ok {
 		if !w.queue.due() {
@@ -157,7 +159,8 @@ func (w *Writer) pumpOnce() bool {
 		}
 		took := time.Since(began)
 		roundTrip := w.sizeEntries(taken, took)
-		// Clients need longer for large records, and on a long link they lose more by missing an entry.
+		// After a large entry, wait for up to half a round trip. Clients need longer to send large records,
+		// and on a high-latency link missing the next entry costs them more.
 		w.gather(len(taken), max(gatherTime(len(taken), took), roundTrip/2))
 		return true
 	}
@@ -175,23 +178,25 @@ func (w *Writer) pumpOnce() bool {
 }
 
 const (
-	// longestGather limits the time of gather.
+	// longestGather is the upper bound of gatherTime.
 	longestGather = 10 * time.Millisecond
 	// turnaround is about how long a busy node needs to answer a client and read its next request.
 	turnaround = 80 * time.Microsecond
 )
 
-// gatherTime is how long gather waits at most after an entry: half as long as that took, or
-// longer if there are so many clients that the node cannot answer them in this time.
+// gatherTime returns how long gather may wait after committing an entry. answered is the number of
+// proposals in the entry, and took is the duration of the commit. The result is normally half of took, but
+// longer if the node needs more time to answer that many clients.
 func gatherTime(answered int, took time.Duration) time.Duration {
 	return min(max(took/2, time.Duration(answered)*turnaround), 2*took, longestGather)
 }
 
-// gather gives clients that were just answered a moment to write again. Otherwise they would
-// miss the next entry, and every entry would have the records of only a part of them. An entry
-// costs as much processor time as dozens of records. gather does not wait for a single client.
-// If it times out, because the clients are far away or write seldom, it backs off: it skips
-// exponentially more entries.
+// gather waits up to longest for the clients that were just answered to write again. Otherwise they would
+// miss the next entry, and each entry would serve only some of the clients, although an entry costs as much
+// processor time as dozens of records.
+//
+// gather does not wait if there is only one client. If it times out, because the clients are far away or
+// seldom write, it is skipped for an exponentially growing number of entries.
 func (w *Writer) gather(answered int, longest time.Duration) {
 	const share, maxSkips = 7. / 8, 63
 	if w.gatherSkips > 0 {
@@ -226,13 +231,13 @@ func split(taken []*proposal) (own, forwarded []*proposal) {
 	return own, forwarded
 }
 
-// batch is a number of records of this node's clients that share a ticket.
+// batch is a group of records from this node's clients that are sent under one ticket.
 type batch struct {
-	seq                  uint64 // in this node's session, open until the batch is answered or abandoned
+	seq                  uint64 // the batch's sequence number in this node's session
 	own                  []*proposal
 	records              [][]byte
-	outcomeUnknown       bool // it may have been written
-	retryDespiteFullDisk bool // it may have been written, and a leader has since refused it for lack of space
+	outcomeUnknown       bool // whether an earlier attempt may have written the batch
+	retryDespiteFullDisk bool // whether a leader refused the batch for lack of space while its outcome was unknown
 }
 
 func (w *Writer) newBatch(own []*proposal) *batch {
@@ -248,7 +253,7 @@ func (b *batch) awaited() bool {
 	return slices.ContainsFunc(b.own, func(p *proposal) bool { return p.state.Load() != stateAbandoned })
 }
 
-// finish answers b with an error. It must not be sent again.
+// finish fails all proposals of b with err. The batch must not be sent again.
 func (w *Writer) finish(b *batch, err error) {
 	w.session.End(b.seq)
 	finishAll(b.own, outcome{err: err})

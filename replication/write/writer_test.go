@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// TestDefiniteErrors: only three of raft's errors mean that nothing was written.
+// TestDefiniteErrors checks that only three of raft's errors mean that nothing was written.
 func TestDefiniteErrors(t *testing.T) {
 	for _, c := range []struct {
 		err  error
@@ -39,7 +39,7 @@ func TestDefiniteErrors(t *testing.T) {
 	}
 }
 
-// TestNoTracesCostNothing: without a tracer, tracing allocates nothing.
+// TestNoTracesCostNothing checks that tracing does not allocate if there is no tracer.
 func TestNoTracesCostNothing(t *testing.T) {
 	tr, ctx := tracer{}, t.Context()
 	all := []*proposal{{}}
