@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// move gives nodes that are stopped other addresses, in the list of peers too.
+// move assigns new addresses to stopped nodes, and updates the list of peers accordingly.
 func (c *testCluster) move(to map[string]string) {
-	c.peers = slices.Clone(c.peers) // running nodes have the old list
+	c.peers = slices.Clone(c.peers) // Running nodes keep the old list.
 	for i, p := range c.peers {
 		if addr, ok := to[p.ID]; ok {
 			c.peers[i].Address, c.nodes[p.ID].addr = addr, addr
@@ -21,7 +21,7 @@ func (c *testCluster) move(to map[string]string) {
 	}
 }
 
-// settledAt waits until the configuration has every member where it is.
+// settledAt waits until raft's configuration lists every member at its current address.
 func (c *testCluster) settledAt() {
 	c.t.Helper()
 	testenv.Eventually(c.t, "the configuration has the new addresses", func() bool {
@@ -34,8 +34,8 @@ func (c *testCluster) settledAt() {
 	})
 }
 
-// TestNodesMove: nodes come back under other addresses, one while the leader
-// dies, then all at once, then with each other's.
+// TestNodesMove restarts nodes at new addresses: first one node while the leader dies, then all nodes at
+// once, and finally all nodes at each other's addresses.
 func TestNodesMove(t *testing.T) {
 	if raceDetector {
 		t.Skip("raft reads a peer's name, which never changes, while it writes the new address beside it")
@@ -75,8 +75,9 @@ func TestNodesMove(t *testing.T) {
 	})
 }
 
-// TestLeaderHasSwappedItsAddress: two nodes swap addresses that no list of peers knows of, so they
-// cannot greet each other. One of them leads, and must give up its old address itself.
+// TestLeaderHasSwappedItsAddress swaps the addresses of two nodes without updating any list of peers, so
+// that they cannot exchange hellos. One of them becomes the leader, and must release its old address
+// itself.
 func TestLeaderHasSwappedItsAddress(t *testing.T) {
 	if raceDetector {
 		t.Skip("see TestNodesMove")
@@ -87,7 +88,7 @@ func TestLeaderHasSwappedItsAddress(t *testing.T) {
 		c.sameTapes(1)
 		a, b := c.nodes["n1"], c.nodes["n2"]
 		c.stop("n3")
-		propose(t, a, "2") // n3 lacks it, and cannot lead
+		propose(t, a, "2") // n3 misses this entry, so it cannot become the leader.
 		c.crash(a.id)
 		c.crash(b.id)
 		a.addr, b.addr = b.addr, a.addr
@@ -97,10 +98,9 @@ func TestLeaderHasSwappedItsAddress(t *testing.T) {
 	})
 }
 
-// TestCopyOfARunningNode: its directory is copied while it runs. Started beside
-// the node, the copy is refused; started instead of it, it is known to lack
-// what was promised since, though it starts with a higher number than the
-// original did.
+// TestCopyOfARunningNode copies the data directory of a running node. The copy is refused while the
+// original runs. When the copy is started in place of the original, it is recognized as outdated, although
+// its boot number is higher than the number with which the original started.
 func TestCopyOfARunningNode(t *testing.T) {
 	anew := &logCounter{text: "joining the cluster again"}
 	logged := func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(anew, nil)) }
@@ -139,8 +139,8 @@ func TestCopyOfARunningNode(t *testing.T) {
 	})
 }
 
-// TestRememberedAddressIsOutdated: a member that was removed may return at another address, which
-// the others know only from the configuration.
+// TestRememberedAddressIsOutdated checks that a removed member can return at a new address, which the other
+// members know only from raft's configuration.
 func TestRememberedAddressIsOutdated(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -23,23 +23,23 @@ type Backups struct {
 	applied  *machine.Watermark
 	halter   *Halter
 	inMemory bool
-	running  context.Context // ends when the replica stops
+	running  context.Context // canceled when the replica stops
 }
 
 // Backup is the content of a snapshot. Reading it fails before the last bytes if
 // the snapshot is damaged.
 type Backup struct {
 	io.ReadCloser
-	Index uint64       // of the last log entry in it
-	Files []BackupFile // in the order of the content
+	Index uint64       // index of the last log entry that the snapshot includes
+	Files []BackupFile // the snapshot's files, in the order in which they are read
 }
 
 // BackupFile is a file of a snapshot.
 type BackupFile = storage.SnapshotFile
 
-// Create takes a snapshot of everything that was applied here and opens it. If from is not
-// nil, it returns how many bytes to skip at the beginning of a file; the reader must then
-// verify that file's checksum.
+// Create takes a snapshot of everything that this node has applied, and opens it. The optional callback
+// from returns how many bytes to skip at the beginning of each file. If it skips any, the caller must
+// verify that file's checksum itself.
 func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
 	take := b.raft.Snapshot
 	if from == nil {
@@ -71,19 +71,22 @@ func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Bac
 			return &Backup{content, list[0].Index, files}, nil
 		}
 		if now, listErr := b.storage.Snapshots.List(); listErr != nil || len(now) > 0 && now[0].ID == list[0].ID {
-			return nil, err // it was not replaced by a newer one: it is damaged
+			return nil, err // No newer snapshot has replaced this snapshot, so it is damaged.
 		}
 	}
 }
 
-// Origin is the state with which a cluster began: nothing, or what it was restored to.
+// Origin is the initial state of a cluster, which is either empty or restored from a backup.
 type Origin struct {
-	Index    uint64    // of the last log entry in it; 0 = the cluster began empty
-	Time     time.Time // of the first election, if it began empty
+	// Index is the index of the last log entry in the restored state. Zero means that the cluster began
+	// empty.
+	Index uint64
+	// Time is the time of the first election. It is set only if the cluster began empty.
+	Time     time.Time
 	snapshot string
 }
 
-// Origin returns the origin of the cluster; nil if this node does not have it.
+// Origin returns the initial state of the cluster, or nil if this node does not have that state.
 func (b *Backups) Origin() (*Origin, error) {
 	list, err := b.storage.Snapshots.List()
 	if err != nil {
@@ -95,7 +98,8 @@ func (b *Backups) Origin() (*Origin, error) {
 		}
 	}
 	var l raft.Log
-	if err = b.storage.Log.GetLog(1, &l); err == nil { // the founding configuration, which has no time
+	// Entry 1 is the initial configuration and has no timestamp, so the time is taken from entry 2.
+	if err = b.storage.Log.GetLog(1, &l); err == nil {
 		err = b.storage.Log.GetLog(2, &l)
 	}
 	if errors.Is(err, raft.ErrLogNotFound) {
@@ -107,7 +111,7 @@ func (b *Backups) Origin() (*Origin, error) {
 	return &Origin{Time: l.AppendedAt}, nil
 }
 
-// OpenOrigin is like Create, for the origin of a restored cluster.
+// OpenOrigin opens the snapshot with which a restored cluster began. See Create for the meaning of from.
 func (b *Backups) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, error) {
 	files, content, err := b.storage.OpenSnapshot(o.snapshot, from)
 	if err != nil {
@@ -116,10 +120,11 @@ func (b *Backups) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, e
 	return &Backup{content, o.Index, files}, nil
 }
 
-// ReadLog returns the applied entries after an index; see logpart.Read.
+// ReadLog returns about limit bytes of applied entries, beginning at index after+1. See logpart.Read.
 func (b *Backups) ReadLog(after uint64, limit int) (*logpart.Part, error) {
 	return logpart.Read(b.storage.Log, after, b.applied.Index(), limit)
 }
 
-// SkipHeader reads a backup up to the state machine's own bytes.
+// SkipHeader consumes the replication header of a backup, so that content is positioned at the state
+// machine's data.
 func SkipHeader(content io.Reader) error { return machine.SkipHeader(content) }

@@ -25,7 +25,7 @@ func TestAloneInMemory(t *testing.T) {
 	t.Parallel()
 	sm := &tape{}
 	cfg := testConfig("n1", "127.0.0.1:0", "", sm, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	cfg.Timeouts.Heartbeat = time.Hour // a node alone does not wait for its own election
+	cfg.Timeouts.Heartbeat = time.Hour // A single node must elect itself without waiting for this timeout.
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestWriteOnEveryNode(t *testing.T) {
 			for i := range each {
 				rec := fmt.Sprintf("%s-%d", id, i)
 				propose(t, n, rec)
-				// The node that was asked has applied the write when it answers.
+				// A node must apply a write before it acknowledges the write.
 				if got := n.tape.records(t); !slices.Contains(got, rec) {
 					t.Errorf("%s answered before it applied %s", id, rec)
 				}
@@ -58,8 +58,8 @@ func TestWriteOnEveryNode(t *testing.T) {
 	c.sameTapes(3 * each)
 }
 
-// TestFollowerLearnsCommitAtOnce: a forwarded write is visible on the node
-// that was asked without waiting for raft's next message, which here never comes.
+// TestFollowerLearnsCommitAtOnce checks that a follower applies a write that it has forwarded without
+// waiting for raft's next message, which in this test never comes.
 func TestFollowerLearnsCommitAtOnce(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitInterval = time.Hour })
@@ -72,7 +72,8 @@ func TestFollowerLearnsCommitAtOnce(t *testing.T) {
 	}
 }
 
-// TestRefreshCommit: followers that ask apply a write to the leader, which never tells them.
+// TestRefreshCommit checks that RefreshCommit makes followers apply a write whose commit the leader never
+// announces.
 func TestRefreshCommit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitInterval = time.Hour })
@@ -85,8 +86,8 @@ func TestRefreshCommit(t *testing.T) {
 	}
 }
 
-// TestFollowersLearnLastCommit: the last write is soon visible on all nodes, although no
-// other follows and raft never repeats how far the log is committed.
+// TestFollowersLearnLastCommit checks that the last write soon becomes visible on all nodes, although no
+// other write follows and raft never resends the commit index.
 func TestFollowersLearnLastCommit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitRepeat = time.Hour })
@@ -161,8 +162,8 @@ func TestReadIndexNeedsAMajority(t *testing.T) {
 	}
 }
 
-// TestStrangerIsRefused: a node of another cluster with a member's name and
-// garbage on the peer port change nothing.
+// TestStrangerIsRefused checks that a cluster is not affected by a foreign node that uses a member's id, or
+// by garbage on the peer port.
 func TestStrangerIsRefused(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -202,8 +203,8 @@ func TestDataDirectoryOfAnotherNode(t *testing.T) {
 	t.Log(err)
 }
 
-// TestSecuredCluster founds over TLS, writes, and continues with certificates of
-// another authority, which came while it ran.
+// TestSecuredCluster founds a cluster over TLS, and checks that it keeps working when its certificates are
+// replaced at run time by certificates from another authority.
 func TestSecuredCluster(t *testing.T) {
 	t.Parallel()
 	names := []string{"n1", "n2", "n3"}
@@ -226,7 +227,7 @@ func TestSecuredCluster(t *testing.T) {
 	propose(t, c.start(again.id, nil), "c")
 }
 
-// selfSigned is a certificate for all these nodes that is its own authority.
+// selfSigned returns a self-signed certificate that is valid for all the given node names.
 func selfSigned(t *testing.T, names []string) *tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

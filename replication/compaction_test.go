@@ -74,8 +74,8 @@ func (c *cell) Restore(r io.Reader) error {
 
 const testLogBytes = 2 << 20
 
-// fill writes records of 20 KB, so many bytes of them in all. The log may run ahead of a
-// snapshot that the disk is slow to keep, and in the end it is within its limit.
+// fill writes the given number of bytes in records of 20 KB. The log may exceed its limit while a slow
+// snapshot is being written, but must be within the limit at the end.
 func fill(t *testing.T, n *testNode, bytes int) (last string) {
 	t.Helper()
 	const size = 20 << 10
@@ -87,8 +87,8 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 	return last
 }
 
-// TestLogStaysWithinItsLimit: overwritten data does not fill the disk, even without periodic
-// snapshots, and the rest survives a restart.
+// TestLogStaysWithinItsLimit checks that overwritten data does not fill the disk, even without periodic
+// snapshots, and that the current data survives a restart.
 func TestLogStaysWithinItsLimit(t *testing.T) {
 	t.Parallel()
 	var cells []*cell
@@ -108,15 +108,15 @@ func TestLogStaysWithinItsLimit(t *testing.T) {
 	}
 }
 
-// TestLogShrinksToLowerLimit: a directory whose log has more bytes than are allowed
-// now, in larger segments, opens, and shrinks as more is written.
+// TestLogShrinksToLowerLimit lowers the size limit of an existing log. The log and its oversized segments
+// must still open, and the log must shrink as more is written.
 func TestLogShrinksToLowerLimit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(cfg *Config) {
 		cfg.Machine, cfg.Retention.LogBytes = &cell{}, 10*testLogBytes
 	})
 	n := c.nodes["n1"]
-	for range 2 { // the newest two are kept
+	for range 2 { // The newest two snapshots are kept.
 		fill(t, n, 4*testLogBytes)
 		if err := n.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
@@ -134,8 +134,8 @@ func TestLogShrinksToLowerLimit(t *testing.T) {
 	})
 }
 
-// TestSlowRestoreDoesNotLoop: a follower that takes a snapshot, while the leader
-// writes more than its log may have, continues from there: it needs no other.
+// TestSlowRestoreDoesNotLoop lets the leader write more than its log limit while a follower is restoring a
+// snapshot. The follower must then catch up from the log, without a second snapshot.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	var mu sync.Mutex
 	cells := map[string]*cell{}
@@ -157,7 +157,8 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 		})
 		<-started
 		var last string
-		const size = 200 << 10 // few, since the leader sends a small snapshot again after 5 s
+		// Use a few large records to finish quickly, because the leader resends a small snapshot after 5 s.
+		const size = 200 << 10
 		for i := range 3 * testLogBytes / size {
 			last = fmt.Sprintf("%6d%s", i, strings.Repeat("y", size))
 			propose(t, leader, last)
@@ -171,11 +172,11 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	})
 }
 
-// TestMemberOutageIsLogged: the leader logs both, once.
+// TestMemberOutageIsLogged checks that the leader logs a member's outage and its recovery once each.
 func TestMemberOutageIsLogged(t *testing.T) {
 	gone, back := &logCounter{text: "does not accept entries"}, &logCounter{text: "has caught up again"}
 	tune := func(cfg *Config) {
-		longTimeout(cfg) // another leader would not know of the outage
+		longTimeout(cfg) // Avoid elections, because a new leader would not know of the outage.
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(gone, back), nil))
 	}
 	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
@@ -184,7 +185,7 @@ func TestMemberOutageIsLogged(t *testing.T) {
 		propose(t, leader, "all are there")
 		c.sameTapes(1)
 		testenv.Eventually(t, "nobody is away", func() bool { return gone.count() == back.count() })
-		before := gone.count() // some may have started later than the first leader
+		before := gone.count() // Nodes that started after the first leader may have been logged already.
 		c.stop(away.id)
 		testenv.Eventually(t, "the leader logs that it is down", func() bool { return gone.count() > before })
 		for i := range 50 {
@@ -199,8 +200,9 @@ func TestMemberOutageIsLogged(t *testing.T) {
 	})
 }
 
-// TestSnapshotDuringChangeOfMembers: raft refuses a snapshot if a configuration is committed while
-// the state is frozen. Every election commits one, and a backup often follows at once.
+// TestSnapshotDuringChangeOfMembers checks that a snapshot succeeds although a configuration is committed
+// while the state is frozen, which makes raft refuse the first attempt. Every election commits a
+// configuration, and a backup often follows immediately.
 func TestSnapshotDuringChangeOfMembers(t *testing.T) {
 	machine := &cell{}
 	tune := func(cfg *Config) { cfg.Machine = machine }

@@ -24,7 +24,7 @@ import (
 
 // These types are part of this package's interface, and documented in the packages below it.
 type (
-	// StateMachine is changed by the entries of the log.
+	// StateMachine is the application state to which log entries are applied.
 	StateMachine = machine.StateMachine
 	// Member is a node's id and its peer address.
 	Member = peer.Member
@@ -36,9 +36,9 @@ type (
 	JoinSetting = membership.JoinSetting
 	// MemberStatus is the status of a member, as seen from this node.
 	MemberStatus = membership.Status
-	// Reading is a member's view of the time.
+	// Reading is a sample of a member's clocks.
 	Reading = membership.Reading
-	// Retention limits the log.
+	// Retention configures how much of the log is kept, and when snapshots are taken.
 	Retention = snapshot.Retention
 	// Timeouts are the timers of a replica.
 	Timeouts = consensus.Timeouts
@@ -46,21 +46,25 @@ type (
 	SyncTimes = storage.SyncTimes
 )
 
-// Config is what a Replica needs. Durations and sizes have defaults. Functions are required
-// unless their comments say what nil means.
+// Config configures a Replica. Durations and sizes have defaults. Callbacks are required unless their
+// comments say what nil means.
 type Config struct {
-	ID  string // this node's name
-	Dir string // data directory; empty = in memory, for a single node
+	ID string // this node's name
+	// Dir is the data directory. If it is empty, the data is kept in memory, which only a single node may
+	// do.
+	Dir string
 
 	Machine StateMachine
-	// MachineVersion names everything but the log that Machine's results depend on. Nodes with
-	// another version are refused, because their data could differ. Empty = accept all.
+	// MachineVersion identifies everything, apart from the log, that the results of Machine depend on.
+	// Peers with a different version are refused, because their data could diverge. If it is empty, all
+	// peers are accepted.
 	MachineVersion string
 	// LogEnds is called by Open with the last index of the log, before Machine is used.
 	LogEnds func(index uint64)
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
-	// MemoryLimit returns the bytes that this process may use; nil or 0 = unknown.
+	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the
+	// limit is unknown.
 	MemoryLimit func() uint64
 
 	Network   Network
@@ -69,38 +73,42 @@ type Config struct {
 	Retention Retention
 	Timeouts  Timeouts
 
-	Logger    *slog.Logger
-	Tracer    trace.Tracer   // of writes; nil = they are not traced
-	Failpoint failpoint.Hook // for tests; may be nil
+	Logger *slog.Logger
+	// Tracer traces writes. Nil disables tracing.
+	Tracer trace.Tracer
+	// Failpoint lets tests observe, delay or fail internal steps. It may be nil.
+	Failpoint failpoint.Hook
 }
 
 // Network configures the peer port.
 type Network struct {
-	Address  string // advertised to other nodes
-	Bind     string // where the port listens; default Address
-	MaxConns int    // accepted connections at a time; default 1024
-	// Credentials is called for each connection, from any goroutine, for mutual TLS.
-	// nil = no TLS, and peers are trusted.
+	Address  string // the address that is advertised to other nodes
+	Bind     string // the address to listen on; defaults to Address
+	MaxConns int    // the maximum number of inbound connections; defaults to 1024
+	// Credentials returns the certificates for mutual TLS. It is called for each connection, from any
+	// goroutine. If it is nil, TLS is disabled and all peers are trusted.
 	Credentials func() Credentials
 
-	// Dial and Listen replace TCP in tests; nil = TCP.
+	// Dial and Listen replace the network in tests. If they are nil, TCP is used.
 	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen func(network, addr string) (net.Listener, error)
 }
 
 // Disk is the policy for a disk that fills up.
 type Disk struct {
-	// Admit is called on the leader before records are written; an error refuses them.
-	// It gets the lowest urgency among them.
+	// Admit is called on the leader before records are written, with the lowest urgency among those
+	// records. If it returns an error, the records are refused.
 	Admit func(write.Urgency) error
 	// Urgency classifies a record for Admit.
 	Urgency func(record []byte) write.Urgency
-	// NearlyFull reports whether to keep one snapshot instead of two, and a shorter log.
+	// NearlyFull reports whether disk space is low. The replica then keeps one snapshot instead of two, and
+	// a shorter log.
 	NearlyFull func() bool
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
-	// ApplyWait returns how long the state machine has been waiting for space. Like a stalled log, that makes a
-	// leader hand over. nil = it never waits.
+	// ApplyWait returns how long the state machine has been waiting for disk space. A long wait makes a
+	// leader transfer its leadership, as a stalled log write does. Nil means that the state machine never
+	// waits.
 	ApplyWait func() time.Duration
 	// FreeSpace returns how many bytes can still be written to a directory.
 	FreeSpace func(dir string) (uint64, error)
@@ -120,7 +128,7 @@ func (c Config) withDefaults() Config {
 	c.Retention.LogBytes = cmp.Or(c.Retention.LogBytes, 1<<30)
 	c.Retention.TrailingLogs = cmp.Or(c.Retention.TrailingLogs, math.MaxUint64)
 	if c.Dir == "" {
-		c.Retention.TrailingLogs = 64 // no other node needs them
+		c.Retention.TrailingLogs = 64 // An in-memory node has no followers that could need old entries.
 	}
 	if c.MemoryLimit == nil {
 		c.MemoryLimit = func() uint64 { return 0 }

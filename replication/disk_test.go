@@ -16,8 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// startLedger starts a node alone whose state is a ledger. The ledger may be
-// read while nothing is being written.
+// startLedger starts a single node with a ledger as its state machine. The ledger may be read while nothing
+// is being written.
 func startLedger(t *testing.T, dir string) (*testNode, *ledger) {
 	t.Helper()
 	l := openLedger(t, t.TempDir())
@@ -30,7 +30,7 @@ func startLedger(t *testing.T, dir string) (*testNode, *ledger) {
 	return &testNode{id: "n1", Replica: r}, l
 }
 
-// diskOf is how many bytes the files below dir have, each once.
+// diskOf returns the total size of the files below dir, counting hard links to the same file once.
 func diskOf(t *testing.T, dir string) (n int64) {
 	t.Helper()
 	var seen []os.FileInfo
@@ -48,8 +48,8 @@ func diskOf(t *testing.T, dir string) (n int64) {
 	return n
 }
 
-// TestTrimFreesSpace: files that the state machine has deleted are freed
-// together with the snapshots that held them.
+// TestTrimFreesSpace checks that Trim frees the files that the state machine has deleted, by removing the
+// snapshots that link to them.
 func TestTrimFreesSpace(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -64,13 +64,13 @@ func TestTrimFreesSpace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Each snapshot also holds the answer to the last write, which is as long.
+	// Each snapshot also holds the result of the last write, which is as long as the record.
 	if got, disk := namesIn(t, snapshots), diskOf(t, snapshots); len(got) != 2 || disk < 100_000 || disk > 130_000 {
 		t.Errorf("%d bytes of snapshots in %v: two links to one file were to be expected", disk, got)
 	}
 	propose(t, n, "small")
 	propose(t, n, "vacuum")
-	for range 2 { // there may be nothing new
+	for range 2 { // Trim must also work if nothing has changed since the last call.
 		if err := n.Snapshots.Trim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -89,8 +89,8 @@ func TestTrimFreesSpace(t *testing.T) {
 	}
 }
 
-// TestTrimWithNothingApplied: a node that has applied nothing since it was
-// started, here since it is without a majority, keeps the snapshot it started from.
+// TestTrimWithNothingApplied checks that Trim keeps the snapshot from which a node has started if the node
+// has applied nothing since, here for lack of a quorum.
 func TestTrimWithNothingApplied(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -142,7 +142,7 @@ func TestSnapshotEndsWithItsContext(t *testing.T) {
 	propose(t, n, "1")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	// It may be done before anybody looks at the context.
+	// The snapshot may finish before the cancellation is noticed.
 	if err := n.Snapshots.Take(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("err = %v", err)
 	}
@@ -154,8 +154,7 @@ func TestSnapshotEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// TestLogWithoutVote: a node that has lost its term and vote is not opened, and
-// trying again does not help.
+// TestLogWithoutVote checks that Open fails, on every attempt, if a node has lost its stored term and vote.
 func TestLogWithoutVote(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, nil)

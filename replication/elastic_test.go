@@ -15,7 +15,7 @@ import (
 
 func elastic(cfg *Config) { cfg.Cluster.Permanent = []string{"n1", "n2", "n3"} }
 
-// startTransient starts nodes that are no founders, on the directories that they had.
+// startTransient starts nodes that are not founders. A node that has run before keeps its data directory.
 func (c *testCluster) startTransient(ids ...string) {
 	for _, id := range ids {
 		if c.nodes[id] == nil {
@@ -28,7 +28,7 @@ func (c *testCluster) startTransient(ids ...string) {
 	}
 }
 
-// resignAndStop stops nodes at the same time, each as soon as it has no vote.
+// resignAndStop makes the given nodes resign concurrently, and stops each as soon as it has been demoted.
 func (c *testCluster) resignAndStop(ids ...string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
@@ -44,7 +44,7 @@ func (c *testCluster) resignAndStop(ids ...string) {
 	stopping.Wait()
 }
 
-// expectMembers waits until each running node has exactly these members, all with a vote.
+// expectMembers waits until every running node lists exactly the given members, all as voters.
 func (c *testCluster) expectMembers(ids ...string) {
 	c.t.Helper()
 	testenv.Eventually(c.t, fmt.Sprint("the members ", ids), func() bool {
@@ -61,8 +61,9 @@ func (c *testCluster) expectMembers(ids ...string) {
 	})
 }
 
-// TestElasticScaling goes from three nodes to five, three and five. The two stop at once, while
-// one of them leads and a founder is down, so that the others are no majority of five.
+// TestElasticScaling scales a cluster from three nodes to five, back to three, and to five again. The two
+// extra nodes stop simultaneously while one of them is the leader and a founder is down, so the remaining
+// nodes are not a majority of five.
 func TestElasticScaling(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -84,8 +85,8 @@ func TestElasticScaling(t *testing.T) {
 	})
 }
 
-// TestElasticReturnAfterCrash: nodes that could not resign are removed too. One of them returns
-// although most voters of its last configuration do not.
+// TestElasticReturnAfterCrash checks that transient nodes are removed even if they crash without resigning.
+// One of them can rejoin although most voters of its last configuration stay down.
 func TestElasticReturnAfterCrash(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -102,8 +103,8 @@ func TestElasticReturnAfterCrash(t *testing.T) {
 	})
 }
 
-// TestElasticSettingsDiffer: a running node undoes its removal and its demotion, whatever the
-// settings of the leader.
+// TestElasticSettingsDiffer checks that a running node with elastic settings undoes its removal and its
+// demotion, even if the leader's settings are not elastic.
 func TestElasticSettingsDiffer(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -15,12 +15,12 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failover"
 )
 
-// longTimeout is an election timeout that no test waits for: what happens in time
-// was decided by evidence.
+// longTimeout sets an election timeout that is longer than any test waits. An election in such a test must
+// therefore come from failure detection, not from the timeout.
 func longTimeout(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }
 
-// TestCrashedLeadersAreReplaced: five nodes lose two leaders, and four nodes
-// one, long before any timer.
+// TestCrashedLeadersAreReplaced crashes two successive leaders in a cluster of five, and one leader in a
+// cluster of four. Each must be replaced long before the election timeout.
 func TestCrashedLeadersAreReplaced(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{5, 4} {
@@ -37,8 +37,8 @@ func TestCrashedLeadersAreReplaced(t *testing.T) {
 	}
 }
 
-// TestRestartedLeaderIsReplaced: its port answers again before anybody has
-// looked, so the new process is asked.
+// TestRestartedLeaderIsReplaced restarts the leader before any follower has probed its port. The followers
+// must learn from the new process that it no longer leads.
 func TestRestartedLeaderIsReplaced(t *testing.T) {
 	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -51,12 +51,13 @@ func TestRestartedLeaderIsReplaced(t *testing.T) {
 	})
 }
 
-// TestNonVoterNeverLeads: it sees what the voters see, and has the same log.
+// TestNonVoterNeverLeads checks that a non-voter does not become the leader, although it has the same log
+// and the same view of the leader as the voters.
 func TestNonVoterNeverLeads(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, longTimeout)
 	propose(t, c.leader(), "1")
-	// n0 would be the first of equals.
+	// The id n0 sorts first, so this node would win a tie between equal logs.
 	c.nodes["n0"] = &testNode{id: "n0", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n0")}
 	n0 := c.start("n0", func(cfg *Config) {
 		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter = nil, []string{c.leader().addr}, true
@@ -79,13 +80,13 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	c.sameTapes(2)
 }
 
-// elections counts the terms that a cluster has started since its first leader.
+// elections returns how many terms have begun after the given term.
 func (c *testCluster) elections(since uint64) uint64 {
 	return c.leader().raft.CurrentTerm() - since
 }
 
-// TestBrokenConnectionsMakeNoElection: links that flap, and followers that come and go,
-// are no reason to replace a leader.
+// TestBrokenConnectionsMakeNoElection checks that flapping links and restarting followers do not cause an
+// election.
 func TestBrokenConnectionsMakeNoElection(t *testing.T) {
 	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -115,7 +116,8 @@ func TestBrokenConnectionsMakeNoElection(t *testing.T) {
 	})
 }
 
-// TestRemovedMemberMakesNoElection: it has lost its leader, and nobody else has.
+// TestRemovedMemberMakesNoElection checks that a removed member, which no longer hears from the leader,
+// does not cause an election.
 func TestRemovedMemberMakesNoElection(t *testing.T) {
 	simulate(t, 4, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -135,7 +137,8 @@ func TestRemovedMemberMakesNoElection(t *testing.T) {
 	})
 }
 
-// TestSilentLeaderIsReplaced: it may still run, but gives the others no sign of life.
+// TestSilentLeaderIsReplaced checks that a leader is replaced if it still runs but is cut off from the
+// other nodes.
 func TestSilentLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
@@ -151,7 +154,8 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 	c.sameTapes(2)
 }
 
-// TestFollowerThatIsCutOffMakesNoElection: it alone hears nothing of the leader.
+// TestFollowerThatIsCutOffMakesNoElection checks that there is no election if only one follower loses
+// contact with the leader.
 func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
@@ -173,8 +177,8 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 	}
 }
 
-// TestLeaderProcessEnded: only a refused connection or an answer proves that a leader has ended. A process
-// that is stopped, or whose queue is full, takes connections and says nothing.
+// TestLeaderProcessEnded checks that only a refused connection or an explicit answer proves that a leader
+// is gone. A process that is paused or overloaded accepts connections without answering.
 func TestLeaderProcessEnded(t *testing.T) {
 	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -211,11 +215,11 @@ func TestLeaderProcessEnded(t *testing.T) {
 	})
 }
 
-// TestOlderLogLosesElection: a node that stands with an older log than others is
-// refused, and the node that refused it stands at once.
+// TestOlderLogLosesElection checks that a candidate with an outdated log is refused, and that the refusing
+// node immediately starts its own election.
 func TestOlderLogLosesElection(t *testing.T) {
 	t.Parallel()
-	var deaf atomic.Pointer[string] // whom no entries reach
+	var deaf atomic.Pointer[string] // the id of the node that receives no entries
 	c := startCluster(t, 3, func(cfg *Config) {
 		longTimeout(cfg)
 		id := cfg.ID
@@ -227,7 +231,9 @@ func TestOlderLogLosesElection(t *testing.T) {
 	deaf.Store(&lagging.id)
 	propose(t, leader, "2")
 	c.crash(leader.id)
-	lagging.raft.Campaign(0) // out of turn; it stays deaf, since it may win once it has caught up
+	// The lagging node campaigns out of turn. It still receives no entries, because it could win once it
+	// had caught up.
+	lagging.raft.Campaign(0)
 	var elected string
 	testenv.Eventually(t, "another leader", func() bool {
 		m, known := lagging.raft.Leadership.Leader()
@@ -242,8 +248,8 @@ func TestOlderLogLosesElection(t *testing.T) {
 	c.sameTapes(3)
 }
 
-// TestLoserOfAnElectionTakesOver: two nodes have stood in the same term. The one that lost
-// can still be handed the leadership.
+// TestLoserOfAnElectionTakesOver checks that the leadership can be transferred to a node that has lost the
+// election for the current term.
 func TestLoserOfAnElectionTakesOver(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, longTimeout)
@@ -274,12 +280,11 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 	propose(t, loser, "2")
 }
 
-// TestStalledDiskLosesTheLeadership: the leader's disk stalls and its
-// heartbeats continue. It hands over to a node whose disk works, and follows once
-// it can write again.
+// TestStalledDiskLosesTheLeadership stalls the leader's disk while its heartbeats continue. The leader must
+// transfer its leadership to a node with a working disk, and become a follower once it can write again.
 func TestStalledDiskLosesTheLeadership(t *testing.T) {
 	t.Parallel()
-	var stalled atomic.Pointer[string] // whose disk stalls
+	var stalled atomic.Pointer[string] // the id of the node whose disk is stalled
 	moves := make(chan struct{})
 	c := startCluster(t, 3, func(cfg *Config) {
 		id := cfg.ID

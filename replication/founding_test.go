@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// TestWipedNodeComesBack: it has no vote until it has caught up, and then it has one again.
+// TestWipedNodeComesBack checks that a node whose data was wiped is a non-voter until it has caught up, and
+// is then promoted again.
 func TestWipedNodeComesBack(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -35,8 +36,8 @@ func TestWipedNodeComesBack(t *testing.T) {
 	})
 }
 
-// TestRestartWhileRejoining: a node that starts again before it has caught up still gets
-// its vote back.
+// TestRestartWhileRejoining checks that a rejoining node regains its vote even if it restarts before it has
+// caught up.
 func TestRestartWhileRejoining(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -53,8 +54,8 @@ func TestRestartWhileRejoining(t *testing.T) {
 	})
 }
 
-// TestRenewedNodeIsNoCopy: a voter may have seen later starts of a lost node than
-// the leader has. Its replacement is not mistaken for an old copy of it.
+// TestRenewedNodeIsNoCopy covers a voter that has seen a higher boot number of a wiped node than the leader
+// had. The rejoined node must not be mistaken for an old copy.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -71,7 +72,7 @@ func TestRenewedNodeIsNoCopy(t *testing.T) {
 				must(t, err)
 			}
 		}
-		victim.Gossip.Round() // or it ends
+		victim.Gossip.Round() // The peers must accept the renewed boot number in this round.
 	})
 }
 
@@ -81,9 +82,9 @@ func expectWaits(t *testing.T, n *testNode, why string) {
 	testenv.Eventually(t, n.id+" to say: "+why, func() bool { return strings.Contains(n.Status().Waits, why) })
 }
 
-// TestNothingIsFoundedBesideData: two of three machines are replaced while the third
-// is away. They are a majority, and would begin an empty cluster; the third has all data
-// that is left. With the directory of one more the cluster continues.
+// TestNothingIsFoundedBesideData replaces two of three machines while the third, which has the only
+// remaining data, is down. The two empty nodes are a majority, but must not found an empty cluster. The old
+// cluster resumes once a second node has its data directory back.
 func TestNothingIsFoundedBesideData(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -122,8 +123,8 @@ func TestNothingIsFoundedBesideData(t *testing.T) {
 	})
 }
 
-// TestFounderThatWasFirst: it has bootstrapped when the others start again, and then
-// itself. It still counts as one that has nothing.
+// TestFounderThatWasFirst lets one founder bootstrap before the other founders restart, and then restarts
+// that founder too. It must still count as a node without data.
 func TestFounderThatWasFirst(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		first := c.start("n1", nil)
@@ -137,8 +138,8 @@ func TestFounderThatWasFirst(t *testing.T) {
 	})
 }
 
-// TestFounderJoinsBeforeItKnowsTheCluster: it has only the founding configuration when it is
-// started with Join in place of the list.
+// TestFounderJoinsBeforeItKnowsTheCluster restarts a founder with Join instead of Peers while its log holds
+// only the initial configuration.
 func TestFounderJoinsBeforeItKnowsTheCluster(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		for id := range c.nodes {
@@ -155,14 +156,15 @@ func TestFounderJoinsBeforeItKnowsTheCluster(t *testing.T) {
 	})
 }
 
-// TestFoundersAgreeOnTheList: nodes with different lists would found different clusters.
+// TestFoundersAgreeOnTheList checks that nodes wait while their lists of founders differ, because they
+// would otherwise found separate clusters.
 func TestFoundersAgreeOnTheList(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.start("n3", nil)
 		shortList := func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] }
 		c.start("n1", shortList)
 		expectWaits(t, c.nodes["n3"], "n1 has another list")
-		// n1 and n2 need nobody else; n3 then joins them.
+		// With the short list, n1 and n2 found a cluster on their own, and n3 then joins it.
 		c.start("n2", shortList)
 		testenv.Eventually(t, "n3 to be a voter", func() bool { return c.nodes["n3"].Status().Settled })
 		propose(t, c.nodes["n3"], "1")
@@ -170,8 +172,8 @@ func TestFoundersAgreeOnTheList(t *testing.T) {
 	})
 }
 
-// TestOlderCopyIsNotTrusted: a directory that was copied, moved on, and put
-// back must not vote as if nothing had happened.
+// TestOlderCopyIsNotTrusted checks that a node whose data directory was replaced by an older copy must
+// rejoin before it votes.
 func TestOlderCopyIsNotTrusted(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

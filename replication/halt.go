@@ -15,28 +15,32 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// announceInterval is the pause before a member that has not answered is told of the halt again.
+// announceInterval is the pause between attempts to tell a member that this node has halted.
 const announceInterval = time.Second
 
 // Divergence connects the Halter to the state machine. With the zero value, every error of Apply is fatal.
 type Divergence struct {
-	// Found reports whether an error of Apply means that the state is whole, but differs from the leader's.
+	// Found reports whether err, which Apply has returned, means that the local state is intact but differs
+	// from the leader's state. If so, it also returns the offset at which the difference was found.
 	Found func(err error) (offset uint64, found bool)
-	// Accept lets the state machine apply entries in spite of the difference. It returns the last entry that
-	// its own files contain from an earlier run, or 0.
+	// Accept tells the state machine to continue applying entries although its state differs. It returns
+	// the index of the last entry that an earlier run has left in the state machine's own files, or 0 if
+	// there is none.
 	Accept func() (index uint64)
 	// Rebuild is called when an operator has decided to replace the data of this node, which has halted.
 	Rebuild func(ctx context.Context) error
 }
 
-// Halter takes a node out of its cluster when its data differs, without losing what the node has acknowledged.
-// A node that has halted runs no raft, also after a restart, so it neither votes nor leads nor compacts its log.
-// It keeps its data in a final snapshot, which is its backup. See docs/decisions/0027-damaged-data.md.
+// Halter takes a node out of its cluster when the node's data has diverged, without losing the writes that
+// the node has acknowledged. A halted node does not run raft, even after a restart, so it does not vote,
+// lead or compact its log. It keeps its data in a final snapshot, which it serves as its backup. See
+// docs/decisions/0027-damaged-data.md.
 //
 // A Halter is safe for concurrent use.
 type Halter struct {
-	r     *Replica
-	tasks *task.Group // outlives the tasks of the replica
+	r *Replica
+	// tasks holds the Halter's goroutines, which keep running after the replica's tasks are canceled.
+	tasks *task.Group
 
 	once   sync.Once
 	halted context.Context
@@ -80,7 +84,8 @@ func (h *Halter) Halt(offset uint64, reason error) {
 	h.once.Do(func() {
 		halt := storage.Halt{Offset: offset, Reason: reason.Error()}
 		if err := h.r.storage.SetHalt(halt); err != nil {
-			h.r.cfg.Logger.Error("cannot record the halt", "error", err) // preserve tries again
+			// The error is only logged, because preserve stores the halt again.
+			h.r.cfg.Logger.Error("cannot record the halt", "error", err)
 		}
 		h.refuse(&halt)
 	})
@@ -92,7 +97,8 @@ func (h *Halter) refuse(halt *storage.Halt) {
 		`ask another node, and see "A node has halted" in the manual`, h.r.cfg.ID, halt.Offset, halt.Reason))
 }
 
-// applyFailed halts the node if its state differs. Any other error is fatal, unless the node has halted before.
+// applyFailed handles an error of the state machine. It halts the node if err means that the state has
+// diverged. Any other error is fatal, unless the node has already halted.
 func (h *Halter) applyFailed(err error) {
 	if h.Err() != nil {
 		return
@@ -106,7 +112,8 @@ func (h *Halter) applyFailed(err error) {
 	h.r.fail(err)
 }
 
-// run waits for the halt and carries it out. It is started when the replica is open.
+// run waits until the node halts. It then stops raft, notifies the other members and writes the final
+// snapshot. Open starts it in a goroutine.
 func (h *Halter) run() {
 	select {
 	case <-h.halted.Done():
@@ -116,7 +123,7 @@ func (h *Halter) run() {
 		return
 	}
 	h.r.writer.Close()
-	_ = h.r.stopRaft() // Close returns the error
+	_ = h.r.stopRaft() // Replica.Close reports this error.
 	for _, m := range h.others() {
 		h.tasks.Go(func() { h.announce(m) })
 	}
@@ -125,7 +132,8 @@ func (h *Halter) run() {
 	}
 }
 
-// close returns when the final snapshot, if one is due, has been written.
+// close stops the Halter's goroutines. If the node has halted, it waits until the final snapshot is
+// written.
 func (h *Halter) close() {
 	h.tasks.Cancel()
 	h.tasks.Wait()
@@ -133,7 +141,7 @@ func (h *Halter) close() {
 	defer h.preserving.Unlock()
 }
 
-// announce tells a member of the halt, until the member answers.
+// announce tells member m that this node has halted, and retries until m answers.
 func (h *Halter) announce(m Member) {
 	for ok := true; ok; ok = task.Sleep(h.tasks, announceInterval) {
 		ctx, cancel := h.r.WithTimeout(h.tasks, h.r.cfg.Timeouts.Probe)
@@ -145,14 +153,16 @@ func (h *Halter) announce(m Member) {
 	}
 }
 
-// serveHalted serves peer.MethodHalted with a snapshot. This node may be the only one that has the acknowledged
-// results, and a replay of its log after a restart may compute the results of the caller instead.
+// serveHalted serves peer.MethodHalted by taking a snapshot in the background. This node may be the only
+// one left that has the acknowledged results. Without a snapshot it would replay its log after a restart,
+// and might then compute the same diverging results as the halted caller.
 func (h *Halter) serveHalted(_ context.Context, from string, _ struct{}) (struct{}, error) {
 	h.r.cfg.Logger.Warn("a member has halted because its data differs: taking a snapshot", "member", from)
 	h.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(h.tasks, h.r.cfg.Timeouts.Request)
 		defer cancel()
-		_ = h.r.machine.Applied.Wait(ctx, h.r.raft.CommitIndex()) // an earlier snapshot is better than none
+		// A timeout is ignored, because a snapshot of an earlier state is better than no snapshot.
+		_ = h.r.machine.Applied.Wait(ctx, h.r.raft.CommitIndex())
 		if err := h.r.Snapshots.Take(h.tasks); err != nil && h.tasks.Err() == nil && h.Err() == nil {
 			h.r.cfg.Logger.Error("cannot take the snapshot", "error", err)
 		}
@@ -165,7 +175,7 @@ func (h *Halter) preserve() error {
 	h.preserving.Lock()
 	defer h.preserving.Unlock()
 	r := h.r
-	_ = r.stopRaft() // waits until raft has released the state machine
+	_ = r.stopRaft() // This call waits until raft no longer uses the state machine.
 
 	halt := *r.storage.Halt()
 	earlier, _ := r.storage.Applied.Position()
@@ -173,7 +183,8 @@ func (h *Halter) preserve() error {
 	if err := r.storage.SetHalt(halt); err != nil {
 		return err
 	}
-	// If the difference was found in the replay at a start, the earlier run has acknowledged later entries.
+	// If the divergence was found while replaying the log at startup, the previous run has acknowledged
+	// later entries, which the snapshot must include.
 	if err := r.machine.Finish(r.storage.Log, min(halt.Index, r.storage.Log.Last())); err != nil {
 		return err
 	}
@@ -195,7 +206,7 @@ func (h *Halter) preserve() error {
 	return err
 }
 
-// backup is preserve for a client.
+// backup calls preserve for a backup request, and converts a failure to an error for the client.
 func (h *Halter) backup() error {
 	if err := h.preserve(); err != nil {
 		return fault.New(fault.NoLeader, "node %s has halted, and cannot write its final snapshot: %v", h.r.cfg.ID, err)
@@ -203,8 +214,8 @@ func (h *Halter) backup() error {
 	return nil
 }
 
-// Rebuild asks the member id, which must have halted, to replace its data with a copy from the others. The
-// error is a *fault.Error.
+// Rebuild asks the member with the given id, which must have halted, to replace its data with a copy from
+// the other members. The error is a *fault.Error.
 func (h *Halter) Rebuild(ctx context.Context, id string) error {
 	if id == h.r.cfg.ID {
 		_, err := h.serveRebuild(ctx, id, struct{}{})
@@ -234,13 +245,16 @@ func (h *Halter) serveRebuild(ctx context.Context, _ string, _ struct{}) (struct
 	return struct{}{}, fault.From(h.r.cfg.Divergence.Rebuild(ctx))
 }
 
-// othersHaveQuorum asks the members that this node knows, because they may have changed since the halt.
+// othersHaveQuorum reports whether the rest of the cluster has a leader with a quorum. It asks the known
+// members instead of counting them, because the membership may have changed since this node halted.
 func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
 	return slices.ContainsFunc(h.others(), func(m Member) bool {
 		ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
 		defer cancel()
 		_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
-		if fault.Is(err, fault.NotEnabled) { // the member runs version 0.4, and can answer only as the leader
+		// A member that runs version 0.4 lacks MethodQuorum. Ask it for a read index, which succeeds only
+		// if it is the leader.
+		if fault.Is(err, fault.NotEnabled) {
 			_, err = h.r.port.Call(ctx, m.Address, m.ID, peer.Control, peer.MethodReadIndex, nil)
 		}
 		return err == nil
@@ -262,5 +276,6 @@ func (h *Halter) others() (members []Member) {
 	return members
 }
 
-// HasHalted reports whether the replica in a directory has halted, even if its files are damaged.
+// HasHalted reports whether the replica stored in dir has halted. It works even if the replica's files are
+// damaged.
 func HasHalted(dir string) bool { return storage.HasHalt(dir) }

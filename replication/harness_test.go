@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { testenv.Main(m, 4) }
 type testNode struct {
 	id, addr, dir string
 	tape          *tape
-	host          *simnet.Host // in a simulation
+	host          *simnet.Host // set only in a simulation
 	*Replica
 }
 
@@ -39,10 +39,10 @@ type testCluster struct {
 	nodes map[string]*testNode
 	tune  func(*Config)
 
-	network *simnet.Network // nil = TCP
+	network *simnet.Network // the simulated network; nil means real TCP
 }
 
-// freeAddr is a loopback address of the test's own.
+// freeAddr returns a loopback address that is reserved for this test.
 func freeAddr(t *testing.T) string {
 	t.Helper()
 	return ports.Addresses(t, 1)[0]
@@ -64,7 +64,9 @@ func (c *testCluster) found() {
 	if len(c.peers) == 1 {
 		return
 	}
-	for id, node := range c.nodes { // one that stops earlier has to join like a new node
+	// Wait for every node, because a node that stopped before this point would have to join like a new
+	// node.
+	for id, node := range c.nodes {
 		testenv.Eventually(c.t, id+" is a founder", func() bool { s := node.Status(); return s.Settled && s.Cluster != "" })
 	}
 }
@@ -73,7 +75,9 @@ func (c *testCluster) found() {
 // network is in memory.
 func simulate(t *testing.T, n int, tune func(*Config), test func(*testing.T, *testCluster)) {
 	t.Parallel()
-	defer func() { // some futures of raft never return after its shutdown
+	// Ignore synctest's panic about leaked goroutines, because some of raft's futures never return after a
+	// shutdown.
+	defer func() {
 		if cause := recover(); cause != nil && !strings.Contains(fmt.Sprint(cause), "main bubble goroutine has exited") {
 			panic(cause)
 		}
@@ -99,17 +103,18 @@ func newCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
 	return c
 }
 
-// start starts a node on its directory; a nil tune founds with the peers.
+// start starts the node with the given id on its data directory. Unless tune changes its Config, the node
+// is a founder.
 func (c *testCluster) start(id string, tune func(*Config)) *testNode {
 	c.t.Helper()
 	n := c.nodes[id]
 	n.tape = &tape{}
 	cfg := testConfig(id, n.addr, n.dir, n.tape, slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id))
 	cfg.Cluster.Peers, cfg.Timeouts.Heartbeat = c.peers, 300*time.Millisecond
-	if testing.Short() { // the race detector could starve a leader for that long
+	if testing.Short() { // Under the race detector, a leader could miss a shorter timeout.
 		cfg.Timeouts.Heartbeat = time.Second
 	}
-	cfg.Retention.LogBytes = 16 << 20 // segments are preallocated, and their size follows from this
+	cfg.Retention.LogBytes = 16 << 20 // A low limit keeps the preallocated log segments small.
 	if c.network != nil {
 		n.host = c.network.NewHost()
 		cfg.Network.Dial, cfg.Network.Listen = n.host.Dial, n.host.Listen
@@ -156,7 +161,7 @@ func (c *testCluster) crash(id string) {
 	n.Replica = nil
 }
 
-// close ends the cluster; nobody may have had a fatal error.
+// close stops all nodes, and fails the test if any node has had a fatal error.
 func (c *testCluster) close() {
 	for id, n := range c.nodes {
 		if n.Replica == nil {
@@ -212,7 +217,8 @@ func propose(t *testing.T, n *testNode, rec string) {
 	}
 }
 
-// sameTapes waits until all running nodes have applied want, in one order.
+// sameTapes waits until every running node has applied the wanted number of records, and checks that their
+// order is the same everywhere.
 func (c *testCluster) sameTapes(want int) {
 	c.t.Helper()
 	for id, n := range c.nodes {
@@ -243,7 +249,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// testConfig has what every replica needs.
+// testConfig returns a Config with all required fields set.
 func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger) Config {
 	began := time.Now()
 	return Config{
@@ -265,7 +271,7 @@ func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger)
 	}
 }
 
-// logCounter counts log lines that hold a text.
+// logCounter counts the log lines that contain text.
 type logCounter struct {
 	mu   sync.Mutex
 	text string
@@ -295,7 +301,8 @@ func beforeAppend(f func()) failpoint.Hook {
 	}
 }
 
-// rawTransport sends raft's messages in the name of a node, past the checks of its own transport.
+// rawTransport returns a transport that sends raft messages as node n, bypassing the checks of n's own
+// transport.
 func (n *testNode) rawTransport(t *testing.T) *raft.NetworkTransport {
 	t.Helper()
 	preface := n.preface()
@@ -312,7 +319,7 @@ func (n *testNode) rawTransport(t *testing.T) *raft.NetworkTransport {
 	return transport
 }
 
-// header is that of the messages of a node.
+// header returns the RPC header for raft messages from n.
 func (n *testNode) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: []byte(n.addr)}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// TestLateHelloReply: replies that call a node outdated are harmless if it has rejoined since it
-// sent the hellos.
+// TestLateHelloReply checks that a node ignores a reply that calls it outdated if it has rejoined since it
+// sent the hello.
 func TestLateHelloReply(t *testing.T) {
 	var held atomic.Bool
 	tune := func(cfg *Config) {
@@ -35,7 +35,9 @@ func TestLateHelloReply(t *testing.T) {
 			}
 		}
 		held.Store(true)
-		var reads atomic.Int32 // of the clock, until one blocks; a hello reads it before and after the call
+		// reads counts down to the clock read that blocks. Each hello reads the clock before and after its
+		// call.
+		var reads atomic.Int32
 		replied, resume := make(chan struct{}), make(chan struct{})
 		release := sync.OnceFunc(func() { close(resume) })
 		defer release()
@@ -49,7 +51,7 @@ func TestLateHelloReply(t *testing.T) {
 			}
 		})
 		testenv.Eventually(t, "it finds that it is outdated", func() bool { return n.identity.State().Lost })
-		synctest.Wait() // no other hello is on its way
+		synctest.Wait() // Wait until no other hello is in flight.
 
 		reads.Store(4)
 		var round sync.WaitGroup
@@ -65,7 +67,8 @@ func TestLateHelloReply(t *testing.T) {
 	})
 }
 
-// TestStopAfterDeadline: a node stores where its log ends even if no time is left to stop.
+// TestStopAfterDeadline checks that a stopping node records its last log index even if the deadline has
+// already passed.
 func TestStopAfterDeadline(t *testing.T) {
 	t.Parallel()
 	n := startCluster(t, 1, nil).leader()
@@ -79,7 +82,8 @@ func TestStopAfterDeadline(t *testing.T) {
 	}
 }
 
-// TestCloseWithoutSuccessor: a leader whose successor has stopped too closes before its deadline.
+// TestCloseWithoutSuccessor checks that a leader closes before its deadline even if its successor has
+// stopped too.
 func TestCloseWithoutSuccessor(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, longTimeout)
@@ -87,7 +91,7 @@ func TestCloseWithoutSuccessor(t *testing.T) {
 	c.stop(follower.id)
 	c.start(follower.id, func(cfg *Config) {
 		cfg.Failpoint = func(p failpoint.Point) error {
-			if p.Key == "LastVoteTerm" { // it stands for election, and fails
+			if p.Key == "LastVoteTerm" { // Fail the successor when it votes for itself.
 				return syscall.EIO
 			}
 			return nil
@@ -102,7 +106,7 @@ func TestCloseWithoutSuccessor(t *testing.T) {
 		t.Error("the handover has left no time to close")
 	}
 	select {
-	case <-follower.Fatal(): // expected, unless the handover has not reached it
+	case <-follower.Fatal(): // The error is expected if the leadership transfer has reached the follower.
 	default:
 	}
 }

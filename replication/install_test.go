@@ -19,8 +19,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// TestConflictAfterSnapshot: a member catches up although its log has other entries than the
-// leader's from its snapshot on.
+// TestConflictAfterSnapshot checks that a member catches up although the entries right after its snapshot
+// conflict with the leader's log.
 func TestConflictAfterSnapshot(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -33,7 +33,7 @@ func TestConflictAfterSnapshot(t *testing.T) {
 	}
 	c.stop(n.id)
 
-	// It has entries that were never committed.
+	// Give the stopped node entries that were never committed.
 	s := n.openStorage(t)
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
@@ -98,7 +98,7 @@ func (p pausable) Snapshot(whole bool) (func(io.Writer, func(*os.File, int64) er
 	}, release, err
 }
 
-// pause locks mu until the result is called, or the test ends.
+// pause locks mu until resume is called or the test ends.
 func pause(t *testing.T, mu *sync.Mutex) (resume func()) {
 	mu.Lock()
 	resume = sync.OnceFunc(mu.Unlock)
@@ -112,7 +112,7 @@ func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, repli
 	c = startCluster(t, 1, func(cfg *Config) { cfg.Retention.TrailingLogs = 1 })
 	leader = c.leader()
 	c.nodes["n2"] = &testNode{id: "n2", addr: freeAddr(t), dir: t.TempDir()}
-	t.Cleanup(c.close) // before the directory is removed
+	t.Cleanup(c.close) // Stop the nodes before the directory is removed.
 	replica = c.start("n2", func(cfg *Config) {
 		sm = pausable{cfg.Machine.(*tape), new(sync.Mutex), new(sync.Mutex)}
 		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, sm, full.Load
@@ -123,7 +123,8 @@ func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, repli
 	return c, leader, replica, sm
 }
 
-// sendSnapshot sends the newest snapshot of a leader, as raft does when answers were lost.
+// sendSnapshot sends the leader's newest snapshot to another node, as raft does when that node's answers
+// were lost.
 func sendSnapshot(transport raft.Transport, leader, to *testNode) error {
 	list, err := leader.storage.Snapshots.List()
 	if err != nil {
@@ -146,8 +147,8 @@ func sendSnapshot(transport raft.Transport, leader, to *testNode) error {
 	return err
 }
 
-// TestOlderSnapshot: a snapshot arrives while later entries wait to be applied. The node keeps
-// their records and their configuration.
+// TestOlderSnapshot delivers a snapshot while later entries are waiting to be applied. The node must keep
+// the records and the configuration in those entries.
 func TestOlderSnapshot(t *testing.T) {
 	t.Parallel()
 	c, leader, n, sm := withReplica(t, new(atomic.Bool))
@@ -180,7 +181,8 @@ func TestOlderSnapshot(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestRestoreOfOlderSnapshot: whatever brings it there, the state machine does not go back.
+// TestRestoreOfOlderSnapshot checks that the state machine itself refuses a snapshot that is older than its
+// state.
 func TestRestoreOfOlderSnapshot(t *testing.T) {
 	t.Parallel()
 	_, leader, _, _ := withReplica(t, new(atomic.Bool))
@@ -193,8 +195,8 @@ func TestRestoreOfOlderSnapshot(t *testing.T) {
 	}
 }
 
-// TestEntriesBeforeTheLog: a leader that has missed answers sends entries which the node has
-// already replaced by a snapshot. The node confirms them, so that the leader continues.
+// TestEntriesBeforeTheLog sends a node entries that it has already compacted, as a leader does that has
+// missed answers. The node must acknowledge them, so that the leader can continue.
 func TestEntriesBeforeTheLog(t *testing.T) {
 	t.Parallel()
 	c, leader, n, _ := withReplica(t, new(atomic.Bool))
@@ -218,8 +220,9 @@ func TestEntriesBeforeTheLog(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestOwnSnapshotEndsAfterInstall: a node continues although raft regards its own, older snapshot
-// as the newest.
+// TestOwnSnapshotEndsAfterInstall lets a node finish its own snapshot after it has installed a newer
+// snapshot from the leader. The node must keep working, although raft then regards the older snapshot as
+// the newest.
 func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
@@ -241,8 +244,8 @@ func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestInstallOverOtherEntries: a node catches up by a snapshot wherever its own entries, which
-// were never committed, end.
+// TestInstallOverOtherEntries checks that a node with uncommitted entries catches up from a snapshot,
+// whether those entries end before, at or after the snapshot's index.
 func TestInstallOverOtherEntries(t *testing.T) {
 	t.Parallel()
 	for _, beyond := range []int{-1, 0, 2} {

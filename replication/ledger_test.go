@@ -13,9 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// ledger is a state machine that keeps its records, a line each, in an
-// append-only file, of which a snapshot is a link. The record "vacuum" puts a
-// new file with the last line in its place.
+// ledger is a state machine that appends each record as a line to a file. Snapshots hard-link that file.
+// The record "vacuum" replaces the file with a new file that holds only the last line.
 type ledger struct {
 	path string
 	f    *os.File
@@ -32,7 +31,7 @@ func openLedger(t *testing.T, dir string) *ledger {
 	return l
 }
 
-// replace puts a new file in the place of the old one.
+// replace replaces the ledger's file with a new file that has the content of r.
 func (l *ledger) replace(r io.Reader) error {
 	f, err := os.Create(l.path + ".new")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// logged returns the log of a node with these records, from its beginning.
+// logged starts a node, writes records to it, and returns the node and its entire log.
 func logged(t *testing.T, records ...string) (n *testNode, part *logpart.Part) {
 	t.Helper()
 	n, _ = startLedger(t, t.TempDir())
@@ -23,7 +23,7 @@ func logged(t *testing.T, records ...string) (n *testNode, part *logpart.Part) {
 	return n, part
 }
 
-// TestReplayLog: parts may overlap, and those of another history are refused.
+// TestReplayLog checks that parts of a log may overlap, and that a part of a diverged log is refused.
 func TestReplayLog(t *testing.T) {
 	t.Parallel()
 	n, all := logged(t, "a", "b", "c", "d")
@@ -64,7 +64,7 @@ func TestReplayLog(t *testing.T) {
 	}
 }
 
-// FuzzLogPart: any bytes are a part of a log or an error.
+// FuzzLogPart checks that arbitrary bytes either decode as a part of a log or cause an error.
 func FuzzLogPart(f *testing.F) {
 	f.Add(uint64(1), uint64(1), []byte("\x00\x00\x00\x00\x01\x01\x00"))
 	f.Fuzz(func(t *testing.T, first, last uint64, data []byte) {

@@ -55,8 +55,8 @@ func TestTransferLeadership(t *testing.T) {
 	})
 }
 
-// TestRemovedStaysOut: neither the settings that a removed node had, nor an empty
-// directory, nor another leader bring it back; the operator does.
+// TestRemovedStaysOut checks that only an operator can bring a removed node back. A restart with the old
+// settings, an empty data directory or a new leader must not.
 func TestRemovedStaysOut(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -83,25 +83,26 @@ func TestRemovedStaysOut(t *testing.T) {
 			}
 		}
 
-		// While it runs, and when it starts again.
+		// The node stays out while it keeps running, and after a restart.
 		must(t, c.leader().Members.Remove(ctx, "n4"))
 		out(n4)
 		c.stop("n4")
 		out(c.start("n4", join))
 
-		// With an empty directory, and another leader.
+		// The node also stays out with an empty data directory and a new leader.
 		must(t, c.leader().Members.TransferLeadership(ctx, ""))
 		c.stop("n4")
 		must(t, os.RemoveAll(n4.dir))
 		out(c.start("n4", join))
 		expectWaits(t, n4, "was removed")
 
-		// Until it is added.
+		// The node returns when an operator adds it.
 		must(t, c.leader().Members.Add(ctx, "n4", n4.addr, true))
 		testenv.Eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Self.Removed() == nil })
 		propose(t, n4, "2")
 
-		// A founder that was away does not come back by its list; it does when it is configured to join.
+		// A founder that was removed while it was down stays out with its list of peers, but returns when
+		// it is configured to join.
 		c.stop("n3")
 		must(t, c.leader().Members.Remove(ctx, "n3"))
 		out(c.start("n3", nil))
@@ -113,8 +114,8 @@ func TestRemovedStaysOut(t *testing.T) {
 	})
 }
 
-// TestOneBecomesThree: a node that was founded alone, under an address that no peer can reach,
-// is started with a list of three. The others copy its data, whichever node starts first.
+// TestOneBecomesThree restarts a single node, whose recorded address no peer can reach, with a list of
+// three peers. The other two nodes must copy its data, whichever node starts first.
 func TestOneBecomesThree(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]string{{"n1", "n2", "n3"}, {"n3", "n2", "n1"}} {
@@ -136,8 +137,8 @@ func TestOneBecomesThree(t *testing.T) {
 	}
 }
 
-// TestTwoClustersAreReported: nodes that were each founded alone, and have data, do not
-// become one by a list; they say so.
+// TestTwoClustersAreReported gives a common list of peers to two nodes that have each founded their own
+// cluster. They must report the conflict instead of merging.
 func TestTwoClustersAreReported(t *testing.T) {
 	simulate(t, 2, nil, func(t *testing.T, c *testCluster) {
 		for id := range c.nodes {
@@ -158,8 +159,8 @@ func TestTwoClustersAreReported(t *testing.T) {
 	})
 }
 
-// TestVoterDemotesItself: one that is started again as a read replica, when the
-// others can do without it.
+// TestVoterDemotesItself checks that a voter that is restarted as a read replica is demoted, once the other
+// voters have a quorum without it.
 func TestVoterDemotesItself(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -190,8 +191,8 @@ func TestVoterDemotesItself(t *testing.T) {
 	})
 }
 
-// TestVoteOutlastsRestart: what an operator has said about a vote holds until the node is
-// started with another setting.
+// TestVoteOutlastsRestart checks that a promotion or demotion by an operator holds until the node is
+// started with a different setting.
 func TestVoteOutlastsRestart(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -239,7 +240,8 @@ func TestVoteOutlastsRestart(t *testing.T) {
 		restart(true, false)
 		restart(false, true)
 
-		// Its data is replaced by a copy, for which it joins as what it was.
+		// Simulate a rebuild, in which the node loses its data and rejoins in its current role rather than
+		// its configured role.
 		say(false)
 		c.stop("n4")
 		must(t, os.RemoveAll(c.nodes["n4"].dir))
@@ -248,10 +250,11 @@ func TestVoteOutlastsRestart(t *testing.T) {
 	})
 }
 
-// TestLeaderIsRemoved: it hands over first, so that nobody has to find out, and
-// answers though it is the one that was asked.
+// TestLeaderIsRemoved asks the leader to remove itself. It must transfer its leadership first, so that no
+// failover is needed, and must still answer the request.
 func TestLeaderIsRemoved(t *testing.T) {
-	simulate(t, 3, func(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }, func(t *testing.T, c *testCluster) { // or nobody would lead for long
+	// With this election timeout, only a transfer produces a new leader in time.
+	simulate(t, 3, func(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }, func(t *testing.T, c *testCluster) {
 		c.found()
 		leader := c.leader()
 		propose(t, leader, "1")
@@ -265,7 +268,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 			t.Errorf("%d members", n)
 		}
 
-		// Of the two that are left both are needed.
+		// The leader cannot be removed while the only other voter is down.
 		other := c.follower()
 		c.stop(other.id)
 		if err := c.leader().Members.Remove(ctx, c.leader().id); !fault.Is(err, fault.InvalidArgument) {
@@ -274,7 +277,8 @@ func TestLeaderIsRemoved(t *testing.T) {
 	})
 }
 
-// TestRemovalsAtOnce: of two removals that each leave a majority, but not both, one is refused.
+// TestRemovalsAtOnce runs two removals concurrently that would together cost the quorum, although each is
+// safe alone. One of them must be refused.
 func TestRemovalsAtOnce(t *testing.T) {
 	simulate(t, 4, func(cfg *Config) { cfg.Timeouts.Heartbeat, cfg.Timeouts.Enqueue = 2*time.Second, 2*time.Second }, func(t *testing.T, c *testCluster) {
 		c.found()

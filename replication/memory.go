@@ -1,5 +1,5 @@
 package replication
 
-// Memory returns about how many bytes of the heap the newest entries of the log take, and the
-// results that are kept for batches that may be sent again.
+// Memory estimates the heap bytes used by the cache of recent log entries and by the results that are kept
+// for retried batches.
 func (r *Replica) Memory() int64 { return r.storage.Log.Memory() + r.machine.Sessions.Memory() }

@@ -25,7 +25,8 @@ func (c *testCluster) wipe(ids ...string) {
 	}
 }
 
-// detach crashes a node and moves its directory away. attach crashes it again, and starts it on that one.
+// detach crashes the node with the given id and moves its data directory away. The returned function
+// crashes the node again and restarts it on the original directory.
 func (c *testCluster) detach(id string) (attach func()) {
 	dir := c.nodes[id].dir
 	c.crash(id)
@@ -38,7 +39,8 @@ func (c *testCluster) detach(id string) (attach func()) {
 	}
 }
 
-// restore stops a node, and makes its directory the beginning of another cluster.
+// restore stops the node with the given id, and replaces its data with the initial snapshot of a new
+// cluster, as a restore from a backup does.
 func (c *testCluster) restore(id string) *testNode {
 	c.t.Helper()
 	c.wipe(id)
@@ -47,7 +49,8 @@ func (c *testCluster) restore(id string) *testNode {
 	return n
 }
 
-// expectWithheld checks for a minute that a restored node takes no write, and says why.
+// expectWithheld checks for a minute that the restored node n refuses writes, with an explanation that
+// contains the texts in why.
 func expectWithheld(t *testing.T, n *testNode, why ...string) {
 	t.Helper()
 	for range 60 {
@@ -63,7 +66,8 @@ func expectWithheld(t *testing.T, n *testNode, why ...string) {
 	}
 }
 
-// TestEmptyFoundersJoinTheirCallers: the four other voters of an elastic cluster have a leader.
+// TestEmptyFoundersJoinTheirCallers wipes the founders of an elastic cluster whose four other voters still
+// have a leader. The founders must rejoin that cluster instead of founding a new one.
 func TestEmptyFoundersJoinTheirCallers(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -83,8 +87,9 @@ func TestEmptyFoundersJoinTheirCallers(t *testing.T) {
 	})
 }
 
-// TestEmptyFoundersWaitForTheirCallers: the two other voters have no leader, and their first calls come
-// late. When they have stopped, the founders begin anew, and remember nothing of them.
+// TestEmptyFoundersWaitForTheirCallers wipes the founders of an elastic cluster whose two other voters have
+// no leader and are slow to make contact. The founders must wait until those voters stop, and then found a
+// new cluster that remembers nothing of them.
 func TestEmptyFoundersWaitForTheirCallers(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -112,7 +117,8 @@ func TestEmptyFoundersWaitForTheirCallers(t *testing.T) {
 	})
 }
 
-// TestRestoredWaitsForItsPeers: it starts before the others, which then come back with the old cluster.
+// TestRestoredWaitsForItsPeers starts a restored node before its peers, which then return with the old
+// cluster's data. The restored node must not accept writes.
 func TestRestoredWaitsForItsPeers(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -135,8 +141,9 @@ func TestRestoredWaitsForItsPeers(t *testing.T) {
 	})
 }
 
-// TestRestoredYieldsToCallers: with an empty node it is a majority of the list, and the third is down.
-// Only the unlisted voters show that the old cluster exists.
+// TestRestoredYieldsToCallers checks that a restored node waits if only calls from unlisted voters show
+// that the old cluster still exists. Of the three listed peers, the restored node and an empty node form a
+// majority, and the third is down.
 func TestRestoredYieldsToCallers(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -155,7 +162,8 @@ func TestRestoredYieldsToCallers(t *testing.T) {
 	})
 }
 
-// TestRestoredAlone: without a list it waits for nobody, and after its first write not for a list either.
+// TestRestoredAlone checks that a restored node without configured peers accepts writes at once. After that
+// it no longer waits, even if it is restarted with peers.
 func TestRestoredAlone(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		n1 := c.restore("n1")
@@ -168,8 +176,9 @@ func TestRestoredAlone(t *testing.T) {
 	})
 }
 
-// TestVoteReturnsWithTheDirectory: a node loses its vote on an empty directory, and then starts on its
-// own, under another leader. A vote that an operator has taken does not return.
+// TestVoteReturnsWithTheDirectory lets a node be demoted for starting on an empty data directory, and then
+// restarts it on its original directory under a new leader. The node must regain its vote, unless an
+// operator has demoted it.
 func TestVoteReturnsWithTheDirectory(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -177,7 +186,8 @@ func TestVoteReturnsWithTheDirectory(t *testing.T) {
 		propose(t, n, "1")
 		startEmpty := func() (attach func()) {
 			attach = c.detach(n.id)
-			c.start(n.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } }) // so it never catches up
+			// A full disk keeps the node from catching up.
+			c.start(n.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } })
 			testenv.Eventually(t, "it has joined", func() bool { return n.identity.State().Joining })
 			return attach
 		}
@@ -193,7 +203,7 @@ func TestVoteReturnsWithTheDirectory(t *testing.T) {
 		expectWarning(true)
 		must(t, c.leader().Members.TransferLeadership(t.Context(), ""))
 		attach()
-		time.Sleep(time.Second) // its own log gives it a vote until the leader's arrives
+		time.Sleep(time.Second) // The node's own log lists it as a voter until the leader's entries arrive.
 		c.expectMembers("n1", "n2", "n3")
 		expectWarning(false)
 
@@ -207,8 +217,8 @@ func TestVoteReturnsWithTheDirectory(t *testing.T) {
 	})
 }
 
-// TestReturnBeforeNewsOfRemoval: a removed node is started with a setting to join, and a voter that has
-// not applied the removal confirms that start. The setting still brings it back.
+// TestReturnBeforeNewsOfRemoval restarts a removed node with a new join setting. The node must rejoin even
+// if its boot number is first confirmed by a voter that has not applied the removal yet.
 func TestReturnBeforeNewsOfRemoval(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -242,8 +252,8 @@ func TestReturnBeforeNewsOfRemoval(t *testing.T) {
 	})
 }
 
-// TestLateNewsOfRemoval: a removed founder returns by its settings. A voter that has missed that
-// tells it of the removal.
+// TestLateNewsOfRemoval lets a removed founder rejoin. It must remain a member when a voter that has missed
+// the rejoin sends it the old tombstone.
 func TestLateNewsOfRemoval(t *testing.T) {
 	simulate(t, 5, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -256,7 +266,8 @@ func TestLateNewsOfRemoval(t *testing.T) {
 		c.start(n.id, func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{leader.addr} })
 		testenv.Eventually(t, "it is back", func() bool { return n.Status().Settled && leader.raft.Roster.IsVoter(n.id) })
 		membership := n.Self.Membership()
-		c.start(late.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } }) // its log stays behind
+		// A full disk keeps this voter's log behind.
+		c.start(late.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } })
 		time.Sleep(time.Minute)
 		if membership.Err() != nil || !n.Status().Settled {
 			t.Errorf("old news has removed it: %v", context.Cause(membership))

@@ -14,10 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// answers are those that clients got for their records.
+// answers collects the responses that clients got for their records.
 type answers struct {
 	mu       sync.Mutex
-	failures map[string]fault.Code // of records that were not acknowledged
+	failures map[string]fault.Code // the error code of each record that was not acknowledged
 	ok       map[string]bool
 }
 
@@ -61,10 +61,9 @@ func (o *answers) check(t *testing.T, applied []string) {
 	t.Logf("%d acknowledged, %d refused, %d unknown of which %d were written", len(o.ok), len(o.failures)-unknown, unknown, written)
 }
 
-// TestOutcomesAreTrue: clients with short timeouts write on all nodes, while
-// nodes are cut off, stopped and started again from small snapshots, and
-// leadership is transferred. An acknowledged write is applied once, a refused
-// one never, and one with an unknown outcome at most once.
+// TestOutcomesAreTrue has clients with short timeouts write on all nodes, while nodes are partitioned and
+// restarted from small snapshots, and the leadership is transferred. An acknowledged write must be applied
+// exactly once, a refused write never, and a write with an unknown outcome at most once.
 func TestOutcomesAreTrue(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
@@ -89,7 +88,9 @@ func TestOutcomesAreTrue(t *testing.T) {
 					rec := fmt.Sprintf("%s-%d-%d", id, client, i)
 					once, cancel := context.WithTimeout(context.Background(), timeout)
 					_, err := r.Load().Propose(once, []byte(rec))
-					<-once.Done() // or a node that refuses at once is all they do
+					// Wait out the timeout, so that the clients do not spin on a node that refuses
+					// immediately.
+					<-once.Done()
 					cancel()
 					o.note(t, rec, err)
 				}
@@ -98,7 +99,7 @@ func TestOutcomesAreTrue(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	for range 12 {
-		for id, n := range c.nodes { // or two of them are no majority
+		for id, n := range c.nodes { // All nodes must be voters, so that any two form a majority.
 			testenv.Eventually(t, id+" votes", func() bool { s := n.Status(); return s.Voter && s.Confirmed })
 		}
 		id := c.peers[rnd.IntN(len(c.peers))].ID

@@ -28,7 +28,7 @@ func (r *Replica) openPort() (err error) {
 	return err
 }
 
-// serve connects the methods of the peer port to the parts, and accepts connections.
+// serve registers the RPC handlers on the peer port and starts accepting connections.
 func (r *Replica) serve() {
 	for method, handler := range map[byte]peer.Handler{
 		peer.MethodForward:          r.membersOnly(r.writer.ServeForward),
@@ -60,8 +60,8 @@ func (r *Replica) serve() {
 	r.port.Serve()
 }
 
-// membersOnly refuses calls from nodes that are not members. A node that has halted does not learn of later
-// members, so it relies on the handshake.
+// membersOnly wraps h so that it refuses calls from nodes that are not members. A halted node does not
+// learn of new members, so it accepts every caller that has passed the handshake.
 func (r *Replica) membersOnly(h peer.Handler) peer.Handler {
 	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		if !r.raft.Roster.IsMember(from) && r.Halter.Err() == nil {
@@ -82,10 +82,12 @@ func (r *Replica) preface() peer.Preface {
 	}
 }
 
-// admit decides whether to accept a connection with a node whose cluster id does not contradict
-// ours. Raft's messages are accepted from members only, and from fellow founders
-// only while one side lacks the cluster's id. Calls are accepted from
-// every node, because new ones must be able to join; each method checks the caller.
+// admit decides whether to accept a connection with the node that p describes. The port has already refused
+// nodes of other clusters.
+//
+// Raft connections are accepted only from members. While either side does not know its cluster id yet, both
+// must have the same list of founders. RPC connections are accepted from every node, because new nodes must
+// be able to join; each method checks its caller.
 func (r *Replica) admit(p peer.Preface) peer.Status {
 	if len(p.Node) > peer.MaxNodeID {
 		return peer.StatusUnknownMember
@@ -108,15 +110,17 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 	if r.Gossip.AwaitsAdmission(p) {
 		return peer.StatusStarting
 	}
-	// Only a node that has a leader is sure to have the latest configuration, and only once
-	// that leader has sent its log.
+	// Refuse an unknown node only if there is a leader, because the local configuration may otherwise be
+	// stale. The leader itself is always accepted, since it may not have sent the configuration that lists
+	// it yet.
 	if leader, led := r.raft.Leadership.Leader(); led && leader.ID != p.Node && !r.raft.Roster.IsMember(p.Node) {
 		return peer.StatusUnknownMember
 	}
 	return peer.StatusOK
 }
 
-// nodeAt returns the id of the member at an address, because raft dials addresses.
+// nodeAt returns the id of the member at addr, or "" if there is none. Raft dials by address alone, but the
+// handshake checks the id.
 func (r *Replica) nodeAt(addr string) string {
 	if !r.raft.Started() {
 		return ""

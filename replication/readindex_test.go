@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestCallerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
-// that has no newer term, and only if the two are a majority.
+// TestCallerConfirmsItsOwnRead checks that a leader whose own calls get no answers returns a read index
+// only to a voter with no newer term, and only if the two form a majority.
 func TestCallerConfirmsItsOwnRead(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{3, 5} {
@@ -41,14 +41,14 @@ func TestCallerConfirmsItsOwnRead(t *testing.T) {
 	}
 }
 
-// valve holds back what arrives on connections. Each hold begins another lot, and
-// each release lets the oldest one go.
+// valve delays incoming data in groups. Each call of hold starts a new group, and each call of release
+// delivers the oldest group.
 type valve struct {
 	mu       sync.Mutex
-	lots     int           // started
-	released int           // of them
-	arrived  int           // in the newest
-	changed  chan struct{} // closed with the next release
+	groups   int           // the number of groups started
+	released int           // the number of groups released
+	arrived  int           // the number of reads in the newest group
+	changed  chan struct{} // closed by the next call of release
 }
 
 func newValve() *valve { return &valve{changed: make(chan struct{})} }
@@ -56,11 +56,11 @@ func newValve() *valve { return &valve{changed: make(chan struct{})} }
 func (v *valve) hold() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.lots++
+	v.groups++
 	v.arrived = 0
 }
 
-// held returns how much has arrived since the last hold.
+// held returns the number of reads that were delayed since the last call of hold.
 func (v *valve) held() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -75,12 +75,12 @@ func (v *valve) release() {
 	v.changed = make(chan struct{})
 }
 
-// pass returns when what has just arrived may continue.
+// pass blocks until the current group of reads is released.
 func (v *valve) pass() {
 	v.mu.Lock()
-	lot := v.lots
+	group := v.groups
 	v.arrived++
-	for v.released < lot {
+	for v.released < group {
 		changed := v.changed
 		v.mu.Unlock()
 		<-changed
@@ -113,9 +113,9 @@ func (l valveListener) Accept() (net.Conn, error) {
 	return valveConn{conn, l.valve}, nil
 }
 
-// TestOldAnswersConfirmNothing: a leader hears nothing while the others elect
-// another one and write. Then it is asked, and after that it gets the answers
-// that they had sent before. They say nothing about now.
+// TestOldAnswersConfirmNothing delays all messages to a leader while the other nodes elect a new leader and
+// commit a write. The old leader then starts a read, and only afterwards receives the delayed answers.
+// These stale answers must not confirm the read.
 func TestOldAnswersConfirmNothing(t *testing.T) {
 	t.Parallel()
 	answers, calls := newValve(), newValve()
@@ -123,7 +123,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	c.leader()
 	c.stop("n1")
 	old := c.start("n1", func(cfg *Config) {
-		cfg.Timeouts.Heartbeat = 10 * time.Second // it does not step down while it waits
+		cfg.Timeouts.Heartbeat = 10 * time.Second // Keep n1 from stepping down while it hears nothing.
 		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 			if err != nil {
@@ -145,7 +145,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 		if _, leads := old.raft.Leadership.Leading(); leads {
 			return true
 		}
-		_ = c.leader().Members.TransferLeadership(ctx, old.id) // it may not be ready for it yet
+		_ = c.leader().Members.TransferLeadership(ctx, old.id) // Errors are retried, because n1 may not be ready to lead yet.
 		return false
 	})
 	propose(t, old, "old")
@@ -163,7 +163,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	})
 	propose(t, next, "new")
 
-	answers.hold() // those from now on come later
+	answers.hold() // Hold newer answers in a second group, which is released later.
 	var reading sync.WaitGroup
 	for range 20 {
 		reading.Go(func() {

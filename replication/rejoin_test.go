@@ -18,8 +18,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// wipeFirstNode grows a cluster from n1 alone, so that the snapshot that its leader sends names n1
-// as the only voter. It returns with n1 stopped and wiped, and a record as the last entry.
+// wipeFirstNode grows a cluster from the single node n1, so that the leader's snapshot lists n1 as the only
+// voter. When it returns, n1 is stopped and wiped, and the last log entry holds a record.
 func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNode) {
 	t.Helper()
 	c = newCluster(t, 3, tune)
@@ -35,7 +35,7 @@ func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNo
 	return c, n1
 }
 
-// grow starts all nodes, and waits until they vote.
+// grow starts all nodes, and waits until they are voters.
 func (c *testCluster) grow() {
 	c.t.Helper()
 	for id := range c.nodes {
@@ -46,7 +46,8 @@ func (c *testCluster) grow() {
 	}
 }
 
-// expectUnconfirmed waits until a node says why it waits, and fails if its start is confirmed first.
+// expectUnconfirmed waits until the Status.Waits of n contains the given text, and fails the test if n
+// becomes confirmed first.
 func expectUnconfirmed(t *testing.T, n *testNode, why string) {
 	t.Helper()
 	testenv.Eventually(t, n.id+" to say: "+why, func() bool { s := n.Status(); return s.Confirmed || strings.Contains(s.Waits, why) })
@@ -55,8 +56,9 @@ func expectUnconfirmed(t *testing.T, n *testNode, why string) {
 	}
 }
 
-// TestStaleConfigurationConfirmsNothing: a node that rejoins gets a snapshot in which it is the
-// only voter. It waits for the log instead of leading, and accepts the leader that sends it.
+// TestStaleConfigurationConfirmsNothing gives a rejoining node a snapshot that lists it as the only voter.
+// The node must wait for the rest of the log instead of electing itself, and must accept the leader that
+// sends the log.
 func TestStaleConfigurationConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	c, n1 := wipeFirstNode(t, longTimeout)
@@ -81,8 +83,9 @@ func TestStaleConfigurationConfirmsNothing(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestDivergentLogConfirmsNothing: an old copy has more entries than the cluster, but they were
-// never committed. It waits for the leader's log like a node with a short one.
+// TestDivergentLogConfirmsNothing starts a node on an old copy whose log is longer than the cluster's, but
+// ends with uncommitted entries. The node must wait for the leader's log, just like a node whose log is too
+// short.
 func TestDivergentLogConfirmsNothing(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -128,8 +131,8 @@ func TestDivergentLogConfirmsNothing(t *testing.T) {
 	})
 }
 
-// TestOldCopyOfSoleVoter: a copy from before the cluster grew names its node as the only voter.
-// The configured peers know a later start, so it joins them instead of leading.
+// TestOldCopyOfSoleVoter starts a node on a copy from the time when it was the only voter. The configured
+// peers know a later boot number, so the node must join them instead of electing itself.
 func TestOldCopyOfSoleVoter(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		n1 := c.start("n1", func(cfg *Config) { cfg.Cluster.Peers = nil })
@@ -151,8 +154,8 @@ func TestOldCopyOfSoleVoter(t *testing.T) {
 	})
 }
 
-// TestLostSoleVoterIsNotConfirmed: a node that is known to be an old copy stays one, whatever
-// configuration it has at its next start.
+// TestLostSoleVoterIsNotConfirmed checks that a node that is marked as outdated stays unconfirmed after a
+// restart, even as the only voter in its configuration.
 func TestLostSoleVoterIsNotConfirmed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, nil)
@@ -162,7 +165,8 @@ func TestLostSoleVoterIsNotConfirmed(t *testing.T) {
 	expectUnconfirmed(t, c.start(n.id, nil), "older copy")
 }
 
-// TestNoLogBeforeAdmission: a wiped node acknowledges no entries while it counts as a voter.
+// TestNoLogBeforeAdmission checks that a wiped node acknowledges no entries while it still counts as a
+// voter.
 func TestNoLogBeforeAdmission(t *testing.T) {
 	var held atomic.Bool
 	simulate(t, 3, func(cfg *Config) { cfg.Cluster.AdmitMember = refuseWhile(&held) }, func(t *testing.T, c *testCluster) {
@@ -191,13 +195,15 @@ func refuseWhile(held *atomic.Bool) func([]byte) error {
 	}
 }
 
-// TestUnconfirmedSoleVoterIsNotElected: raft's timer lets it stand, which takes no message.
+// TestUnconfirmedSoleVoterIsNotElected checks that an unconfirmed sole voter does not win the elections
+// that raft's timer starts, although it needs no message to vote for itself.
 func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 	simulate(t, 1, nil, func(t *testing.T, c *testCluster) {
 		c.found()
 		n := c.leader()
 		term := n.raft.CurrentTerm()
-		must(t, n.identity.Renew(0, math.MaxUint64, 0)) // its log never catches up
+		// The log never reaches this index, so the node stays unconfirmed.
+		must(t, n.identity.Renew(0, math.MaxUint64, 0))
 		c.stop(n.id)
 		c.start(n.id, func(cfg *Config) { cfg.Timeouts.Heartbeat = 20 * time.Millisecond })
 		testenv.Eventually(t, "it has stood twice", func() bool {
@@ -209,8 +215,8 @@ func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 	})
 }
 
-// TestOldCopyIsNoFounder: a node on an old copy and an empty node are no majority of blank
-// founders. The old copy asks to join, and backs off while nobody leads.
+// TestOldCopyIsNoFounder checks that a node on an old copy and an empty node do not count as a majority of
+// founders without data. The node on the old copy must ask to join, and back off while there is no leader.
 func TestOldCopyIsNoFounder(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -221,7 +227,7 @@ func TestOldCopyIsNoFounder(t *testing.T) {
 		for id := range c.nodes {
 			c.crash(id)
 		}
-		c.start("n3", nil) // it no longer leads
+		c.start("n3", nil) // After the restart, n3 is no longer the leader.
 		must(t, os.RemoveAll(empty.dir))
 		c.start(empty.id, nil)
 		c.start(old.id, nil)

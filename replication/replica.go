@@ -5,11 +5,11 @@
 // and halts if its data differs (halt.go). Each package uses only the packages in the rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log
-//	write, read, failover, membership  group commit; the read index; new leaders; members
-//	consensus                          raft, and all that steers it from the inside
+//	write, read, failover, membership  group commit; the read index; replacing a leader; managing members
+//	consensus                          raft, and the wrappers that adjust its behavior
 //	machine, identity                  applying entries; what a node remembers of its peers
 //	storage, peer                      the files; the network
-//	session, election, logpart         tickets of batches; who stands; the log in a backup
+//	session, election, logpart         deduplicating batches; choosing a candidate; the log format of backups
 //	task, failpoint                    goroutines; steps that tests can delay or fail
 //
 // Package replay works on the data of stopped nodes.
@@ -49,10 +49,10 @@ const MaxRecordBytes = write.MaxRecordBytes
 
 // Replica is one member's copy of the log. It and its parts are safe for concurrent use.
 type Replica struct {
-	Self      *membership.Self   // whether this node is a member
-	Gossip    *membership.Gossip // the clocks of the other voters; rival clusters
-	Members   *membership.Admin  // listing and changing the members
-	Snapshots *snapshot.Manager  // taking snapshots, and freeing space
+	Self      *membership.Self   // this node's own membership status
+	Gossip    *membership.Gossip // the periodic exchange of clocks and other state with peers
+	Members   *membership.Admin  // the operations that list and change the members
+	Snapshots *snapshot.Manager  // the operations that take snapshots and free disk space
 	Backups   *Backups
 	Halter    *Halter
 	Disk      DiskStatus
@@ -74,7 +74,8 @@ type Replica struct {
 	fatal chan error
 	once  sync.Once // guards Close
 
-	// stopRaft ends raft and cancels all tasks, once. The peer port and the storage stay open.
+	// stopRaft shuts raft down and cancels all tasks. It may be called repeatedly. The peer port and the
+	// storage stay open.
 	stopRaft func() error
 }
 
@@ -99,7 +100,8 @@ func Open(cfg Config) (_ *Replica, err error) {
 			err = errors.Join(err, r.stop())
 		}
 	}()
-	reroute := task.NewSignal() // queued writes may have to go elsewhere
+	// reroute wakes the writer when the leader changes or this node is removed.
+	reroute := task.NewSignal()
 	if err := r.openStorage(); err != nil {
 		return nil, err
 	}
@@ -112,7 +114,9 @@ func Open(cfg Config) (_ *Replica, err error) {
 		return nil, err
 	}
 	r.wire(reroute)
-	r.serve() // peers learn that this node is starting while it restores its snapshot
+	// Serve before raft restores its snapshot, so that peers learn in the meantime that this node is
+	// starting.
+	r.serve()
 	if err := r.raft.Start(); err != nil {
 		return nil, err
 	}
@@ -125,7 +129,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 	return r, nil
 }
 
-// takePart starts the work of a member.
+// takePart starts the background goroutines with which this node participates in its cluster.
 func (r *Replica) takePart() error {
 	if err := r.joiner.Prepare(); err != nil {
 		return err
@@ -171,7 +175,8 @@ func (r *Replica) openStorage() (err error) {
 	return snapshot.CompactAtStart(r.storage, cfg.Retention)
 }
 
-// noteOrigin stores whether the directory is empty or restored, before raft changes it.
+// noteOrigin records whether the data directory is empty or was restored from a backup. It must run before
+// raft writes to the directory.
 func (r *Replica) noteOrigin() error {
 	snapshots, err := r.storage.Snapshots.List()
 	switch stored := r.identity.State(); {
@@ -197,9 +202,11 @@ func (r *Replica) openMachine() error {
 	return nil
 }
 
-// restored is called when a snapshot has replaced entries, which may include configurations.
+// restored is called after the state machine has restored the snapshot at index. It drops the log entries
+// that an installed snapshot replaces, and records the snapshot's cluster configuration.
 func (r *Replica) restored(index uint64) error {
-	if r.raft.Started() { // else it is this node's own snapshot
+	// Once raft has started, a restored snapshot comes from the leader. Before that, it is this node's own.
+	if r.raft.Started() {
 		if err := r.storage.Log.Installed(index); err != nil {
 			return err
 		}
@@ -211,7 +218,7 @@ func (r *Replica) restored(index uint64) error {
 	return r.Self.Configured(snapshots[0].ConfigurationIndex, snapshots[0].Configuration.Servers)
 }
 
-// wire creates the parts that use raft. None of them runs yet.
+// wire creates the components that depend on raft and connects them, without starting them.
 func (r *Replica) wire(reroute task.Signal) {
 	cfg, log, applied := &r.cfg, r.cfg.Logger, &r.machine.Applied
 	r.raft = consensus.New(consensus.Config{
@@ -274,7 +281,7 @@ func (r *Replica) wire(reroute task.Signal) {
 	}
 }
 
-// Refusal returns an error while this node neither reads nor writes.
+// Refusal returns the reason why this node currently refuses reads and writes, or nil if it serves them.
 func (r *Replica) Refusal() error { return cmp.Or(r.Halter.Err(), r.Self.Removed(), r.Withheld()) }
 
 // Withheld returns an error while this node must not act for its cluster, even as its leader. See
@@ -287,15 +294,16 @@ func (r *Replica) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	return r.writer.Propose(ctx, rec)
 }
 
-// Linger is write.Linger.
+// Linger returns a context that lets a proposed record wait up to d to share a log entry with a later
+// record. See write.Linger.
 func Linger(ctx context.Context, d time.Duration) context.Context { return write.Linger(ctx, d) }
 
 // ReadIndex returns once this node has applied everything that was committed when it was
 // called. After an error, the read must not be answered.
 func (r *Replica) ReadIndex(ctx context.Context) error { return r.index.Wait(ctx) }
 
-// RefreshCommit makes a follower ask the leader what is committed, of which it would otherwise learn
-// up to Timeouts.CommitInterval later. It does not block.
+// RefreshCommit makes a follower ask the leader for the commit index now, instead of learning it up to
+// Timeouts.CommitInterval later. It does not block.
 func (r *Replica) RefreshCommit() { r.index.RefreshCommit() }
 
 // Recovered is closed once this node has applied everything that was committed when it started.
@@ -313,11 +321,11 @@ func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() 
 // serving, so that no write is refused.
 func (r *Replica) StepDown(ctx context.Context) error { return r.handover.StepDown(ctx) }
 
-// Resign gives up the vote of a node that is a member only while it runs. A process should call it
-// before it stops. See membership.Joiner.Resign.
+// Resign gives up this node's vote if it is a transient member of an elastic cluster. A process should call
+// it before it stops. See membership.Joiner.Resign.
 func (r *Replica) Resign(ctx context.Context) error {
 	if _, halted := r.Halter.Offset(); halted {
-		return nil // it does not use its vote
+		return nil // A halted node does not vote anyway.
 	}
 	return r.joiner.Resign(ctx)
 }
@@ -359,7 +367,7 @@ func (r *Replica) Close(ctx context.Context) (err error) {
 func (r *Replica) stop() error {
 	r.tasks.Cancel()
 	var errs []error
-	if r.raft != nil { // then the port is open, too
+	if r.raft != nil { // The port is opened before raft is created, so it exists too.
 		errs = append(errs, r.raft.CloseTransport(), r.port.Close(), r.stopRaft())
 	}
 	if r.Halter != nil {
@@ -372,7 +380,8 @@ func (r *Replica) stop() error {
 	return errors.Join(errs...)
 }
 
-// shutdown is called through stopRaft.
+// shutdown cancels all tasks and stops raft. Call it only through stopRaft, which ensures that it runs
+// once.
 func (r *Replica) shutdown() error {
 	r.tasks.Cancel()
 	return errors.Join(r.raft.CloseTransport(), r.raft.Shutdown())

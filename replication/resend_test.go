@@ -16,7 +16,7 @@ import (
 
 // cutter cuts a node's outgoing connections after a number of bytes.
 type cutter struct {
-	read, written atomic.Int64 // bytes that may still pass; negative = no limit
+	read, written atomic.Int64 // the bytes that may still pass; negative means no limit
 	cuts          atomic.Int64
 }
 
@@ -41,8 +41,8 @@ type cutConn struct {
 	s *cutter
 }
 
-// pass takes n bytes off a limit and returns how many of them may pass, and
-// whether the connection is to be cut after them. A cut lifts the limit.
+// pass subtracts n bytes from limit. It returns how many of these bytes may pass, and whether the
+// connection must be cut after them. A cut removes the limit.
 func (s *cutter) pass(limit *atomic.Int64, n int) (int, bool) {
 	for {
 		left := limit.Load()
@@ -82,9 +82,8 @@ func (c *cutConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// TestCutAtEveryByte cuts the connection of a follower at every byte of a
-// write's way to the leader and of its answer: the client sees nothing of it,
-// and the write is applied once.
+// TestCutAtEveryByte cuts a follower's connection to the leader at every byte of a forwarded write and of
+// its reply. The client must see no error, and the write must be applied exactly once.
 func TestCutAtEveryByte(t *testing.T) {
 	t.Parallel()
 	cutters := map[string]*cutter{}
@@ -115,11 +114,11 @@ func TestCutAtEveryByte(t *testing.T) {
 	c.sameTapes(writes)
 }
 
-// partition is a network that one node at a time can be cut off from: its
-// connections end, and new ones hang until it is let in again.
+// partition is a network from which one node at a time can be cut off. That node's connections are closed,
+// and new connections hang until the partition heals.
 type partition struct {
 	mu    sync.Mutex
-	out   string        // the peer address of who is cut off
+	out   string        // the peer address of the node that is cut off
 	moved chan struct{} // closed when out changes
 	conns map[net.Conn][2]string
 }
@@ -128,7 +127,7 @@ func newPartition() *partition {
 	return &partition{moved: make(chan struct{}), conns: map[net.Conn][2]string{}}
 }
 
-// dialer is what the node at from dials with.
+// dialer returns the dial function for the node with the given address.
 func (w *partition) dialer(from string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		w.mu.Lock()
@@ -145,7 +144,7 @@ func (w *partition) dialer(from string) func(context.Context, string, string) (n
 				return nil, ctx.Err()
 			}
 		}
-		var d net.Dialer // over loopback this takes no time
+		var d net.Dialer // Dialing over loopback is fast enough to do under the lock.
 		conn, err := d.DialContext(ctx, network, addr)
 		if err == nil {
 			w.conns[conn] = [2]string{from, addr}
@@ -154,7 +153,7 @@ func (w *partition) dialer(from string) func(context.Context, string, string) (n
 	}
 }
 
-// cut cuts off the node at addr, and lets in who was cut off before.
+// cut cuts off the node at addr, and reconnects the node that was cut off before.
 func (w *partition) cut(addr string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -169,9 +168,9 @@ func (w *partition) cut(addr string) {
 	}
 }
 
-// TestWritesOutliveTheirLeaders: clients of all nodes write without a pause
-// while leadership is handed on, and leaders are cut off in the middle of it.
-// No client sees an error, and every write is applied exactly once.
+// TestWritesOutliveTheirLeaders has clients write continuously on all nodes while the leadership is
+// transferred and leaders are cut off. No client may see an error, and every write must be applied exactly
+// once.
 func TestWritesOutliveTheirLeaders(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
@@ -223,8 +222,8 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 	c.sameTapes(int(writes.Load()))
 }
 
-// TestWriteWithoutReachableLeader: a write that no leader could take is refused as such,
-// from the moment the leader is gone, and never happens.
+// TestWriteWithoutReachableLeader checks that a write that cannot reach a leader is definitely refused and
+// never applied, even immediately after the leader became unreachable.
 func TestWriteWithoutReachableLeader(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
@@ -232,7 +231,8 @@ func TestWriteWithoutReachableLeader(t *testing.T) {
 	propose(t, c.follower(), "before")
 	n := c.follower()
 	network.cut(n.addr)
-	for _, leads := n.raft.Leadership.Leading(); leads; _, leads = n.raft.Leadership.Leading() { // it was elected meanwhile
+	// Pick another follower if n was elected in the meantime.
+	for _, leads := n.raft.Leadership.Leading(); leads; _, leads = n.raft.Leadership.Leading() {
 		network.cut("")
 		n = c.follower()
 		network.cut(n.addr)
@@ -249,8 +249,9 @@ func TestWriteWithoutReachableLeader(t *testing.T) {
 	c.sameTapes(2)
 }
 
-// TestUndecidedWriteOnFullDisks: the disks fill up while a write is on its way, and its node does
-// not know whether it has arrived. A refusal would not decide that either, so the leader takes it.
+// TestUndecidedWriteOnFullDisks fills the disks while a forwarded write is in flight, so that the follower
+// does not know whether the write has arrived. The leader must accept the retry, because a refusal would
+// leave the outcome unknown.
 func TestUndecidedWriteOnFullDisks(t *testing.T) {
 	t.Parallel()
 	cutters := map[string]*cutter{}
@@ -272,7 +273,7 @@ func TestUndecidedWriteOnFullDisks(t *testing.T) {
 		}
 	}
 	refused()
-	cutters[n.id].written.Store(50_000) // within the next write
+	cutters[n.id].written.Store(50_000) // Cut the connection in the middle of the next write.
 	if _, err := n.Propose(t.Context(), make([]byte, 100_000)); err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// rewritable is the data directory of a node that was stopped: two snapshots,
-// of "a" and of "a", "secret", "b"; and "c" in the log after them.
+// rewritable returns the data directory of a stopped node. Its older snapshot holds the record "a", its
+// newer snapshot holds "a", "secret" and "b", and the record "c" follows in the log.
 func rewritable(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -35,7 +35,7 @@ func rewritable(t *testing.T) (dir string) {
 	return dir
 }
 
-// expectLines starts a node on dir and looks at its state.
+// expectLines starts a node on dir, and checks that its ledger has the wanted lines.
 func expectLines(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	n, l := startLedger(t, dir)
@@ -80,7 +80,7 @@ func TestRewriteSnapshot(t *testing.T) {
 	expectLines(t, dir, "b", "and more", "c", "end")
 }
 
-// TestRewriteSnapshotFails: whatever fails, the snapshots are as they were.
+// TestRewriteSnapshotFails checks that the snapshots are unchanged after any failure.
 func TestRewriteSnapshotFails(t *testing.T) {
 	t.Parallel()
 	dir := rewritable(t)
@@ -101,8 +101,8 @@ func TestRewriteSnapshotFails(t *testing.T) {
 	expectLines(t, dir, "a", "secret", "b", "c")
 }
 
-// TestRewriteSnapshotOfDamage: an older snapshot is rewritten where the newest
-// is damaged, which is then removed; where none is intact nothing is.
+// TestRewriteSnapshotOfDamage checks that the older snapshot is rewritten if the newest is damaged, and
+// that the damaged snapshot is removed. If no snapshot is intact, nothing may be removed.
 func TestRewriteSnapshotOfDamage(t *testing.T) {
 	t.Parallel()
 	dir := rewritable(t)
@@ -158,7 +158,8 @@ func namesIn(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// TestRewriteSnapshotCrash: the new snapshot is complete, and the old ones are not removed yet.
+// TestRewriteSnapshotCrash simulates a crash after the new snapshot is complete, but before the old
+// snapshots are removed.
 func TestRewriteSnapshotCrash(t *testing.T) {
 	t.Parallel()
 	dir, old := rewritable(t), t.TempDir()

@@ -15,7 +15,7 @@ import (
 
 const (
 	packetBytes = 16 << 10
-	sendBuffer  = 4 << 20 // what Linux accepts from a writer before any of it has arrived
+	sendBuffer  = 4 << 20 // the number of bytes that Linux buffers for a sender
 )
 
 // slowConn delivers what the dialer writes at a limited rate, and after a whole round trip. The replies are small,
@@ -40,7 +40,7 @@ func slowLinks(mbit int, roundTrip time.Duration) func(*Config) {
 		cfg.Timeouts.Heartbeat, cfg.Retention.LogBytes = 0, 128<<20
 		dial := cfg.Network.Dial
 		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			<-time.After(roundTrip) // TCP's handshake
+			<-time.After(roundTrip) // Simulate the TCP handshake.
 			conn, err := dial(ctx, network, address)
 			if err != nil {
 				return nil, err
@@ -87,7 +87,7 @@ func (c *slowConn) Close() error {
 	return c.Conn.Close()
 }
 
-// write appends a record of a size through the leader.
+// write proposes a record of size bytes on the leader, and requires it to succeed within limit.
 func (c *testCluster) write(size int, limit time.Duration) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
@@ -96,7 +96,7 @@ func (c *testCluster) write(size int, limit time.Duration) {
 	must(c.t, err)
 }
 
-// catchUp starts a node, and requires that it applies the leader's log in time.
+// catchUp starts the node with the given id, and requires it to apply the leader's log within limit.
 func (c *testCluster) catchUp(id string, limit time.Duration) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)

@@ -14,16 +14,16 @@ import (
 // Status is the status of this node.
 type Status struct {
 	ID           string
-	Cluster      string // empty until the first leader has named it
+	Cluster      string // the cluster's id; empty until the first leader has generated it
 	Term         uint64
-	Leader       Member // zero while unknown
-	Leads        bool   // this node is the leader, and its term is open
+	Leader       Member // the current leader; zero if none is known
+	Leads        bool   // whether this node is the leader and has committed an entry in its term
 	Role         string
 	Voter        bool
-	Confirmed    bool   // a majority confirmed this start
-	Joining      bool   // it is unconfirmed, or has joined without data and has not caught up
-	Settled      bool   // this node is the kind of member that it is configured to be
-	Waits        string // why it is not
+	Confirmed    bool   // whether a majority has confirmed that this node did not start on stale data
+	Joining      bool   // whether this node is unconfirmed, or is still catching up after joining without data
+	Settled      bool   // whether this node has the address and role that its settings ask for
+	Waits        string // the reason why this node has no leader or is not settled
 	AppliedIndex uint64
 	CommitIndex  uint64
 	LastIndex    uint64
@@ -51,23 +51,26 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Trouble returns what an operator should look at although this node works: a configured peer
-// belongs to another cluster, a refused copy runs, or the node cannot give up its vote. Empty = nothing.
+// Trouble describes problems that need an operator's attention although this node works: a configured peer
+// belongs to another cluster, a process is running on a refused copy of a member's data directory, or this
+// node cannot give up its vote. It returns "" if there are none.
 func (r *Replica) Trouble() string {
 	all := []string{r.Gossip.Rivals(), r.Gossip.Copies(), r.joiner.DemotionBlockedBy()}
 	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
 }
 
-// Delay describes a snapshot that this node is copying, or an entry that it cannot commit. Empty = neither.
+// Delay describes what is holding this node up: a snapshot that it is receiving, or an entry that it cannot
+// commit. It returns "" if neither is the case.
 func (r *Replica) Delay() string { return cmp.Or(r.raft.Receiving(), r.raft.Overdue()) }
 
-// RoundTrip returns the measured time in which this node hears from a majority of the voters.
+// RoundTrip returns the measured round-trip time from this node to a majority of the voters.
 func (r *Replica) RoundTrip() time.Duration {
 	majority, _ := r.raft.VoterRoundTrips()
 	return majority
 }
 
-// WithTimeout returns a context for requests to other members. local is their timeout on a local network.
+// WithTimeout returns a context for requests to other members. local is the timeout that suits a local
+// network; it is extended according to the measured round-trip times.
 func (r *Replica) WithTimeout(ctx context.Context, local time.Duration) (context.Context, context.CancelFunc) {
 	return r.port.WithTimeout(ctx, local, peer.NestedTrips)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// survivor kills all nodes but one, and starts that one on what a crash would have left.
+// survivor kills all other nodes, and restarts n on the files that a crash would have left.
 func (c *testCluster) survivor(n *testNode) {
 	c.t.Helper()
 	left := filepath.Join(c.t.TempDir(), "left")
@@ -24,8 +24,8 @@ func (c *testCluster) survivor(n *testNode) {
 	c.start(n.id, nil)
 }
 
-// TestSurvivorHasWhatWasCommitted: a node that starts without the others applies what its log
-// proves to be committed, and nothing else.
+// TestSurvivorHasWhatWasCommitted checks that a node that starts without its peers applies exactly the
+// entries that its log proves to be committed.
 func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -45,7 +45,7 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	refused := make(chan struct{})
 	go func() {
 		defer close(refused)
-		_, _ = leader.Propose(ctx, []byte("never committed")) // nobody can confirm it
+		_, _ = leader.Propose(ctx, []byte("never committed")) // No follower can acknowledge this write.
 	}()
 	testenv.Eventually(t, "the record to be in the log", func() bool { return leader.storage.Log.Last() > last })
 	c.survivor(leader)
@@ -66,8 +66,8 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	propose(t, leader, "6")
 }
 
-// TestMajorityOfOlderCopies: of a majority of old copies nobody can know what they lack. The
-// nodes say so, and what to do.
+// TestMajorityOfOlderCopies starts a majority of the nodes on old copies of their data, so that committed
+// writes may be missing. The nodes must report the problem and explain how to recover.
 func TestMajorityOfOlderCopies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

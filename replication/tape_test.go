@@ -50,7 +50,7 @@ func (l *tape) Restore(r io.Reader) error {
 	return err
 }
 
-// records returns what was applied, flat.
+// records returns the records of all applied entries as a single list.
 func (l *tape) records(t *testing.T) []string {
 	t.Helper()
 	l.mu.Lock()

@@ -13,10 +13,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// traced is a cluster whose nodes keep their spans.
+// traced is a cluster whose nodes record their trace spans.
 type traced struct {
 	*testCluster
-	spans map[string]*tracetest.SpanRecorder // by node
+	spans map[string]*tracetest.SpanRecorder // keyed by node id
 }
 
 func startTraced(t *testing.T) *traced {
@@ -37,7 +37,8 @@ func requestSpan(n int, flags trace.TraceFlags) trace.SpanContext {
 	return trace.NewSpanContext(cfg)
 }
 
-// below returns the spans below one by node and name, in order, and theirs in brackets.
+// below describes the children of the given span in order, by node and name. Their own children follow in
+// brackets.
 func (c *traced) below(above trace.SpanContext) string {
 	type found struct {
 		sdk.ReadOnlySpan
@@ -63,8 +64,8 @@ func (c *traced) below(above trace.SpanContext) string {
 	return strings.Join(names, ", ")
 }
 
-// TestTraces writes on the leader and on a follower, many at a time, so that they share
-// batches. Each has its own spans.
+// TestTraces sends many concurrent writes to the leader and to a follower, so that they share batches. Each
+// write must still get its own spans.
 func TestTraces(t *testing.T) {
 	t.Parallel()
 	c := startTraced(t)

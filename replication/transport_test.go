@@ -12,9 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// TestPeerThatWasDownIsNotBackedOff: raft doubles its pause, up to ten
-// seconds, with every failed attempt. So hardly any attempt may fail while a
-// peer is down, however long that is.
+// TestPeerThatWasDownIsNotBackedOff checks that raft sees hardly any failed attempts while a peer is down,
+// however long that lasts. Raft doubles its backoff with every failure, up to ten seconds.
 func TestPeerThatWasDownIsNotBackedOff(t *testing.T) {
 	failed := &logCounter{text: "failed to appendEntries"}
 	tune := func(cfg *Config) {
@@ -40,8 +39,8 @@ func TestPeerThatWasDownIsNotBackedOff(t *testing.T) {
 	})
 }
 
-// TestFollowerOverSlowLink: where connections take long to make, over a long
-// way or between busy machines, a follower still gets entries after one broke.
+// TestFollowerOverSlowLink checks that a follower still gets entries after its connection breaks, even if
+// reconnecting is slow, as it is over long distances or between busy machines.
 func TestFollowerOverSlowLink(t *testing.T) {
 	var slow atomic.Bool
 	tune := func(cfg *Config) {
@@ -57,7 +56,7 @@ func TestFollowerOverSlowLink(t *testing.T) {
 	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
 		c.found()
 		propose(t, c.leader(), "a")
-		c.stop(c.follower().id) // the other is needed
+		c.stop(c.follower().id) // The remaining follower is now needed for a quorum.
 		slow.Store(true)
 		leader := c.leader()
 		for id := range c.nodes {

@@ -10,26 +10,26 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// twin prepares a second process for a node, under the key "twin". Its directory is empty.
+// twin prepares a second process with the id of n and an empty data directory, as c.nodes["twin"].
 func (c *testCluster) twin(n *testNode, address string) (twin *testNode, start func()) {
 	twin = &testNode{id: n.id, addr: address, dir: filepath.Join(c.t.TempDir(), "twin")}
 	c.nodes["twin"] = twin
 	return twin, func() { c.start("twin", func(cfg *Config) { cfg.ID = n.id }) }
 }
 
-// copyOf is twin, on a copy of the node's directory and at another address.
+// copyOf prepares a second process with the id of n, a copy of its data directory, and a different address.
 func (c *testCluster) copyOf(n *testNode) (twin *testNode, start func()) {
 	twin, start = c.twin(n, freeAddr(c.t))
 	must(c.t, os.CopyFS(twin.dir, os.DirFS(n.dir)))
 	return twin, start
 }
 
-// TestRefusedCopyStaysOut: neither a pause of the original, nor its absence, nor a restart of the
-// copy lets the copy in. The member's address does.
+// TestRefusedCopyStaysOut checks that a refused copy stays refused when the original is paused or stopped,
+// and when the copy restarts. The copy is accepted only at the member's own address.
 func TestRefusedCopyStaysOut(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
-		n := c.leader() // which its copy cannot call
+		n := c.leader() // Copy the leader, because a copy cannot call its own original.
 		propose(t, n, "1")
 		twin, start := c.copyOf(n)
 		start()
@@ -64,7 +64,8 @@ func TestRefusedCopyStaysOut(t *testing.T) {
 	})
 }
 
-// TestCopyDuringPause: a short pause of the original does not look like a move.
+// TestCopyDuringPause checks that a copy cannot take a member's place while the original is only briefly
+// paused.
 func TestCopyDuringPause(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -83,8 +84,8 @@ func TestCopyDuringPause(t *testing.T) {
 	})
 }
 
-// TestOriginalOutlastsItsCopy: a copy has taken the place of a node that was frozen for long. The
-// original gives up its vote, and rejoins when the copy has ended.
+// TestOriginalOutlastsItsCopy lets a copy take the place of a node that is frozen for a long time. The
+// original must stop voting, and rejoin once the copy has stopped.
 func TestOriginalOutlastsItsCopy(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -105,7 +106,8 @@ func TestOriginalOutlastsItsCopy(t *testing.T) {
 	})
 }
 
-// TestLeaderIsReplacedWhileItRuns: its address leads to an empty replacement, but its connections work.
+// TestLeaderIsReplacedWhileItRuns gives the leader's address to an empty replacement node, while the leader
+// keeps running and its existing connections still work.
 func TestLeaderIsReplacedWhileItRuns(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// TestUpdateOfTheMachine replaces one node after the other by a program whose
-// state machine is another version. The two versions refuse each other; the majority works.
+// TestUpdateOfTheMachine performs a rolling upgrade to a different MachineVersion. Nodes of the two
+// versions must refuse each other, while the version with a majority keeps working.
 func TestUpdateOfTheMachine(t *testing.T) {
 	t.Parallel()
 	version := func(v string) func(*Config) { return func(cfg *Config) { cfg.MachineVersion = v } }

@@ -10,15 +10,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestNewVoterIsElected: a node was given its vote while another voter was cut
-// off, and then the leader is gone. Only the new voter has the whole log, and
-// only the other one can vote for it, which does not know that it may stand.
+// TestNewVoterIsElected promotes a node while another voter is cut off, and then takes the leader away.
+// Only the new voter has the whole log. It needs the vote of the other voter, which has not learned of the
+// promotion.
 func TestNewVoterIsElected(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
 	c := startCluster(t, 2, func(cfg *Config) {
 		cfg.Network.Dial = network.dialer(cfg.Network.Address)
-		cfg.Timeouts.Heartbeat = time.Second // the leader must last until it has given the vote
+		cfg.Timeouts.Heartbeat = time.Second // The leader must stay in office until it has promoted n3.
 	})
 	c.nodes["n3"] = &testNode{id: "n3", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n3")}
 	n3 := c.start("n3", func(cfg *Config) {
@@ -40,12 +40,11 @@ func TestNewVoterIsElected(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestVoteOutlivesRestart: whoever has voted in a term gives nobody else its
-// vote in it, also after a restart. Of two voters, both have voted for the
-// leader.
+// TestVoteOutlivesRestart checks that a node does not vote for a second candidate in the same term, even
+// after a restart. The cluster has two voters, so both must have voted for the leader.
 func TestVoteOutlivesRestart(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, longTimeout) // the voter must not take over
+	c := startCluster(t, 2, longTimeout) // The follower must not start an election.
 	propose(t, c.leader(), "1")
 	voter := c.follower()
 	c.stop(voter.id)
@@ -58,7 +57,7 @@ func TestVoteOutlivesRestart(t *testing.T) {
 		RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n3"), Addr: []byte("n3=elsewhere")},
 		Term:         term,
 		LastLogIndex: 1 << 40, LastLogTerm: term,
-		LeadershipTransfer: true, // so that it may not say that there is a leader
+		LeadershipTransfer: true, // Keep the voter from refusing merely because it has a leader.
 	}
 	var answer raft.RequestVoteResponse
 	if err := leader.rawTransport(t).RequestVote(raft.ServerID(voter.id), raft.ServerAddress(voter.addr), &ask, &answer); err != nil {
@@ -69,9 +68,9 @@ func TestVoteOutlivesRestart(t *testing.T) {
 	}
 }
 
-// TestOldSuffixIsNotCommitted: a follower has an entry of an older leader that was
-// never committed, and hears from the new one that as many are, before it gets
-// the one that takes its place.
+// TestOldSuffixIsNotCommitted gives a follower an uncommitted entry from a former leader. The new leader's
+// commit index reaches that index before the replacement entry arrives. The follower must not apply the old
+// entry.
 func TestOldSuffixIsNotCommitted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// sharing is a cell that prefers snapshots for itself, and cannot restore those of others.
+// sharing is a cell that takes private snapshots by default, and cannot restore the private snapshots of
+// other nodes.
 type sharing struct {
 	cell
 	id string
@@ -46,8 +47,8 @@ func (s *sharing) Restore(r io.Reader) error {
 	return s.cell.Restore(strings.NewReader(last))
 }
 
-// TestOthersGetWholeSnapshots: a node starts from a snapshot that is only for itself, but
-// members that have fallen behind, and backups, get one that all versions can read.
+// TestOthersGetWholeSnapshots checks that a node can restart from its own private snapshot, but that
+// lagging members and backups get a whole snapshot, which all versions can read.
 func TestOthersGetWholeSnapshots(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex

@@ -11,12 +11,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestClientsShareEntries: clients that write all the time soon get into the same entry. If
-// those that were just answered always missed the next one, it would have only the others.
+// TestClientsShareEntries checks that clients that write continuously soon share one entry. Without a short
+// wait for the clients that were just answered, those clients would always miss the next entry.
 func TestClientsShareEntries(t *testing.T) {
 	const clients, each = 8, 10
 	tune := func(cfg *Config) {
-		cfg.Failpoint = beforeAppend(func() { time.Sleep(10 * time.Millisecond) }) // a slow disk
+		cfg.Failpoint = beforeAppend(func() { time.Sleep(10 * time.Millisecond) }) // Simulate a slow disk.
 	}
 	simulate(t, 1, tune, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -37,14 +37,14 @@ func TestClientsShareEntries(t *testing.T) {
 	})
 }
 
-// TestEntryIsSentWhileTheLeaderWrites: followers store an entry while the leader's disk is still
-// at it, and the leader counts nothing as committed before it has its own copy.
+// TestEntryIsSentWhileTheLeaderWrites checks that followers store an entry while the leader is still
+// writing it, and that the leader commits nothing before its own write has finished.
 func TestEntryIsSentWhileTheLeaderWrites(t *testing.T) {
 	t.Parallel()
 	disks := map[string]*sync.Mutex{"n1": {}, "n2": {}, "n3": {}}
 	c := startCluster(t, 3, func(cfg *Config) {
 		disk := disks[cfg.ID]
-		cfg.Timeouts.Heartbeat *= 10 // nobody replaces the slow leader
+		cfg.Timeouts.Heartbeat *= 10 // Keep the followers from replacing the slow leader.
 		cfg.Failpoint = beforeAppend(func() {
 			disk.Lock()
 			defer disk.Unlock()
