@@ -12,13 +12,15 @@ import (
 // A connection reserves address space for all the memory that it may use. Under ulimit -v, the
 // reservations must leave enough for the Go runtime, which needs 1.3 GiB besides its heap.
 const (
-	minAddressSpace  = 3 << 30
-	fullAddressSpace = 3 * writerSpace // the lowest limit at which the writer gets all of writerSpace
+	minAddressSpace = 3 << 30
+	// fullAddressSpace is the lowest limit under which the writing connection gets all of writerSpace.
+	fullAddressSpace = 3 * writerSpace
 )
 
 const raiseAddressLimit = "raise the limit of the address space (ulimit -v, LimitAS)"
 
-// errWriterSpace is a local failure: it must not become the result of a statement.
+// errWriterSpace depends on this machine's limits, so it must stop the node rather than become the result
+// of a statement.
 var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB",
 	raiseAddressLimit, fullAddressSpace>>30)
 
@@ -31,7 +33,8 @@ func addressLimit() int64 {
 	return int64(min(space.Cur, math.MaxInt64))
 }
 
-// writerSpaceWithin returns the address space of the writer in a process with this limit.
+// writerSpaceWithin returns how much address space the writing connection may reserve, given the address
+// space limit of the process.
 func writerSpaceWithin(limit int64) (int64, error) {
 	switch {
 	case limit < minAddressSpace:
@@ -43,8 +46,8 @@ func writerSpaceWithin(limit int64) (int64, error) {
 	return writerSpace, nil
 }
 
-// readersWithin returns how many of the wanted queries may run concurrently in a process with
-// this limit.
+// readersWithin returns how many queries, up to wanted, may run concurrently, given the address space limit
+// of the process.
 func readersWithin(limit int64, wanted int) int {
 	return int(min(int64(wanted), max(limit/16/readerSpace, 2)))
 }
@@ -64,5 +67,6 @@ func openEngine(name string, memory int64) (db *sqlite3.Conn, err error) {
 	return sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), memory), name)
 }
 
-// outOfMemory reports whether an allocation has failed. The driver does not export its error.
+// outOfMemory reports whether the panic was caused by a failed allocation. It compares the message, because
+// the driver does not export that error.
 func (p *enginePanic) outOfMemory() bool { return fmt.Sprint(p.reason) == "sqlite3: out of memory" }

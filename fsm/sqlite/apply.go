@@ -16,18 +16,18 @@ const maxResultBytes = 64 << 20
 
 // entry is the state of the log entry that is being applied.
 type entry struct {
-	at      position // after the records applied so far
+	at      position // the position after the records applied so far
 	records uint64
-	steps   int          // of its requests that had a quota
-	results []byte       // encoded results of its records
-	saved   savedResults // during a replay, their results from the earlier run
+	steps   int          // the steps used by the entry's requests that ran under a quota
+	results []byte       // the encoded results of the entry's records
+	saved   savedResults // during a replay, the results loaded from the replay log
 }
 
 // runFunc runs a record with a seed for its random numbers.
 type runFunc func(seed uint64) (record.Result, *record.SQLChanges, error)
 
-// stage gets the result of a record from run, or during a replay from the replay log, and stages
-// it with its event. rec identifies the record. q may be nil.
+// stage calls run to execute a record, and stages the result and its event. During a replay, it takes the
+// result from the replay log instead. rec is hashed to identify the record. q may be nil.
 func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run runFunc) (record.Result, error) {
 	if err := s.beginEntry(index); err != nil {
 		return record.Result{}, s.fatal(err)
@@ -62,7 +62,8 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	return res, nil
 }
 
-// beginEntry is called before the first SQL record of an entry.
+// beginEntry opens the database if necessary, and initializes s.entry if this is the first SQL record of
+// the entry at index.
 func (s *Store) beginEntry(index uint64) error {
 	if s.w == nil {
 		if err := s.open(); err != nil {
@@ -81,7 +82,7 @@ func (s *Store) beginEntry(index uint64) error {
 	return err
 }
 
-// emit adds the event of a record that was not refused, unless it has run no statement.
+// emit adds the event for a successful record. A record that has run no statement has no event.
 func emit(c *record.Change, res *record.Result, changes *record.SQLChanges) {
 	total := res.SQLTotal
 	if res.Kind != record.KindSQLScript {
@@ -96,8 +97,8 @@ func emit(c *record.Change, res *record.Result, changes *record.SQLChanges) {
 	}
 }
 
-// Seed returns the seed of the random numbers for a record. It depends on the record's
-// position, because the same statement may occur again.
+// Seed derives the random seed of a record from its position in the log, so that the same statement gets
+// different random numbers each time it runs.
 func Seed(index, record uint64) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:], index)
@@ -124,8 +125,8 @@ func (s *Store) Flush() error {
 	return nil
 }
 
-// replayFloor returns the entry below which the replay log is not needed. A database in
-// memory needs none of it, because it does not survive a crash.
+// replayFloor returns the log index below which the replay log may be pruned. An in-memory database needs
+// no old results, because it does not survive a crash.
 func (s *Store) replayFloor() uint64 {
 	if s.location.path == "" {
 		return s.at.entry
@@ -153,7 +154,7 @@ func (s *Store) Commit(index uint64) error {
 	}
 	e.steps = 0
 	if s.replayUntil != 0 && index >= s.replayUntil {
-		if s.at.entry < s.replayUntil { // The database has SQL where the log has none.
+		if s.at.entry < s.replayUntil { // The database contains SQL from an entry that has no SQL in the log.
 			return s.fatal(errDiverged)
 		}
 		s.replayUntil = 0
@@ -162,7 +163,8 @@ func (s *Store) Commit(index uint64) error {
 	return nil
 }
 
-// Next begins the transaction of the next entry, or starts the lane.
+// Next prepares the store for the next entry after Commit. It begins a new SQLite transaction, runs any
+// pending chore, and starts the Lane if one was opened.
 func (s *Store) Next() error {
 	if s.committed {
 		s.committed = false
@@ -194,7 +196,7 @@ func (s *Store) fatal(err error) error {
 		var full bool
 		if full, err = s.w.c.explain(err); full {
 			err = fmt.Errorf("the disk has no room for the SQL database: "+
-				"make some in %s, then start the node again: %w", filepath.Dir(s.location.path), err)
+				"free some space in %s, then start the node again: %w", filepath.Dir(s.location.path), err)
 		}
 	}
 	return fmt.Errorf("sqlite: %w", err)

@@ -17,18 +17,20 @@ import (
 //
 // See docs/decisions/0047-schedules.md.
 
-// exceedsCost reports whether a refusal may be due to a limit that another node would not have reached.
+// exceedsCost reports whether f may have been caused by a cost limit, which another node might not have
+// reached.
 func exceedsCost(f *fault.Error) bool {
 	return f != nil && ExceedsLimit(f) && f.SQLiteCode != "SQLITE_TOOBIG"
 }
 
-// errCannotFollow returns the local failure of a node that lacks the resources for an approved record.
+// errCannotFollow returns the fatal error for a record that another node has run successfully, but that
+// exceeds this node's resources.
 func errCannotFollow(f *fault.Error) error {
 	return fmt.Errorf("this node cannot run a statement that another node has run: %s", f.Message)
 }
 
-// liftLimits removes the limits of the connection until restore is called. The engine must be idle. It gets
-// twice the heap and the stack of a measured record.
+// liftLimits removes the cost limits of the connection, and doubles its heap and stack, until restore is
+// called. The engine must be idle.
 func (w *writer) liftLimits() (restore func()) {
 	c := w.c
 	stack := c.host.env.X__stack_pointer()
@@ -44,18 +46,20 @@ func (w *writer) liftLimits() (restore func()) {
 	}
 }
 
-// Approved returns a Runner for a request that the leader has rehearsed with the same seed on the same data.
+// Approved returns a Runner without cost limits, for a request that the leader has already rehearsed with
+// the same seed on the same data.
 func (s *Store) Approved(seed uint64) Runner { return Runner{s: s, approved: true, seed: seed} }
 
-// Decline calls apply with a Runner that refuses all SQL without running it. It reports whether the request has
-// reached its SQL.
+// Decline calls apply with a Runner that refuses all SQL without running it. It reports whether apply has
+// tried to execute any SQL.
 func (s *Store) Decline(apply func(Runner)) (reached bool) {
 	apply(Runner{s: s, declined: &reached})
 	return reached
 }
 
-// rerunApproved replaces a lane that has exceeded a limit on this node, although the log completes it, by a lane
-// that runs the same steps without limits. It waits for those steps.
+// rerunApproved handles a lane that has exceeded a limit on this node although the log says that it
+// succeeded. It rolls the lane back, runs the same steps in a new lane without limits, and waits for them
+// to finish.
 func (s *Store) rerunApproved() error {
 	exceeded := s.lane
 	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits",
@@ -70,11 +74,12 @@ func (s *Store) rerunApproved() error {
 	return s.lane.finish(s.waiting)
 }
 
-// AbortLane rolls back the lane of a slow request without waiting for it. It returns a Runner that refuses the
-// request as the log says. The records before the refused record get empty results, which nobody sees.
+// AbortLane rolls back the lane of a slow request without waiting for its steps. The returned Runner
+// reports a.Refusal for the record at a.Step. Earlier records get empty placeholder results, which no
+// client sees.
 func (s *Store) AbortLane(a *record.SQLAbort) (Runner, error) {
 	if a.Step >= uint64(len(s.lane.steps)) {
-		return Runner{}, corrupt("the step of an aborted request")
+		return Runner{}, corrupt("an abort names a step that the request does not have")
 	}
 	passed := record.Result{Kind: record.KindSQLExec}
 	outcomes := make([]Outcome, a.Step, a.Step+1)

@@ -23,28 +23,28 @@ const tempSchema = "temp"
 type authorizer struct {
 	host        *host        // the host of the same connection
 	writer      bool         // the connection may write
-	setsRoot    bool         // the last action was an update of a root page
+	setsRoot    bool         // true if the previous action updated sqlite_master.rootpage
 	sql         string       // the text that is being compiled
-	client      bool         // the statement is a client's, not an internal one
-	inRecord    bool         // it is compiled while a record runs
-	format      uint64       // of that record
+	client      bool         // the statement comes from a client, not from the store
+	inRecord    bool         // the statement is being compiled while a record runs
+	format      uint64       // the record format of the running record
 	quota       *quota       // stops the compiler at the deadline of a rehearsal
-	querying    bool         // it is a query on the connection that writes
-	validating  bool         // it is compiled only to validate it for the writer
-	script      bool         // it is part of a script, which may do more
-	open        bool         // it is part of a transaction that may have temporary objects
-	onSelect    func()       // is called when the names of a SELECT are resolved; nil = nothing
-	temporary   bool         // it creates, changes or drops a temporary object
-	listsTables bool         // it is PRAGMA table_list
-	scriptOnly  bool         // it does something that is only allowed in scripts
-	schema      bool         // it changes the schema or the planner's statistics
-	reads       []string     // tables that it reads
-	writes      []string     // tables whose rows it may change
-	alters      []string     // tables that it creates with rows, alters or drops
-	created     string       // the table that it creates, until it is added to alters
-	creates     string       // the table or virtual table that it creates
-	drops       bool         // it drops alters[0]
-	reason      *fault.Error // why it was refused
+	querying    bool         // the statement is a query on the writing connection
+	validating  bool         // the statement is a write that is only being validated
+	script      bool         // the statement is part of a script, which may use more pragmas
+	open        bool         // the statement's transaction may have temporary objects
+	onSelect    func()       // an optional callback for when SQLite resolves a SELECT
+	temporary   bool         // the statement creates, changes or drops a temporary object
+	listsTables bool         // the statement is PRAGMA table_list
+	scriptOnly  bool         // the statement is allowed only in scripts
+	schema      bool         // the statement changes the schema or the planner's statistics
+	reads       []string     // tables that the statement reads
+	writes      []string     // tables whose rows the statement may change
+	alters      []string     // tables that are altered, dropped, or made by CREATE TABLE AS
+	created     string       // a new table, which moves to alters if AS SELECT follows
+	creates     string       // the table or virtual table that the statement creates
+	drops       bool         // the statement drops the table alters[0]
+	reason      *fault.Error // the reason why the statement was denied
 }
 
 func (a *authorizer) begin(sql string) {
@@ -56,8 +56,9 @@ func (a *authorizer) begin(sql string) {
 
 func (a *authorizer) end() { a.client, a.sql = false, "" }
 
-// sets reports whether a pragma is given a value. The driver reports an empty one like none. A record has
-// been validated, and keeps its effect.
+// sets reports whether the statement assigns a value to pragma. The driver reports an empty value and a
+// missing value alike, so sets also inspects the SQL text. It skips that check for records in the log,
+// which were validated earlier and whose effect must not change.
 func (a *authorizer) sets(pragma, value string) bool {
 	return value != "" || !a.inRecord && syntax.SetsPragma(a.sql, pragma)
 }
@@ -70,7 +71,8 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 			a.writes = append(a.writes, name3rd)
 		}
 	case sqlite3.AUTH_CREATE_TABLE:
-		a.created, a.creates = name3rd, cmp.Or(a.creates, name3rd) // sqlite_sequence may follow
+		// Keep the first name in creates, because SQLite may create sqlite_sequence in the same statement.
+		a.created, a.creates = name3rd, cmp.Or(a.creates, name3rd)
 	case sqlite3.AUTH_CREATE_VTABLE:
 		a.creates = name3rd
 	case sqlite3.AUTH_SELECT: // CREATE TABLE ... AS SELECT
@@ -137,7 +139,7 @@ func (a *authorizer) authorize(
 	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE && syntax.IsStoreTable(name3rd):
-		return sqlite3.AUTH_IGNORE // ANALYZE of all tables skips this one
+		return sqlite3.AUTH_IGNORE // Make a database-wide ANALYZE skip the replay log.
 	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}
@@ -150,7 +152,9 @@ func (a *authorizer) authorize(
 	switch action {
 	case sqlite3.AUTH_READ:
 		if name, ok := strings.CutPrefix(strings.ToLower(name3rd), "pragma_"); ok && !a.checksAddedColumn(name) {
-			return a.pragma(name, "") // a pragma used as a table is only compiled when it runs
+			// Check a table-valued pragma function now, because SQLite does not compile the pragma until it
+			// runs.
+			return a.pragma(name, "")
 		}
 	case sqlite3.AUTH_SELECT, sqlite3.AUTH_FUNCTION, sqlite3.AUTH_RECURSIVE, sqlite3.AUTH_REINDEX:
 	case sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
@@ -161,7 +165,7 @@ func (a *authorizer) authorize(
 		sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
 		sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_ANALYZE:
 		if schema == tempSchema {
-			return a.deny(errTemp) // a temporary object without the keyword TEMP
+			return a.deny(errTemp) // The prefix "temp." makes an object temporary even without the keyword TEMP.
 		}
 		a.schema = true
 	case sqlite3.AUTH_PRAGMA:
@@ -175,9 +179,12 @@ func (a *authorizer) authorize(
 	return sqlite3.AUTH_OK
 }
 
-// hidesRootPage reports whether an action reads a root page and must see NULL, because the number depends on this
-// node's file. In a shrinking file, DROP moves another root into the gap, and SQLite records that with UPDATE
-// sqlite_master SET rootpage=x WHERE rootpage=y. That read must succeed. No client can update this table.
+// hidesRootPage reports whether an action is a read of sqlite_master.rootpage that must yield NULL, because
+// page numbers differ between nodes.
+//
+// One read is exempt. In an auto-vacuum file, DROP moves another root page into the gap, and SQLite records
+// the move with UPDATE sqlite_master SET rootpage=x WHERE rootpage=y. Clients cannot exploit the exemption,
+// because they cannot update this table.
 func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, column string) bool {
 	root := a.writer && column == "rootpage" && strings.EqualFold(table, "sqlite_master")
 	own := a.setsRoot && a.host.shrinking
@@ -185,11 +192,13 @@ func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, c
 	return root && action == sqlite3.AUTH_READ && !own
 }
 
-// formatCheckedColumns is the format from which a record can add a column that existing rows may violate.
+// formatCheckedColumns is the first record format in which ALTER TABLE can add a column whose constraints
+// have to be checked against the existing rows.
 const formatCheckedColumns = 8
 
-// checksAddedColumn reports whether SQLite itself reads a pragma, to check the rows after ALTER TABLE has
-// added a column. It does if the table is STRICT, or the column has a CHECK, or is generated and NOT NULL.
+// checksAddedColumn reports whether pragma is the quick_check that SQLite itself runs after ALTER TABLE has
+// added a column. SQLite does so if the table is STRICT, or if the column has a CHECK constraint or is
+// generated and NOT NULL.
 func (a *authorizer) checksAddedColumn(pragma string) bool {
 	return pragma == "quick_check" && syntax.FirstWord(a.sql) == "ALTER" &&
 		(!a.inRecord || a.format >= formatCheckedColumns)
@@ -203,7 +212,7 @@ func changesTemporary(action sqlite3.AuthorizerActionCode, name3rd, schema strin
 	case sqlite3.AUTH_READ, sqlite3.AUTH_PRAGMA, sqlite3.AUTH_CREATE_VTABLE:
 		return false
 	}
-	// Any ALTER TABLE updates the schema table of that database.
+	// Ignore writes to the temp schema table, because every ALTER TABLE updates it.
 	return schema == tempSchema && !(changesRows(action) && strings.HasPrefix(name3rd, "sqlite_"))
 }
 
@@ -211,8 +220,9 @@ func changesRows(action sqlite3.AuthorizerActionCode) bool {
 	return action == sqlite3.AUTH_INSERT || action == sqlite3.AUTH_UPDATE || action == sqlite3.AUTH_DELETE
 }
 
-// readsMachine reports whether an action uses something that differs between nodes. It is for the
-// statements that virtual tables compile, in which a client can name any table as their content.
+// readsMachine reports whether an action accesses something that differs between nodes. It guards the
+// statements that virtual tables compile internally, because a client can name any table as a virtual
+// table's external content.
 func readsMachine(action sqlite3.AuthorizerActionCode, name string) bool {
 	switch action {
 	case sqlite3.AUTH_READ, sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
@@ -254,8 +264,8 @@ func forbidden(action sqlite3.AuthorizerActionCode) *fault.Error {
 	return errNotAllowed
 }
 
-// pragma allows pragmas that describe client tables. The others change settings or depend on
-// the machine.
+// pragma allows the pragmas that describe client tables, and a few more in scripts. It denies all other
+// pragmas, because they change settings or depend on the machine.
 func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 	if describesTables(strings.ToLower(name)) {
 		return sqlite3.AUTH_OK

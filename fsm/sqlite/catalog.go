@@ -10,47 +10,50 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// The replay log is a table, so SQLite lists it. Clients read virtual tables instead, which have the same
-// names and leave it out. SQLite looks for a virtual table only if it finds no real one, so the schema
-// table has another name while their statements are compiled.
+// The replay log is an ordinary table, so SQLite lists it in sqlite_master and similar catalogs. To hide
+// it, clients read virtual tables that have the same names but omit the replay log. SQLite looks for a
+// virtual table only if no real table has the name, so the real schema table is renamed while a client's
+// statement is compiled.
 
-// formatCatalog is the format from which records do so.
+// formatCatalog is the first record format in which writes, like queries, read the virtual catalog tables.
 const formatCatalog = 8
 
-// openSteps is the cost of a scan of the catalog, which compiles a statement.
+// openSteps is the cost, in VM steps, of opening a catalog table, which involves compiling a statement.
 const openSteps = 200
 
-// catalog is the state of these virtual tables on a connection.
+// catalog is the per-connection state of the virtual catalog tables.
 type catalog struct {
-	off  bool // statements see the replay log
-	used bool // the statement that is being compiled reads one of them
+	off  bool // true if the replay log is not hidden
+	used bool // true if the statement being compiled reads a virtual catalog table
 }
 
-// listing is a virtual table with the rows of a query, whose second column is a name.
+// listing is a virtual catalog table that returns the rows of query. The query's second column must be the
+// name of the listed object.
 type listing struct {
 	c        *conn
 	columns  string
 	query    string
-	argument int // the hidden column that selects a name, or none
-	rowID    int // the column of the query with the row id, or none
+	argument int // the index of the hidden column that filters by name, or noColumn
+	rowID    int // the index of the query's row id column, or noColumn
 }
 
 // sqlDatabaseList takes the place of PRAGMA database_list.
 const sqlDatabaseList = "SELECT 0 AS seq, 'main' AS name, '' AS file"
 
-const none = -2 // -1 is the row id
+// noColumn is a column index that matches no column. It is not -1, which SQLite uses for the row id.
+const noColumn = -2
 
 func (c *conn) registerCatalog() error {
 	schema := listing{
 		c: c, columns: "type TEXT, name TEXT, tbl_name TEXT, rootpage INT, sql TEXT",
-		query: "SELECT *, rowid FROM main.sqlite_master", argument: none, rowID: 5,
+		query: "SELECT *, rowid FROM main.sqlite_master", argument: noColumn, rowID: 5,
 	}
 	tables := listing{
 		c: c, columns: "schema, name, type, ncol, wr, strict, arg HIDDEN",
-		query: "PRAGMA table_list", argument: 6, rowID: none,
+		query: "PRAGMA table_list", argument: 6, rowID: noColumn,
 	}
-	databases := listing{ // without the path of this node's file
-		c: c, columns: "seq, name, file", query: sqlDatabaseList, argument: none, rowID: none,
+	databases := listing{ // This listing omits the path of the node's database file.
+		c: c, columns: "seq, name, file", query: sqlDatabaseList, argument: noColumn, rowID: noColumn,
 	}
 	return errors.Join(
 		schema.register("sqlite_master"), schema.register("sqlite_schema"),
@@ -65,7 +68,8 @@ func (l *listing) register(name string) error {
 	return sqlite3.CreateModule(l.c.db, name, nil, connect) //nolint:staticcheck // the method needs Go 1.27
 }
 
-// BestIndex implements sqlite3.VTab. There is only the full scan, which takes the argument if there is one.
+// BestIndex implements sqlite3.VTab. It always chooses a full scan, and passes an equality constraint on
+// the hidden argument column to Filter.
 func (l *listing) BestIndex(index *sqlite3.IndexInfo) error {
 	l.c.catalog.used = true
 	for i, constraint := range index.Constraint {
@@ -95,7 +99,7 @@ func (l *listing) Open() (sqlite3.VTabCursor, error) {
 type listingCursor struct {
 	*listing
 	rows  statement
-	only  *string // the name that is selected; nil = all
+	only  *string // the table name to filter by, or nil for all rows
 	count int64
 	ended bool
 }
@@ -124,7 +128,7 @@ func (k *listingCursor) Next() error {
 	return k.rows.Err()
 }
 
-// sameTable reports whether a name selects a table of PRAGMA table_list.
+// sameTable reports whether name refers to the table that PRAGMA table_list reports as listed.
 func sameTable(name, listed string) bool {
 	return strings.Replace(syntax.FoldName(name), "sqlite_master", "sqlite_schema", 1) == syntax.FoldName(listed)
 }
@@ -144,7 +148,7 @@ func (k *listingCursor) Column(ctx sqlite3.Context, n int) error {
 
 // RowID implements sqlite3.VTabCursor.
 func (k *listingCursor) RowID() (int64, error) {
-	if k.rowID == none {
+	if k.rowID == noColumn {
 		return k.count, nil
 	}
 	return k.rows.ColumnInt64(k.rowID), nil
@@ -153,7 +157,7 @@ func (k *listingCursor) RowID() (int64, error) {
 // Close implements io.Closer.
 func (k *listingCursor) Close() error { return k.rows.Close() }
 
-// Step is that of the engine, but a list of tables skips the replay log.
+// Step is like sqlite3.Stmt.Step, but skips the row of the replay log if the statement lists tables.
 func (s *statement) Step() bool {
 	for s.Stmt.Step() {
 		if !s.listsTables || !syntax.IsStoreTable(s.ColumnText(1)) {
@@ -163,8 +167,9 @@ func (s *statement) Step() bool {
 	return false
 }
 
-// compileWithCatalog is compile for a statement that will run. If that reads the catalog, SQLite must
-// not compile it again.
+// compileWithCatalog is like compile, but redirects reads of the schema table to the virtual catalog
+// tables. If readsCatalog is true, the caller must prevent SQLite from recompiling the statement, which
+// would undo the redirection.
 func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog bool, err error) {
 	if c.catalog.off || !syntax.RunsQueries(sql) {
 		stmt, err = c.compile(sql)
@@ -174,7 +179,8 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 		return nil, false, err
 	}
 	reveal := c.host.hideSchemaTable()
-	if syntax.FirstWord(sql) == "CREATE" { // SQLite updates that table after it has resolved the query
+	// CREATE TABLE AS needs the real schema table again once its SELECT has been resolved.
+	if syntax.FirstWord(sql) == "CREATE" {
 		c.authorizer.onSelect = reveal
 	}
 	c.catalog.used = false
@@ -182,13 +188,15 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 	c.authorizer.onSelect = nil
 	reveal()
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "no such column: sqlite_") {
-		stmt, err = c.compile(sql) // only the real table may be called by both names at once
+		// The statement may mix the names sqlite_master and sqlite_schema, which works only with the real
+		// table.
+		stmt, err = c.compile(sql)
 		return stmt, true, err
 	}
 	return stmt, c.catalog.used, err
 }
 
-// loadSchema reads the schema, unless the connection has it.
+// loadSchema makes SQLite load the schema, unless it is already loaded.
 func (c *conn) loadSchema() error {
 	if c.host.schemaIsLoaded() {
 		return nil
@@ -196,7 +204,7 @@ func (c *conn) loadSchema() error {
 	return c.db.Exec("SELECT 1 FROM sqlite_schema WHERE 0")
 }
 
-// Offsets in Db, Schema, HashElem and Vdbe.
+// These constants are field offsets in SQLite's C structs Db, Schema, HashElem and Vdbe.
 const (
 	databaseSchema = 12 // Db.pSchema
 	schemaTables   = 16 // Schema.tblHash.first
@@ -204,28 +212,31 @@ const (
 	schemaCache    = 80 // Schema.cache_size
 	elementNext    = 0
 	elementKey     = 12
-	programMasks   = 220 // Vdbe.expmask, and a second mask
+	programMasks   = 220 // Vdbe.expmask and the mask that follows it
 
 	flagSchemaLoaded = 0x01
 )
 
-// The names of the schema table, as C strings.
+// These constants are the real and the temporary name of the schema table, as C strings.
 const (
 	schemaName = "sqlite_master\x00"
-	hiddenName = "sqlite_hidden\x00" // no client can create a table with this prefix
+	hiddenName = "sqlite_hidden\x00" // Clients cannot create a table with the prefix sqlite_.
 )
 
 func (h *host) schemaIsLoaded() bool {
 	return h.env.Buf[h.follow(dbDatabases, databaseSchema)+schemaFlags]&flagSchemaLoaded != 0
 }
 
-// hideSchemaTable renames the schema table until reveal is called, which may be done twice.
+// hideSchemaTable renames the schema table in the engine's memory until reveal is called. reveal is
+// idempotent.
 func (h *host) hideSchemaTable() (reveal func()) {
 	h.renameTable(schemaName, hiddenName)
-	return func() { h.renameTable(hiddenName, schemaName) } // the schema may have been loaded again
+	// Look the table up again, because SQLite may have reloaded the schema in the meantime.
+	return func() { h.renameTable(hiddenName, schemaName) }
 }
 
-// renameTable overwrites the name of a table in memory, if there is one. The names have the same length.
+// renameTable overwrites a table's name in the engine's in-memory schema, if the table exists. from and to
+// must have the same length.
 func (h *host) renameTable(from, to string) {
 	for at := h.follow(dbDatabases, databaseSchema, schemaTables); at != 0; at = h.get32(at + elementNext) {
 		if name := h.env.Buf[h.get32(at+elementKey):]; bytes.HasPrefix(name, []byte(from)) {
@@ -235,5 +246,6 @@ func (h *host) renameTable(from, to string) {
 	}
 }
 
-// keepPlan prevents SQLite from compiling a statement again for the values of its parameters.
+// keepPlan prevents SQLite from recompiling the statement at the address program when new parameter values
+// are bound.
 func (h *host) keepPlan(program uint32) { h.put64(int32(program+programMasks), 0) }

@@ -36,13 +36,14 @@ func TestCatalogHidesTheReplayLog(t *testing.T) {
 			}
 		}
 	}
-	// SQLite compiles this again for the values of its parameters.
+	// SQLite would normally recompile this statement once its parameters are bound.
 	if got, err := r.query(t.Context(), "SELECT name FROM sqlite_master WHERE name LIKE ? LIMIT ?", "%", 1); got != "t" {
 		t.Errorf("with parameters: %q, %v", got, err)
 	}
 }
 
-// TestCatalogInWrites: old records see what they saw.
+// TestCatalogInWrites checks that the replay log is hidden from writes too, except in older record formats,
+// whose results must not change.
 func TestCatalogInWrites(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "")

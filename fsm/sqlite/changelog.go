@@ -22,31 +22,33 @@ type changeLog struct {
 	c   *conn
 	all record.SQLChanges
 
-	keyed     bool           // the record follows record.FormatSQLKeys; see primarykey.go
-	exact     bool           // the record follows record.FormatSQLTables; see tables.go
-	drops     map[string]int // see lastDrops
+	keyed     bool           // true from record.FormatSQLKeys on; see primarykey.go
+	exact     bool           // true from record.FormatSQLTables on; see tables.go
+	drops     map[string]int // the index of each table's last DROP TABLE in the record
 	temporary []string       // folded names of the tables that exist only within the record
 
 	digests    bool   // the values of written rows are hashed; see rowdigest.go
 	encodedRow []byte // the buffer in which a row is hashed
 
-	rowsCounted bool // the record may have written a table with fullText.countsRows
+	// rowsCounted is true if the record may have written to a contentless_delete full-text table. See
+	// fullText.countsRows.
+	rowsCounted bool
 
-	// State of the current statement.
-	mayWrite  []string           // the tables that it may change
-	alters    []string           // the tables that it changes without listing rows
+	// The fields below describe the current statement.
+	mayWrite  []string           // tables whose rows the statement may change
+	alters    []string           // tables that the event lists without their rows
 	reported  int                // number of rows that the hook has reported
-	truncated *record.SQLChanges // the first rows of the table that it truncates; nil for other statements
-	first     int                // index of its first row in all
-	before    int64              // total changes before it
-	err       error              // why the hook could not read a key
+	truncated *record.SQLChanges // the first rows of the table being truncated, or nil
+	first     int                // the index in all.Rows of the statement's first row
+	before    int64              // SQLite's total change count before the statement
+	err       error              // the hook's error from reading a primary key
 
 	// Cached properties of tables, valid until the schema changes.
-	withoutRowID map[string]bool        // by name
-	virtual      map[string]bool        // by foldName; nil = not loaded
-	shadow       map[string]bool        // by name
-	loaded       map[string]fullText    // by name; see loadSettings
-	primaryKeys  map[string]*primaryKey // by name
+	withoutRowID map[string]bool        // keyed by table name
+	virtual      map[string]bool        // keyed by folded table name; nil until loaded
+	shadow       map[string]bool        // keyed by table name
+	loaded       map[string]fullText    // keyed by table name; see loadSettings
+	primaryKeys  map[string]*primaryKey // keyed by table name
 }
 
 // begin starts capturing the changes of a record.
@@ -71,9 +73,10 @@ func (l *changeLog) invalidate() {
 	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys = nil, nil, nil, nil, nil
 }
 
-// forgetStatements drops the cached statements when they may come to write other tables: SQLite
-// would compile them again without updating statement.writes. Records before
-// record.FormatSQLKeys keep them, and their events lack the rows of those tables.
+// forgetStatements clears the statement cache. It is called when the set of tables that a cached statement
+// writes may change, because SQLite would recompile the statement without updating statement.writes. Before
+// record.FormatSQLKeys the cache is kept, so the events of such records lack the rows of the additional
+// tables.
 func (l *changeLog) forgetStatements() {
 	if l.keyed {
 		l.c.clearCache()
@@ -86,12 +89,15 @@ func (l *changeLog) changes() *record.SQLChanges {
 	return &all
 }
 
-// row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
+// row is the preupdate hook. It must not run SQL, because that would count toward the steps of the client's
+// statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema || !slices.Contains(l.mayWrite, u.Table) {
-		return // a temporary or shadow table, or one of SQLite's own
+		return // Ignore temporary tables, shadow tables and SQLite's internal tables.
 	}
-	if l.digests && !l.c.authorizer.quota.overdue() { // many rows may follow before a rehearsal is interrupted
+	// Stop hashing once a rehearsal has timed out, because many more rows may arrive before SQLite is
+	// interrupted.
+	if l.digests && !l.c.authorizer.quota.overdue() {
 		l.digestChange(&u)
 	}
 	l.all.AddTable(u.Table)
@@ -166,7 +172,7 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	}
 	err := l.readFirst(table)
 	switch {
-	case errors.Is(err, sqlite3.ERROR), errors.Is(err, sqlite3.AUTH): // it is no table of a client
+	case errors.Is(err, sqlite3.ERROR), errors.Is(err, sqlite3.AUTH): // The name does not refer to a client's table.
 		return nil, nil
 	case err != nil || l.truncated == nil:
 		return nil, err
@@ -174,13 +180,13 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	l.c.db.PreUpdateHook(nil)
 	defer l.c.db.PreUpdateHook(l.row)
 	s, err := l.c.newStatement(sql)
-	if err == nil && l.keyed && len(s.writes) > 1 { // a trigger could truncate another table unseen
+	if err == nil && l.keyed && len(s.writes) > 1 { // Without the hook, a trigger could truncate another table unnoticed.
 		return nil, s.Close()
 	}
 	return s, err
 }
 
-// readFirst sets truncated to the first rows of a table, whose name may be quoted.
+// readFirst reads the first rows of table into l.truncated. The table name may be quoted.
 func (l *changeLog) readFirst(table string) error {
 	name := syntax.Unquoted(table)
 	if l.keyed {
@@ -197,7 +203,8 @@ func (l *changeLog) readFirst(table string) error {
 	if err != nil {
 		return err
 	}
-	query := "SELECT _rowid_ FROM " + table + " ORDER BY _rowid_" // unless a column has that name
+	// If a column is named _rowid_, the query reads that column instead of the row id.
+	query := "SELECT _rowid_ FROM " + table + " ORDER BY _rowid_"
 	if withoutRowID {
 		query = "SELECT 0 FROM " + table
 	}
@@ -280,7 +287,7 @@ func (l *changeLog) isVirtual(name string) (bool, error) {
 	return l.virtual[strings.ToLower(name)], nil
 }
 
-// isWithoutRowID is conn.isWithoutRowID with a cache.
+// isWithoutRowID calls conn.isWithoutRowID and caches the result.
 func (l *changeLog) isWithoutRowID(name string) (bool, error) {
 	withoutRowID, known := l.withoutRowID[name]
 	if known {

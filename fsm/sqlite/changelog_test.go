@@ -44,7 +44,7 @@ func TestChanges(t *testing.T) {
 		{"DELETE FROM t WHERE id = 7 RETURNING *", "-t7 [t]"},
 		{"DELETE FROM t", "-t-3 -t5 -t6 [t]"},
 		{"DELETE FROM t", "[]"},
-		// Without row ids.
+		// These cases cover WITHOUT ROWID tables.
 		{`CREATE TABLE "no ids"(k PRIMARY KEY, v) WITHOUT ROWID`, "[]"},
 		{`INSERT INTO "no ids" VALUES ('a', 1), ('b', 2)`, "+no ids? +no ids? [no ids]"},
 		{`UPDATE "no ids" SET k = 'c' WHERE k = 'a'`, "~no ids? [no ids]"},
@@ -75,7 +75,7 @@ func TestChanges(t *testing.T) {
 		{"DELETE FROM words", "[words]"},
 		{"DROP TRIGGER indexes", "[]"},
 		{"DROP TABLE words", "[words]"},
-		// The schema.
+		// These cases cover schema changes.
 		{"CREATE TABLE copy AS SELECT * FROM t", "[copy]"},
 		{"ALTER TABLE copy ADD COLUMN more", "[copy]"},
 		{"ALTER TABLE copy DROP COLUMN more", "[copy]"},
@@ -115,8 +115,8 @@ func TestManyChanges(t *testing.T) {
 	}
 }
 
-// TestChangesOfRefusedRecords checks that rolled back changes are not captured, and repeated
-// ones only once.
+// TestChangesOfRefusedRecords checks that rolled back changes are not captured, and that repeated changes
+// are captured only once.
 func TestChangesOfRefusedRecords(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
@@ -133,8 +133,8 @@ func TestChangesOfRefusedRecords(t *testing.T) {
 	}
 }
 
-// TestChangesOfCachedStatements checks that a statement reports all its rows, although it has run
-// before while it could change fewer tables.
+// TestChangesOfCachedStatements checks that a statement reports all changed rows, even if it was cached at
+// a time when it affected fewer tables.
 func TestChangesOfCachedStatements(t *testing.T) {
 	t.Parallel()
 	const remove = "DELETE FROM p WHERE id > 0"

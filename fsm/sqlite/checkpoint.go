@@ -22,12 +22,14 @@ const (
 	// restartPages is the size of the WAL at which the writer itself runs a checkpoint, so
 	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
-	// largePages is the size from which the commit of a lane is left to a paced checkpoint in the
-	// background, because one by the writer would delay apply for too long.
+	// largePages is the number of pages at which a lane's commit counts as large. A large commit is
+	// checkpointed in the background at a throttled pace, because a checkpoint by the writer would delay
+	// apply for too long.
 	largePages = 1000
-	// overduePages is how much more the WAL may grow while the writer waits for such checkpoints.
+	// overduePages is how far the WAL may grow past restartPages while the writer waits for the background
+	// checkpoints of large commits.
 	overduePages = 4 * restartPages
-	// paceBytes is how much a paced checkpoint sends to the disk at once.
+	// paceBytes is the number of bytes that a throttled checkpoint writes to the disk at a time.
 	paceBytes = 1 << 20
 )
 
@@ -38,16 +40,16 @@ type checkpointer struct {
 	log      *slog.Logger
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
-	wake     chan struct{} // capacity 1
-	large    atomic.Int64  // number of large commits that no checkpoint has covered
+	wake     chan struct{} // requests a background checkpoint; capacity 1
+	large    atomic.Int64  // the number of large commits that are not checkpointed yet
 
 	requests  chan func()
-	exclusive atomic.Bool // the writer must run no checkpoint
+	exclusive atomic.Bool // while true, the writer must not run checkpoints itself
 
-	// Sizes of the WAL in pages, used by the writer.
-	pages    int // after the last commit
+	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
+	pages    int // the size after the last commit
 	lastWake int
-	due      int // when it had first exceeded restartPages; 0 = it has not
+	due      int // the first size above restartPages, or 0 until then
 
 	mu sync.Mutex // held during a checkpoint
 	c  *conn
@@ -61,8 +63,8 @@ func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
 	return k
 }
 
-// committed is called after each commit with the number of pages in the WAL. large is set if a lane
-// has written largePages. It reports whether the writer must run a checkpoint itself.
+// committed is called after each commit with the number of pages in the WAL. large is true if a lane has
+// written at least largePages. The result reports whether the writer must run a checkpoint itself.
 func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 	if pages < k.pages {
 		k.pages, k.lastWake, k.due = 0, 0, 0 // the WAL has restarted
@@ -104,8 +106,9 @@ func (k *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// request waits for a paced checkpoint. If that has copied the whole WAL, complete is called with its number of
-// pages, before the checkpointer does anything else.
+// request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint
+// copies the whole WAL, complete is called with the number of pages in the WAL, before the checkpointer
+// does anything else.
 func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
 	done := make(chan error, 1)
 	select {
@@ -133,7 +136,8 @@ func (k *checkpointer) checkpoint(complete func(pages int) error) error {
 			return err
 		}
 		k.c = c
-		// A connection opens the WAL on its first read. This one does not load the schema.
+		// A connection opens the WAL on its first read. This pragma causes a read without loading the
+		// schema.
 		if err := c.exec("PRAGMA schema_version"); err != nil {
 			return err
 		}
@@ -148,9 +152,9 @@ func (k *checkpointer) checkpoint(complete func(pages int) error) error {
 	return complete(pages)
 }
 
-// pace makes the next checkpoint leave little to its fsyncs, which would block those of the Raft
-// log. It writes the WAL back now, and the database while it is written, until stop is called.
-// Errors are left to the checkpoint.
+// pace throttles the next checkpoint, so that its fsyncs have little to write and do not stall the fsyncs
+// of the Raft log. It flushes the WAL to disk now, and flushes the database file incrementally until stop
+// is called. It ignores errors, which the checkpoint itself reports.
 func (k *checkpointer) pace() (stop func()) {
 	if wal, err := os.Open(k.location.path + "-wal"); err == nil {
 		size, _ := wal.Seek(0, io.SeekEnd)
@@ -176,12 +180,12 @@ func (k *checkpointer) pace() (stop func()) {
 	}
 }
 
-// writeBack writes the first size bytes of f to the disk, and then leaves the disk to others for as
-// long as that took.
+// writeBack flushes the first size bytes of f to disk. It then sleeps for as long as the flush took, so
+// that other writers can use the disk.
 func writeBack(f *os.File, size int64) {
 	began := time.Now()
 	_ = durable.WriteBack(f, size)
-	_ = durable.WriteBack(f, size) // waits for the first
+	_ = durable.WriteBack(f, size) // The second call waits for the writes that the first call has started.
 	time.Sleep(time.Since(began))
 }
 

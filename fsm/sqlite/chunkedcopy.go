@@ -23,8 +23,8 @@ const (
 	// chunkPages their number of pages.
 	chunkBytes = 8 << 20
 	chunkPages = chunkBytes / pageSize
-	// deleteRoom is the space that a growing copy leaves in addition to the reserve for snapshots, so that the node
-	// still accepts deletes afterwards.
+	// deleteRoom is the disk space that a growing snapshot copy must leave free, on top of the reserve for
+	// snapshots, so that the node still accepts deletes afterwards.
 	deleteRoom = 80 << 20
 )
 
@@ -33,20 +33,23 @@ const (
 // only what has changed.
 type chunkedCopy struct {
 	dir        string
-	checkSpace func(bytes int64, frees bool) error // nil = no check
+	checkSpace func(bytes int64, frees bool) error // nil disables the check
 	size       atomic.Int64                        // approximate size of the database
-	largest    atomic.Int64                        // the largest size that a snapshot may still hold
+	largest    atomic.Int64                        // the size of the largest copy that a retained snapshot may hold
 
-	mu         sync.Mutex     // guards the fields below
-	files      []string       // names in dir, by chunk; "" = missing
-	sizes      map[int]int64  // of the files that are current except for dirty pages; the others must be compared
+	mu    sync.Mutex // guards the fields below
+	files []string   // the file name of each chunk in dir, or "" if it is missing
+	// sizes maps a chunk to the size of its file, if that file is known to be up to date except for the
+	// dirty pages. The files of other chunks have to be compared with the database.
+	sizes      map[int]int64
 	dirty      roaring.Bitmap // zero-based indexes of the pages written since they were copied
 	generation int            // incremented when the database is replaced
 	serial     int
-	used       int64 // approximate bytes of the copied pages that are not free
+	used       int64 // the approximate size of the copy without free pages
 }
 
-// openChunkedCopy opens the copy of an earlier run. update compares all of its files.
+// openChunkedCopy opens the copy that an earlier process has left in dir. The first update compares all of
+// its files with the database.
 func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error) (*chunkedCopy, error) {
 	c := &chunkedCopy{dir: dir, checkSpace: checkSpace, sizes: map[int]int64{}}
 	entries, err := durable.ReadDir(dir)
@@ -89,8 +92,9 @@ type chunkFile struct {
 	size int64
 }
 
-// update copies an image of the database and returns the files in order. They exist until the
-// next update. They contain patches only if patch is set. An update that fails removes its new files.
+// update brings the copy up to date with the database image i, and returns the chunk files in order. The
+// files exist until the next update, and contain patches only if patch is true. If update fails, it removes
+// the files that it has created.
 func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +114,9 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		}
 	}
 	before := slices.Clone(c.files)
-	patch = patch && !c.isOversized(size) // A patch would keep the deleted rows that it replaces.
+	// After the database has shrunk, rewrite the chunks, because patched files would still contain the
+	// deleted rows.
+	patch = patch && !c.isOversized(size)
 	// There must be space for the patches, and for rewriting all files without them.
 	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
 	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
@@ -118,11 +124,11 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	buf := make([]byte, min(chunkBytes, size))
 	for chunk := range files {
 		bytes, err := c.updateChunk(i, chunk, buf[:min(chunkBytes, size-int64(chunk)*chunkBytes)], patch)
-		if err == nil && grows { // Statements take space meanwhile.
+		if err == nil && grows { // Check again, because concurrent statements also use disk space.
 			err = c.checkSpace(roomBesideCopy(i), true)
 		}
 		if err != nil {
-			clear(c.sizes) // a patch may be incomplete
+			clear(c.sizes) // The files can no longer be trusted, because a patch may be incomplete.
 			c.files = before
 			return nil, errors.Join(err, c.removeStale())
 		}
@@ -133,7 +139,7 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.size.Store(size)
 	c.largest.Store(max(c.largest.Load(), size))
 	if i.generation != c.generation {
-		clear(c.sizes) // the database was replaced meanwhile
+		clear(c.sizes) // The database was replaced after the image was taken.
 	}
 	return files, c.removeStale()
 }
@@ -156,7 +162,7 @@ func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (
 	if info, err := os.Stat(filepath.Join(c.dir, old)); old != "" && err == nil {
 		size = info.Size()
 	} else {
-		old = "" // it may have been removed
+		old = "" // The file may have been removed.
 	}
 	var pages []uint32
 	next := c.dirty.Iterator()
@@ -181,7 +187,7 @@ func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (
 	return int64(len(buf)), err
 }
 
-// replaced is called when the database was replaced.
+// replaced records that the database was replaced, so that the next update compares every chunk.
 func (c *chunkedCopy) replaced() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +195,8 @@ func (c *chunkedCopy) replaced() {
 	clear(c.sizes)
 }
 
-// write writes the file of a chunk, unless the old one has the same content.
+// write stores b in a new file for the given chunk, and returns the file's name. If the existing file, old,
+// already has that content, it returns old instead.
 func (c *chunkedCopy) write(chunk int, old string, b []byte) (name string, err error) {
 	if old != "" {
 		if same, err := equalFile(filepath.Join(c.dir, old), b); same || err != nil {

@@ -52,7 +52,7 @@ func TestIncrementalCopy(t *testing.T) {
 	written(3)
 	written(0)
 	r.must(sql("UPDATE t SET a = 1 WHERE id = 3000"))
-	written(2) // one holds the replay log
+	written(2) // One of the two chunks holds the replay log.
 	s := r.snapshot()
 	r.close()
 	r.open()

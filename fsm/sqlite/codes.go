@@ -47,7 +47,8 @@ var codeNames = map[sqlite3.ExtendedErrorCode]string{
 	sqlite3.CONSTRAINT_VTAB:       "CONSTRAINT_VTAB",
 }
 
-// codeName returns the name of a result code; for an unlisted one, that of its primary code.
+// codeName returns the name of an extended result code. If the code is not in codeNames, it returns the
+// name of the primary code.
 func codeName(code sqlite3.ExtendedErrorCode) string {
 	for _, c := range []sqlite3.ExtendedErrorCode{code, code.Code().ExtendedCode()} {
 		if name := codeNames[c]; name != "" {
@@ -60,7 +61,7 @@ func codeName(code sqlite3.ExtendedErrorCode) string {
 // refuse returns the error of a refused statement.
 func refuse(format string, args ...any) *fault.Error { return refuseAs(sqlite3.ERROR, format, args...) }
 
-// refuseAs is refuse with a specific result code.
+// refuseAs is like refuse, but sets the given SQLite result code.
 func refuseAs[C sqlite3.ErrorCode | sqlite3.ExtendedErrorCode](code C, format string, args ...any) *fault.Error {
 	return &fault.Error{
 		Code:       fault.SQLite,
@@ -69,8 +70,8 @@ func refuseAs[C sqlite3.ErrorCode | sqlite3.ExtendedErrorCode](code C, format st
 	}
 }
 
-// ExceedsLimit reports whether a statement was refused for its time, memory or size. That ends
-// its transaction.
+// ExceedsLimit reports whether f means that a statement has exceeded a limit on time, memory or size. Such
+// an error ends the statement's transaction.
 func ExceedsLimit(f *fault.Error) bool {
 	switch f.SQLiteCode {
 	case "SQLITE_INTERRUPT", "SQLITE_NOMEM", "SQLITE_FULL", "SQLITE_TOOBIG":

@@ -22,15 +22,16 @@ const (
 	maxCachedLen = 16 << 10
 	// maxBound is how many bytes of bound parameters a cached statement may retain.
 	maxBound = 64 << 10
-	// busyTimeout is how long a connection waits for the lock of another program, or of a connection that
-	// recovers the index of the WAL. The first one does that, also when the writer was alone and reconnects.
+	// busyTimeout is how long a connection waits for a lock that is held by another program, or by a
+	// connection that is recovering the WAL index. Recovery runs whenever the first connection opens, which
+	// includes a reconnect of the writer while no other connection is open.
 	busyTimeout = 10 * time.Second
 )
 
 // conn is a connection to the database. The rest of the package uses the engine only
 // through it. It is used by one goroutine at a time.
 type conn struct {
-	abandoned bool // the engine is gone, and only abandon and close may be called
+	abandoned bool // true once the engine is freed; only abandon and close may then be called
 
 	db      *sqlite3.Conn
 	host    host
@@ -38,32 +39,35 @@ type conn struct {
 
 	authorizer authorizer
 	catalog    catalog
-	cacheBytes int64                    // the size of its page cache, if resizeCache has set it
+	cacheBytes int64                    // the size of the page cache, if resizeCache has set it
 	own        map[string]*sqlite3.Stmt // internal statements, by text
 	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
-	suspect    bool                     // SQLite has logged a malformed page; see refusal
+	// suspect is true if SQLite has logged a malformed page, which conn.refusal then verifies.
+	suspect bool
 
-	schemaChanges uint64 // is the value of readers.schemaChanges that the schema of a reader reflects
+	// schemaChanges is the value that readers.schemaChanges had when this read connection last loaded the
+	// schema.
+	schemaChanges uint64
 }
 
 // statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
-	counts      bool     // it sets SQLite's count of changed rows
-	schema      bool     // it changes the schema or the planner's statistics
-	readsFrom   []string // tables that it reads, also through views and triggers
-	writes      []string // tables whose rows it may change, also through triggers and foreign keys
-	alters      []string // tables that it creates with rows, alters or drops
-	creates     string   // the table that it creates
-	drops       bool     // it drops alters[0]
-	temporary   bool     // it concerns temporary objects
-	once        bool     // it must not be cached
-	listsTables bool     // it is PRAGMA table_list
+	counts      bool     // the statement sets SQLite's count of changed rows
+	schema      bool     // the statement changes the schema or the planner's statistics
+	readsFrom   []string // tables that are read, including through views and triggers
+	writes      []string // tables whose rows may change, including through triggers and foreign keys
+	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
+	creates     string   // the table that the statement creates
+	drops       bool     // the statement drops the table alters[0]
+	temporary   bool     // the statement creates, changes or drops a temporary object
+	once        bool     // the statement must not be cached
+	listsTables bool     // the statement is PRAGMA table_list
 	params      int
 	bound       int    // bytes of bound parameters
-	size        int    // bytes of its program; 0 until quota.compile has measured it
-	paidBy      *quota // the last quota that was charged for compiling it
+	size        int    // the size of the compiled program in bytes; 0 until quota.compile measures it
+	paidBy      *quota // the last quota that was charged for compiling the statement
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
@@ -117,8 +121,8 @@ func (c *conn) configure() error {
 	if err != nil {
 		return err
 	}
-	// Registering a module loads the schema, but SQLite recognizes the shadow tables in it only if it
-	// has their modules by then.
+	// Registering a module loads the schema, but SQLite recognizes a shadow table only if its module is
+	// registered by then. Reset the schema now that all modules are registered.
 	if err := c.db.Exec("PRAGMA writable_schema=RESET"); err != nil {
 		return err
 	}
@@ -141,7 +145,7 @@ func (c *conn) close() error {
 	defer c.scratch.close()
 	c.clearCache()
 	for _, s := range c.own {
-		_ = s.Close() // repeats the error of the last step
+		_ = s.Close() // Close only repeats the error of the statement's last Step.
 	}
 	clear(c.own)
 	return c.db.Close()
@@ -200,7 +204,7 @@ func (c *conn) queryEach(sql string, fn func(row *sqlite3.Stmt) error) error {
 	return errors.Join(err, s.Err(), s.Close())
 }
 
-// bounded calls fn, whose internal statements are interrupted when left is used up.
+// bounded calls fn, and interrupts the statements that fn runs once the budget left is exhausted.
 func (c *conn) bounded(left *budget, fn func() error) error {
 	defer c.db.SetInterrupt(c.db.SetInterrupt(left))
 	return fn()
@@ -272,7 +276,7 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 // compile compiles a client's text. It must be a single statement that clients may run.
 func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 	if syntax.FirstWord(sql) == "VACUUM" {
-		return nil, errVacuum // SQLite does not call the authorizer until it runs
+		return nil, errVacuum // SQLite does not consult the authorizer while it compiles VACUUM.
 	}
 	c.authorizer.begin(sql)
 	defer c.authorizer.end()
@@ -308,7 +312,7 @@ func (c *conn) checkTail(tail string) error {
 // release must be called after each use of a statement.
 func (c *conn) release(s *statement) {
 	c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	_ = s.Reset() // repeats the error of the last step
+	_ = s.Reset() // Reset only repeats the error of the statement's last Step.
 	if c.cached[s.SQL()] != s {
 		_ = s.Close()
 	} else if s.bound > maxBound {
@@ -373,7 +377,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	c.host.resetSteps()
 	n := s.ColumnCount()
 	if n == 0 {
-		left.checks++ // the driver checks the context once itself
+		left.checks++ // Compensate for the driver's own call of left.Err.
 		return res, s.Exec()
 	}
 	for i := range n {

@@ -16,13 +16,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// maxHashedColumns is how many columns one query of a digest reads. With its row id, a table can
-// have more than a query may return.
+// maxHashedColumns is the maximum number of columns that Digest reads in one query. Wide tables need
+// several queries, because their columns plus the row id can exceed SQLite's limit on result columns.
 const maxHashedColumns = 1000
 
-// Digest passes the schema and a hash of each table to emit. The output is the same for
-// databases with the same content, whatever their page layout. The replay log is not included.
-// Only Release may follow.
+// Digest passes the schema and a hash of each table to emit. The output is the same for databases with the
+// same content, whatever their page layout. The replay log is not included. Afterwards, only Release may be
+// called on z.
 func (z *Frozen) Digest(ctx context.Context, version record.ChecksumVersion, emit func([]byte) error) error {
 	if z.view == nil {
 		return nil
@@ -34,15 +34,16 @@ func (z *Frozen) Digest(ctx context.Context, version record.ChecksumVersion, emi
 	err := recovering(func() error {
 		c := z.view.c
 		c.db.SetInterrupt(ctx)
-		// Quotes make names longer, and the driver passes no long name to the authorizer.
+		// Lift the length limit and remove the authorizer: quoting can make names exceed the limit, and the
+		// driver cannot pass very long names to the authorizer.
 		c.db.Limit(sqlite3.LIMIT_SQL_LENGTH, math.MaxInt32)
 		return cmp.Or(c.db.SetAuthorizer(nil), z.digest(scans, emit))
 	})
-	z.view.drop() // its connection must not run the queries of clients
+	z.view.drop() // The connection has lost its authorizer, so it must not return to the pool.
 	return cmp.Or(ctx.Err(), err)
 }
 
-// digest is Digest. scans returns the queries that read a table.
+// digest implements Digest. scans returns the queries that read a given table.
 func (z *Frozen) digest(scans func(table string) ([]string, error), emit func([]byte) error) error {
 	tables, schema, err := z.tables()
 	if err == nil && len(schema) > 0 {
@@ -140,8 +141,8 @@ func appendValue(dst []byte, value any) []byte {
 	return dst
 }
 
-// rowIDName returns a name of the row id that none of the columns hides. Row ids are hashed because
-// they determine the order in which statements find the rows.
+// rowIDName returns an alias of the row id that is not shadowed by any of the given columns. Row ids are
+// hashed because they determine the order in which statements find the rows.
 func rowIDName(columns map[string]bool) (name string, ok bool) {
 	for _, name := range []string{"rowid", "_rowid_", "oid"} {
 		if !columns[name] {
@@ -151,10 +152,10 @@ func rowIDName(columns map[string]bool) (name string, ok bool) {
 	return "", false
 }
 
-// storedColumns returns queries for what a table stores, in the order in which it stores it. They
-// evaluate no expression of the schema, which could fail.
+// storedColumns returns queries that read the stored columns of table in storage order. They skip virtual
+// generated columns, because evaluating their expressions could fail.
 func (z *Frozen) storedColumns(table string) (queries []string, err error) {
-	const virtual = 2 // in the column "hidden"
+	const virtual = 2 // the value of table_xinfo.hidden for a virtual generated column
 	quoted := sqlite3.QuoteIdentifier(table)
 	var stored []string
 	names := map[string]bool{}
@@ -181,7 +182,7 @@ func (z *Frozen) storedColumns(table string) (queries []string, err error) {
 	return queries, nil
 }
 
-// allColumns returns the query of record.ChecksumAllColumns for a table.
+// allColumns returns the query that reads table for the older checksum version record.ChecksumAllColumns.
 func (z *Frozen) allColumns(table string) ([]string, error) {
 	name, all := sqlite3.Quote(table), "* FROM "+sqlite3.QuoteIdentifier(table)
 	columns := map[string]bool{}

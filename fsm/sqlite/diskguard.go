@@ -9,25 +9,30 @@ import (
 )
 
 const (
-	// checkedBytes is how much a lane reads or writes between two checks.
+	// checkedBytes is the number of bytes that an SQL lane may read or write between two checks by its
+	// diskGuard.
 	checkedBytes = 8 << 20
-	// logRoom is left by a statement that may use the reserve of the disk, so that the log can still end it.
+	// logRoom is the disk space that a statement must leave free even if it may use the disk reserve, so
+	// that the Raft log still has room for the record that ends the statement.
 	logRoom = 80 << 20
 )
 
-// A diskGuard interrupts the step of a lane at an access to a file: before it fills the disk, or when the lane has
-// been closed. A budget cannot do that, because one instruction may sort or drop gigabytes.
+// A diskGuard watches the file accesses of an SQL lane, and interrupts the running step before it fills the
+// disk, or when the lane is closed. A step budget is not enough, because a single VM instruction can sort
+// or drop gigabytes.
 type diskGuard struct {
 	w        *writer
-	approved bool  // the log has completed the lane, so it may use the reserve of the disk
+	approved bool  // true if the log has committed the lane, which may then use the disk reserve
 	step     *Step // the step that is running
 
-	read, written int          // bytes since the last check
-	walBytes      int64        // the size of the WAL at the first check, which covers all commits; 0 = unknown
-	refused       *fault.Error // set once the disk has had no room
+	read, written int // bytes since the last check
+	// walBytes is the size of the WAL at the first check, or 0 before that check. All committed frames lie
+	// within this size.
+	walBytes int64
+	refused  *fault.Error // set once a check has found too little disk space
 }
 
-// allows is called before each access to a file.
+// allows is called before each read or write of a file, and reports whether the access may proceed.
 func (g *diskGuard) allows(bytes int, write bool) bool {
 	count := &g.read
 	if write {
@@ -43,7 +48,8 @@ func (g *diskGuard) allows(bytes int, write bool) bool {
 	return g.refused == nil && g.w.ctx.Err() == nil
 }
 
-// checkSpace requires room for the next writes, and for the checkpoint that will enlarge the database file.
+// checkSpace returns a refusal unless the disk has room for the next writes, and for the checkpoint that
+// will enlarge the database file.
 func (g *diskGuard) checkSpace() *fault.Error {
 	w := g.w
 	if w.location.checkSpace == nil || w.location.path == "" {
@@ -63,8 +69,9 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	return nil
 }
 
-// shrinkWAL returns the space that the lane has taken in the WAL. The writer must have rolled the lane back. It holds
-// the write lock, and readers use only committed frames.
+// shrinkWAL truncates the WAL to free the space that the lane has used. The lane must have been rolled
+// back. Truncating is safe, because the writer holds SQLite's write lock, and readers use only committed
+// frames.
 func (g *diskGuard) shrinkWAL() error {
 	wal := g.w.location.path + "-wal"
 	if g.walBytes == 0 || sizeOnDisk(wal) <= g.walBytes {
@@ -82,8 +89,8 @@ func sizeOnDisk(path string) int64 {
 	return info.Size()
 }
 
-// guarded runs a step under the guard. If the disk has no room, it rolls the transaction back at once, and the
-// outcome has an Excess.
+// guarded calls run, which executes step, under the session's diskGuard. If the disk fills up, it rolls the
+// transaction back at once and returns an Outcome with Excess set.
 func (s *session) guarded(step *Step, run func() (Outcome, error)) (Outcome, error) {
 	if step.Format < record.FormatScheduled || s.ended {
 		return run()
@@ -101,7 +108,7 @@ func (s *session) guarded(step *Step, run func() (Outcome, error)) (Outcome, err
 	return o, s.discard()
 }
 
-// discard rolls the transaction back, and returns its space.
+// discard rolls the transaction back and frees its space in the WAL.
 func (s *session) discard() error {
 	if err := s.w.discard(); err != nil {
 		return err
@@ -109,7 +116,7 @@ func (s *session) discard() error {
 	return s.guard.shrinkWAL()
 }
 
-// LacksRoom reports whether the limit is the free space of this node's disk. e may be nil.
+// LacksRoom reports whether the step has failed because this node's disk is full. e may be nil.
 func (e *Excess) LacksRoom() bool {
 	return e != nil && e.Result.Fault.Code == fault.InsufficientStorage
 }

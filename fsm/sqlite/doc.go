@@ -11,26 +11,26 @@
 //	runner.go                                    the records of one request
 //	statement.go, fulltext.go, views.go          one statement of a record
 //	failure.go, filehooks.go                     which errors are refusals, and which stop the node
-//	rollback.go                                  undoing records, and repeating the others
-//	rehearsal.go, quick.go, search.go            which requests are too slow for apply
+//	rollback.go                                  undoing a record, and repeating the earlier records
+//	rehearsal.go, quick.go, hiddenwork.go        which requests are too slow for apply
 //	approval.go                                  running what another node has measured
 //	long.go, diskguard.go                        statements without limits; stopping them before the disk is full
-//	legacy.go                                    logs in which every node measured
-//	transaction.go, lane.go, session.go          transactions that span entries, beside apply
+//	legacy.go                                    old logs, in which each node decided what was slow
+//	transaction.go, lane.go, session.go          transactions that span entries and run in the background
 //	pin.go                                       earlier versions, for transactions that only read
 //	temporary.go                                 the temporary objects of a transaction
 //	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
 //	replaylog.go                                 which entries the file contains, and their results
-//	catalog.go                                   the lists of tables, without that one
-//	validate.go                                  checks before the log
+//	catalog.go                                   hiding the replay log from the lists of tables
+//	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go                results of a script; foreign keys
 //	host.go, scratch.go                          deterministic time, randomness and temporary files
 //	limits.go, work.go, meter.go                 the accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
-//	primarykey.go, rowdigest.go                  the keys of those rows, and the hash of their values
+//	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
-//	readercache.go                               the memory of their connections
+//	readercache.go                               the memory of read connections
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
@@ -49,7 +49,7 @@
 //
 //  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses (host.go;
 //     TestDeterminism, and host.verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
-//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads the other two.
+//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction.
 //  2. No other SQL function reads from the machine (host.functions; TestReviewed).
 //  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
 //     (host.go; host.verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
@@ -87,10 +87,11 @@
 // These properties only serve to measure costs. They decide results only in records before
 // record.FormatScheduled:
 //
-//  17. The engine's function table has the C names of its functions (meter.go, search.go; TestEngineNames).
+//  17. The engine's function table has the C names of its functions (meter.go, hiddenwork.go; TestEngineNames).
 //  18. Values, function contexts and step counters are at fixed offsets (work.go; TestEngineOffsets). So are the
 //     first page of the database (TestGrowthWithFreePages), the registers of a statement, the pager and the
-//     settings of FTS5 (search.go; TestSearchesAreSlow), and the size of the cache (readercache.go; TestReaderCache).
+//     settings of FTS5 (hiddenwork.go; TestSearchesAreSlow), and the size of the cache (readercache.go;
+//     TestReaderCache).
 //  19. The driver asks a context for its error once in 1,000 steps, and once for each row (limits.go; TestBudget,
 //     TestStepsEqual).
 //  20. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
@@ -113,5 +114,5 @@
 //
 // Nodes with different values of Version refuse each other. The old nodes serve until the upgraded nodes are the
 // majority, so the first upgraded node does not become ready, and the rolling update of the Helm chart waits at
-// the first pod for ever. docs/KUBERNETES.md describes how to restart all pods together instead.
+// the first pod forever. docs/KUBERNETES.md describes how to restart all pods together instead.
 package sqlite

@@ -48,12 +48,12 @@ func engineFunctions(t *testing.T) map[string]string {
 	return types
 }
 
-// TestEngineNames checks that every function that the meter names exists, and that those it
-// treats as SQL functions are the reviewed ones.
+// TestEngineNames checks that every engine function that the meter refers to exists, and that the functions
+// it treats as SQL functions match the reviewed list.
 func TestEngineNames(t *testing.T) {
 	t.Parallel()
 	types := engineFunctions(t)
-	for _, file := range []string{"meter.go", "work.go", "search.go", "fulltext.go", "rowdigest.go"} {
+	for _, file := range []string{"meter.go", "work.go", "hiddenwork.go", "fulltext.go", "rowdigest.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -100,7 +100,7 @@ func TestEngineOffsets(t *testing.T) {
 		{"SELECT unicode(12345) FROM t", 0},
 		{"SELECT unicode(zeroblob(1600))", 1600/writtenPerStep + 1600/bytesPerStep},
 		{"SELECT instr(text, substr(text, 1, 116)) FROM t", 16000/bytesPerStep + 116/writtenPerStep + 16116/bytesPerStep + 16000*100/pairsPerStep("_instrFunc")},
-		// three texts are added and one is removed; the results have one, two and two
+		// The window adds three texts and removes one. Its three results contain one, two and two texts.
 		{"SELECT group_concat(text) OVER (ROWS 1 PRECEDING) IS NULL FROM t, generate_series(1, 3)", 3*(16000/bytesPerStep) + 16000/writtenPerStep + 2*(32001/writtenPerStep) + 16000/bytesPerStep + 32001/movedPerStep},
 	} {
 		exec(c.sql)

@@ -12,14 +12,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// An error has one of two causes. A local failure is one of this machine, and stops the node. Every
-// other error is met by all nodes alike, and is the refusal of its record, also if one of the
-// store's own statements meets it. SQLite's result codes do not tell them apart: FULL and CORRUPT
-// have both causes, and virtual tables replace the code of a failed read. So an error is local only
-// with evidence from the files.
+// Errors fall into two classes. A local failure is specific to this machine, and stops the node. Any other
+// error occurs identically on all nodes, and becomes a refusal: the record fails and has no effect. That
+// holds even if the error comes from one of the store's internal statements.
+//
+// SQLite's result codes do not distinguish the classes: FULL and CORRUPT occur in both, and virtual tables
+// replace the code of a failed read. An error therefore counts as local only if there is evidence of a
+// problem with the files.
 
-// refusal returns the refusal that err stands for, or nil if err is a local failure. The caller
-// must not change it.
+// refusal converts err to the fault that refuses the statement, or returns nil if err is a local failure.
+// The caller must not modify the result.
 func (c *conn) refusal(err error) *fault.Error {
 	if c.suspect && c.isMalformed() {
 		c.host.ioErr = cmp.Or(c.host.ioErr, error(sqlite3.CORRUPT))
@@ -51,7 +53,7 @@ func (c *conn) refusal(err error) *fault.Error {
 
 var errVirtualTable = refuseAs(sqlite3.CORRUPT_VTAB, "the data of a virtual table is malformed")
 
-// isFileError reports whether only files and their locks can cause a result code.
+// isFileError reports whether code can only be caused by a problem with a file or a file lock.
 func isFileError(code sqlite3.ExtendedErrorCode) bool {
 	switch code.Code() {
 	case sqlite3.IOERR, sqlite3.NOTADB, sqlite3.CANTOPEN, sqlite3.PERM, sqlite3.BUSY, sqlite3.PROTOCOL:
@@ -60,20 +62,22 @@ func isFileError(code sqlite3.ExtendedErrorCode) bool {
 	return code.Code() == sqlite3.READONLY && code != sqlite3.READONLY.ExtendedCode()
 }
 
-// noteLog receives SQLite's error log. Virtual tables do not write to it when their content is
-// malformed; the core does when it reads a malformed page.
+// noteLog is the callback for SQLite's error log. It marks the connection as suspect when SQLite reports a
+// malformed page. Virtual tables with malformed content do not write to this log.
 func (c *conn) noteLog(code sqlite3.ExtendedErrorCode, text string) {
 	if code == sqlite3.CORRUPT.ExtendedCode() && strings.HasPrefix(text, "database corruption") {
 		c.suspect = true
 	}
 }
 
-// isMalformed reports whether the pages of the database are damaged. Those in the WAL have no
-// checksum that a read verifies. SQLite checks the structure first; what else it reports, such as
-// violated constraints and malformed virtual tables, is the content that clients wrote.
+// isMalformed runs PRAGMA quick_check, and reports whether the page structure of the database is damaged.
+// The check is needed because reads do not verify the checksums of pages in the WAL. SQLite checks the
+// structure first. Its other findings, such as violated constraints and malformed virtual tables, concern
+// content that clients wrote, and are ignored.
 func (c *conn) isMalformed() (malformed bool) {
 	c.suspect = false
-	_ = c.bounded(newBudget(), func() error { // its other errors are those of the content
+	// Ignore the error: unless it sets c.suspect, it concerns the content and not the pages.
+	_ = c.bounded(newBudget(), func() error {
 		return c.queryEach("PRAGMA quick_check(1)", func(row *sqlite3.Stmt) error {
 			malformed = strings.HasPrefix(row.ColumnText(0), "*** in database main ***")
 			return nil
@@ -99,10 +103,10 @@ func message(err error, code sqlite3.ExtendedErrorCode) string {
 // The connection cannot be used afterwards.
 type enginePanic struct{ reason any }
 
-func (p *enginePanic) Error() string { return fmt.Sprintf("sqlite: the engine gave up: %v", p.reason) }
+func (p *enginePanic) Error() string { return fmt.Sprintf("sqlite: the engine panicked: %v", p.reason) }
 
-// guardEngine converts a panic of this goroutine to an enginePanic, also one from the guard pages of a
-// stack. The function that it returns must be deferred.
+// guardEngine returns a function that the caller must defer. That function recovers from a panic, including
+// a memory fault on the guard pages of the engine's stack, and stores it in *err as an enginePanic.
 func guardEngine(err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
@@ -113,7 +117,7 @@ func guardEngine(err *error) func() {
 	}
 }
 
-// recovering returns the error of fn, or an enginePanic.
+// recovering calls fn and returns its error. If fn panics, it returns an enginePanic.
 func recovering(fn func() error) (err error) {
 	defer guardEngine(&err)()
 	return fn()
@@ -124,8 +128,8 @@ func isEnginePanic(err error) bool {
 	return errors.As(err, &panicked)
 }
 
-// classify is refusal, but also survives a panic of the engine while it looks for evidence. If the
-// connection is lost to that or an earlier panic, it returns the panic.
+// classify is like refusal, but also handles panics of the engine. If err is a panic, or if the engine
+// panics while refusal checks the database, the connection is unusable, and the panic is returned as lost.
 func (c *conn) classify(err error) (f *fault.Error, lost *enginePanic) {
 	if errors.As(err, &lost) {
 		return nil, lost

@@ -129,7 +129,7 @@ func TestWALIsBounded(t *testing.T) {
 		}
 		return info.Size()
 	}
-	// The file keeps its size when the WAL restarts, so the two numbers then drift apart.
+	// The WAL file stops growing once the WAL restarts, so the bytes written then exceed its size.
 	const limit = 200 << 20
 	for written := int64(0); written-size(r.path+"-wal") < 32<<20; written += 4_000_000 {
 		r.must(sql("REPLACE INTO t VALUES (1, randomblob(2000000)), (2, randomblob(2000000))"))

@@ -20,14 +20,14 @@ const (
 	methodUnfetch  = 72
 )
 
-// hookFiles wraps the methods by which the engine opens, reads and writes files, so that ioErr has
-// their first error. It reports whether they have the expected types. All files of a connection
-// share these methods.
+// hookFiles wraps the VFS methods with which the engine opens, reads and writes files, so that their first
+// error is recorded in h.ioErr. It returns false if a method has an unexpected type. All files of a
+// connection share these methods.
 //
-// xWrite also reports the written pages, which it takes from the frame headers of the WAL.
+// The wrapper of xWrite also reports the written pages, whose numbers it takes from the WAL frame headers.
 //
-// xUnfetch becomes a no-op: no file is mapped, but the driver's method fails on files with
-// page checksums when a connection moves pages that another one has written.
+// xUnfetch becomes a no-op. No file is memory-mapped, but the driver's implementation fails on files with
+// page checksums when a connection moves pages that another connection has written.
 func (h *host) hookFiles(vfs uint32) bool {
 	file := h.pointer(h.db, fcntlFilePointer)
 	if file == 0 || h.get32(file) == 0 {
@@ -65,7 +65,7 @@ func (h *host) hookFiles(vfs uint32) bool {
 	}) && wrap(h, methods+methodTruncate, func(call truncateFunc) truncateFunc {
 		return func(file int32, size int64) int32 { return h.saveError(call(file, size)) }
 	}) && wrap(h, methods+methodSync, plain) && wrap(h, methods+methodFileSize, plain)
-	if !ok || h.get32(methods) < 3 { // older versions lack the following methods
+	if !ok || h.get32(methods) < 3 { // The remaining hooks need version 3 of sqlite3_io_methods.
 		return ok
 	}
 	return wrap(h, methods+methodUnfetch, func(unfetchFunc) unfetchFunc {
@@ -77,8 +77,8 @@ func (h *host) hookFiles(vfs uint32) bool {
 	})
 }
 
-// wrap replaces the function that the pointer at an address refers to, unless it is null. It
-// reports whether that has the type F.
+// wrap replaces the engine function that is referenced at the address pointer with the result of wrapper.
+// It ignores a null reference, and returns false if the function does not have the type F.
 func wrap[F any](h *host, pointer uint32, wrapper func(F) F) bool {
 	table, index := *h.env.X__indirect_function_table(), h.get32(pointer)
 	call, ok := table[index].(F)
@@ -98,11 +98,12 @@ func (h *host) noteWrite(data, n int32) {
 	}
 }
 
-// saveError takes the result code of a file method, and returns it.
+// saveError records rc, the result code of a file method, in h.ioErr if it is the first I/O error. It
+// returns rc unchanged.
 func (h *host) saveError(rc int32) int32 {
 	switch code := sqlite3.ExtendedErrorCode(rc); code {
-	case 0, sqlite3.IOERR_SHORT_READ, sqlite3.BUSY.ExtendedCode(): // SQLite handles these
-	case sqlite3.NOLFS.ExtendedCode(): // a limit; see scratch.reserve
+	case 0, sqlite3.IOERR_SHORT_READ, sqlite3.BUSY.ExtendedCode(): // SQLite handles these codes itself.
+	case sqlite3.NOLFS.ExtendedCode(): // This code reports a limit, not an I/O error; see scratch.reserve.
 	default:
 		h.ioErr = cmp.Or(h.ioErr, h.env.SysError, error(code))
 	}

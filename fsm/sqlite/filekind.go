@@ -27,8 +27,9 @@ const FormatShrinkingFile = record.FormatScheduled
 
 const sqlShrinking = "PRAGMA auto_vacuum=INCREMENTAL"
 
-// FollowFormat gives a database to which no SQL has been applied the kind of file that the format of the log calls
-// for. It must be called before the first entry, after Commit and after a restore, with readers excluded.
+// FollowFormat chooses between a plain and a shrinking file according to format, the record format of the
+// log. It has no effect once any SQL has been applied. It must be called before the first entry, after
+// Commit and after a restore, with readers excluded.
 func (s *Store) FollowFormat(format uint64) error {
 	if s.at.entry != 0 || !s.writerIsFree() {
 		return nil
@@ -40,24 +41,26 @@ func (s *Store) FollowFormat(format uint64) error {
 	return s.fatal(s.replaceDatabase(s.location.remove))
 }
 
-// writerIsFree reports whether neither a lane nor a replay has the writer. It is called between entries.
+// writerIsFree reports whether the writing connection is available, that is, no lane is running and no
+// replay is in progress. It is called between entries.
 func (s *Store) writerIsFree() bool {
 	return s.replayUntil == 0 && (s.lane == nil || s.lane.done == nil)
 }
 
-// shrinks reports whether the database is a shrinking file.
+// shrinks reports whether the database file uses incremental auto-vacuum.
 func (w *writer) shrinks() bool { return w.c.host.shrinking }
 
-// isPointerMap reports whether a page lists the parents of the pages after it. In a shrinking file, SQLite skips over
-// a long value by reading these maps instead of the value's pages.
+// isPointerMap reports whether page is a pointer map page, which lists the parents of the pages that follow
+// it. In an auto-vacuum file, SQLite skips over a long value by reading pointer maps instead of the value's
+// overflow pages.
 func (h *host) isPointerMap(page uint32) bool {
 	const first, distance = 2, (pageSize-8)/5 + 1
 	return h.shrinking && page%distance == first
 }
 
-// Convert turns a plain file into a shrinking file with the same digest, and reports whether it has done so. If the
-// copy fails, it logs the reason and keeps the plain file. It is not atomic, and must be called only at the end of the
-// restore that founds a cluster.
+// Convert rewrites a plain file as a shrinking (auto-vacuum) file with the same content, and reports
+// whether it has done so. If the copy fails, it logs the reason and keeps the plain file. It is not atomic,
+// and must be called only at the end of a restore that creates a new cluster.
 func (s *Store) Convert(ctx context.Context) (converted bool, err error) {
 	if s.at.entry == 0 || s.location.path == "" || s.w.shrinks() {
 		return false, nil
@@ -184,8 +187,8 @@ func (c *conn) schemaRows() (rows []schemaRow, err error) {
 	return rows, err
 }
 
-// restoreSchemaRows undoes what a vacuum does to the schema table: it sorts the rows by their type, and omits
-// sqlite_sequence if no table uses it.
+// restoreSchemaRows resets the schema table to rows, its contents before a VACUUM. This is needed because
+// VACUUM sorts the rows by type, and drops sqlite_sequence if no table uses it.
 func (c *conn) restoreSchemaRows(rows []schemaRow) error {
 	script := "BEGIN;"
 	if slices.ContainsFunc(rows, func(r schemaRow) bool { return r.name == "sqlite_sequence" }) {

@@ -11,26 +11,28 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// SQLite counts the violations of deferred foreign keys, and commits only at a count of 0. The
-// records of an entry share one commit, so each must check the count itself. It becomes negative if
-// a record mends a violation that was made while foreign keys were off.
+// SQLite counts the violations of deferred foreign keys, and commits only if the count is 0. The records of
+// an entry share one commit, so each record must check the count itself. The count becomes negative if a
+// record repairs a violation that was introduced while foreign keys were off.
 
-// formatExactForeignKeys is the format from which a record leaves no negative count behind, which
-// hides the violations of later records, and cannot store rows that refer to the replay log.
+// formatExactForeignKeys is the first record format with two additional foreign key rules. A record must
+// not leave the violation count negative, which would hide the violations of later records. It also must
+// not store rows that reference the replay log.
 const formatExactForeignKeys = 8
 
-// maxViolations is how many rows that violate a foreign key are listed.
+// maxViolations is the maximum number of rows that a foreign key error lists.
 const maxViolations = 5
 
-// foreignKeys is the state of foreign key enforcement until the end of a record, or of a
-// transaction that spans entries.
+// foreignKeys holds the foreign key settings that a client has changed. They last until the end of the
+// record or, for a transaction that spans entries, until the end of that transaction.
 type foreignKeys struct {
 	off      bool
 	wereOff  bool
 	deferred bool
 }
 
-// perform performs the action that replaces a statement.
+// perform carries out action, which stands in for a statement that is not passed to SQLite, such as PRAGMA
+// foreign_keys.
 func (w *writer) perform(action record.SQLAction) error {
 	keys := &w.keys
 	switch action {
@@ -45,7 +47,8 @@ func (w *writer) perform(action record.SQLAction) error {
 	return nil
 }
 
-// enforceForeignKeys replaces the pragma foreign_keys, which has no effect inside a transaction.
+// enforceForeignKeys turns foreign key enforcement on or off. Unlike PRAGMA foreign_keys, it works inside a
+// transaction.
 func (w *writer) enforceForeignKeys(on bool) error {
 	w.log.forgetStatements()
 	_, err := w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, on)
@@ -70,7 +73,7 @@ func (w *writer) checkForeignKeys(format uint64) error {
 	exact := format >= formatExactForeignKeys
 	deferred, postponed := w.c.host.violations()
 	switch {
-	case exact && w.keys.wereOff: // the count is wrong in either direction
+	case exact && w.keys.wereOff: // The count is unreliable if enforcement was off, so check all rows below.
 	case deferred > 0 || postponed > 0 || exact && deferred+postponed != 0:
 		return errForeignKey
 	case !w.keys.wereOff:
@@ -86,7 +89,7 @@ func (w *writer) checkForeignKeys(format uint64) error {
 	})
 }
 
-// checkAllRows refuses the rows of any table that violate a foreign key.
+// checkAllRows returns a refusal if a row of any table violates a foreign key.
 func (w *writer) checkAllRows() error {
 	var broken []string
 	err := w.c.queryEach("PRAGMA foreign_key_check", func(check *sqlite3.Stmt) error {
@@ -107,8 +110,8 @@ func (w *writer) checkAllRows() error {
 	return refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "%s: %s", errForeignKey.Message, strings.Join(broken, ", "))
 }
 
-// checkReplayLogChildren refuses rows that refer to the replay log. Each node prunes that by
-// itself, so they would be violations on some nodes only.
+// checkReplayLogChildren returns a refusal if any row has a foreign key that references the replay log.
+// Each node prunes the replay log independently, so such a row would be a violation on some nodes only.
 func (w *writer) checkReplayLogChildren() error {
 	const children = "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%" + replayTable + "%'"
 	return w.c.queryEach(children, func(row *sqlite3.Stmt) error {

@@ -19,14 +19,14 @@ import (
 
 // The offsets of the free list in SQLite's file format.
 const (
-	firstTrunk  = 32 // in the first page
-	trunkCount  = 4  // in a trunk, after the number of the next trunk
+	firstTrunk  = 32 // the offset of the first trunk's page number in page 1
+	trunkCount  = 4  // the offset of the leaf count in a trunk page
 	trunkLeaves = 8
 )
 
 var errFreeList = fmt.Errorf("the list of free pages: %w", sqlite3.CORRUPT)
 
-// readFreeList sets i.free.
+// readFreeList stores the leaf pages of the database's free list in i.free.
 func (i *image) readFreeList() error {
 	leaves, _, err := walkFreeList(i.pages, func(number uint32, page []byte) error {
 		_, err := i.read(page, number-1)
@@ -38,7 +38,8 @@ func (i *image) readFreeList() error {
 	return err
 }
 
-// walkFreeList returns the free pages of a database with this many pages. read copies the page with a number.
+// walkFreeList returns the leaf and trunk pages of the free list. pages is the size of the database, and
+// read copies the page with a given number into a buffer.
 func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks *roaring.Bitmap, _ error) {
 	page := make([]byte, pageSize)
 	if err := read(1, page); err != nil {
@@ -98,8 +99,9 @@ func punchFreePages(path string) error {
 	return nil
 }
 
-// filledHoles estimates how many bytes of the current transaction have no space in the database file yet. The growth
-// of the transaction bounds the estimate, because a file system may also compress the file.
+// filledHoles estimates how many bytes the current transaction will write to holes in the database file,
+// which have no disk space allocated yet. The estimate is capped at the transaction's growth, because a
+// file that the file system compresses also looks sparse.
 func (w *writer) filledHoles() int64 {
 	info, err := os.Stat(w.location.path)
 	if err != nil {
@@ -110,8 +112,8 @@ func (w *writer) filledHoles() int64 {
 	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
 }
 
-// punchZeroPages turns the pages of zeros in b into holes of the file at path, which contains b at offset. It ignores
-// errors, because the content stays the same.
+// punchZeroPages punches a hole in the file at path for each all-zero page in b. The file must contain b at
+// offset. Errors are ignored, because the content is the same either way.
 func punchZeroPages(path string, offset int64, b []byte) {
 	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {

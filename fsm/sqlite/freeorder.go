@@ -8,9 +8,10 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// A vacuum removes one page after another from the end of the file. For each, SQLite searches the free list from its
-// start: for that page if it is free, and otherwise for a page that will remain, to which it moves the content. The
-// time is therefore quadratic, unless the list is in the order of these searches.
+// An incremental vacuum removes pages from the end of the file, one at a time. For each page, SQLite
+// searches the free list from the start: either for the page itself, if it is free, or for a free page to
+// move its content to. The total time is therefore quadratic, unless the list is sorted in the order of
+// these searches.
 
 const (
 	// minUnsorted is the number of pages that may enter or leave the free list before it is sorted again.
@@ -25,7 +26,8 @@ type freeOrder struct {
 	unsorted int64 // the number of pages that have entered or left the list since it was sorted
 }
 
-// needsSort takes the current number of free pages. If it returns true, the list counts as sorted.
+// needsSort reports whether the free list should be sorted again, given its current number of pages. When
+// it returns true, it assumes that the caller sorts the list.
 func (o *freeOrder) needsSort(free int64) bool {
 	o.unsorted += max(free-o.left, o.left-free)
 	o.left = free
@@ -36,8 +38,8 @@ func (o *freeOrder) needsSort(free int64) bool {
 	return true
 }
 
-// sortFreeList rewrites the free list in the order in which a vacuum takes its pages. It writes about one page for
-// each thousand, and must be the only change of its transaction.
+// sortFreeList rewrites the free list in the order in which a vacuum takes its pages. It writes about one
+// page per thousand free pages, and must be the only change in its transaction.
 func (h *host) sortFreeList() error {
 	var pages uint32
 	if err := h.withPage(1, false, func(p []byte) { pages = binary.BigEndian.Uint32(p[pageCount:]) }); err != nil {
@@ -66,7 +68,8 @@ func (h *host) sortFreeList() error {
 	return nil
 }
 
-// vacuumOrder returns each free page of a file with this many pages once, in the order in which a vacuum takes them.
+// vacuumOrder yields each page in free once, in the order in which a vacuum takes them. pages is the size
+// of the database.
 func (h *host) vacuumOrder(free *roaring.Bitmap, pages uint32) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		lowest := free.Iterator()
@@ -85,7 +88,8 @@ func (h *host) vacuumOrder(free *roaring.Bitmap, pages uint32) iter.Seq[uint32] 
 	}
 }
 
-// appendTrunk makes a trunk with these leaves the end of the free list. previous is the trunk before it, or page 1.
+// appendTrunk writes leaves to the page trunk, and links that page to the end of the free list. previous is
+// the preceding trunk page, or 1 for the first trunk.
 func (h *host) appendTrunk(previous, trunk uint32, leaves []uint32) error {
 	err := h.withPage(trunk, true, func(page []byte) {
 		clear(page)

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// The snapshot blocks of the database; the first byte of each is its kind. There are none if
-// no SQL was ever applied.
+// These constants describe the snapshot blocks of the database. The first byte of a block is its kind.
+// A snapshot has no such blocks if no SQL was ever applied.
 //
 //	database: entry, chain u64, source byte; the size, if it is attached; the number of
 //	          patches of each chunk, if it is patched
@@ -34,20 +34,21 @@ const (
 	blockBytes = 256 << 10
 )
 
-// ErrReplaying is returned by Freeze while the database, from an earlier run, is ahead of the
-// replayed log.
+// ErrReplaying is returned by Freeze after a restart, until the replay of the log has caught up with the
+// database file.
 var ErrReplaying = errors.New("sqlite: the database is ahead of the log's replay")
 
 // Frozen is an immutable view of the database after one entry.
 type Frozen struct {
-	// Patch may be set before Encode. It allows patches, which not all versions can read.
+	// Patch lets the snapshot store changed pages as patches, which older releases cannot read. It must be
+	// set before Encode.
 	Patch bool
 
 	s     *Store
 	at    position
-	view  *Reader     // a read transaction at this point; nil = there is no database
-	image *image      // of the database file; nil = none
-	files []chunkFile // of the copy, in order
+	view  *Reader     // a read transaction on the frozen state; nil if there is no database
+	image *image      // the pages of the database file; nil unless files will be attached
+	files []chunkFile // the chunk files of the snapshot copy, in order
 }
 
 // Freeze returns a view of the database without copying it. It must be called between entries,
@@ -128,7 +129,7 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	return emit(block)
 }
 
-// Attach attaches the files of the copy in order.
+// Attach passes the chunk files that Encode has prepared to attach, in order.
 func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 	for _, file := range z.files {
 		f, err := durable.Open(file.path)

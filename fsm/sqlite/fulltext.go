@@ -5,18 +5,20 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/fts5"
 )
 
-// formatFullTextSettings is the format from which what a full-text table stores does not depend on
-// what the connection has run before.
+// formatFullTextSettings is the first record format in which the stored contents of a full-text table are
+// independent of the statements that the connection has run earlier.
 const formatFullTextSettings = 8
 
-// fullText is what the writer knows of a virtual table whose settings it has loaded.
+// fullText holds the cached settings of a full-text table.
 type fullText struct {
-	// countsRows is set for contentless_delete. FTS5 then stores the number of rows in each segment.
-	// Rows without a token make no segment, and stay in the connection's count until a rollback.
+	// countsRows is true for tables with the option contentless_delete, for which FTS5 stores a row count
+	// in each segment. Rows without tokens create no segment, so they stay in the connection's pending
+	// count until a rollback resets it.
 	countsRows bool
 }
 
-// prepareFullText is called before a statement that may write some tables.
+// prepareFullText loads the settings of the full-text tables among tables, before a statement writes to
+// them.
 func (l *changeLog) prepareFullText(tables []string) error {
 	for _, name := range tables {
 		virtual, err := l.isVirtual(name)
@@ -35,8 +37,9 @@ func (l *changeLog) prepareFullText(tables []string) error {
 	return nil
 }
 
-// loadSettings makes a full-text table read its settings. FTS5 does that only when it first reads its
-// index, but 'rebuild' and 'delete-all' write their version number without a read.
+// loadSettings forces the named full-text table to load its settings. FTS5 normally loads them on the first
+// read of the index, but the commands 'rebuild' and 'delete-all' write a version number without reading
+// first.
 func (l *changeLog) loadSettings(name string) (fullText, error) {
 	table, ok := l.loaded[name]
 	if ok {
@@ -44,10 +47,10 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	}
 	nothing := "SELECT 1 FROM main." + sqlite3.QuoteIdentifier(name) + `('""')`
 	err := l.c.queryEach(nothing, func(*sqlite3.Stmt) error { return nil })
-	if err != nil && l.c.refusal(err) == nil { // a table of another kind refuses the query
+	if err != nil && l.c.refusal(err) == nil { // A refusal is expected if the virtual table is not an FTS5 table.
 		return table, err
 	}
-	// FTS5 accepts any prefix of an option.
+	// Search for a prefix of contentless_delete, because FTS5 accepts abbreviated option names.
 	option := "SELECT 1 FROM sqlite_schema WHERE sql LIKE '%contentl%' AND name = " + sqlite3.Quote(name)
 	err = l.c.queryEach(option, func(*sqlite3.Stmt) error {
 		table.countsRows = true
@@ -63,7 +66,8 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	return table, nil
 }
 
-// formatFullTextCounters is the format from which a record cannot see the counters that FTS5 keeps for a connection.
+// formatFullTextCounters is the first record format in which FTS5's per-connection counters are hidden from
+// statements.
 const formatFullTextCounters = 9
 
 // Offsets and constants of FTS5.
@@ -85,9 +89,9 @@ func (c *conn) registerFullText() error {
 	return fts5.Register(c.db)
 }
 
-// hidingCounters returns a wrapper of a method of FTS5 that would reveal what the connection has run before, or nil
-// for other functions. The column with the name of the table returns the serial number of the cursor, and the
-// query '*reads' returns the number of pages that were read.
+// hidingCounters wraps the FTS5 methods that expose per-connection counters, which differ between nodes. It
+// returns nil for other functions. There are two such counters: the hidden column that is named after the
+// table returns the cursor's serial number, and the query '*reads' returns the number of pages read.
 func (h *host) hidingCounters(name string, entry any) any {
 	if call, ok := entry.(func(int32, int32) int32); ok && name == "_fts5OpenMethod" {
 		return func(table, out int32) int32 {

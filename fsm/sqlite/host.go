@@ -9,28 +9,28 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// host isolates a connection from the machine. SQLite gets the time of day from its VFS, the
-// time zone from the C library, and its random seed from the operating system. Here the store
-// sets all three, so that 'now', CURRENT_TIMESTAMP, 'localtime' and the random row ids that
-// follow the highest one are the same on every node. SQLite's own functions remain, with their
-// rules about where 'now' is allowed.
+// host isolates a connection from the machine. SQLite normally gets the time of day from its VFS, the time
+// zone from the C library, and its random seed from the operating system. Here the store supplies all
+// three, so that every node gets the same values for 'now', CURRENT_TIMESTAMP, 'localtime', and the random
+// row ids that SQLite picks once the largest row id is taken. SQLite's date functions are not replaced, so
+// their rules about where 'now' is allowed still apply.
 //
-// The replacements are installed through the engine's table of function pointers. The offsets
-// belong to the pinned version of the engine; install verifies that they take effect.
+// The replacements are installed in the engine's table of function pointers. The offsets are specific to
+// the pinned version of the engine, and verify checks that the replacements take effect.
 type host struct {
 	env        *sqlite3.ExtEnv
 	db         int32  // address of the connection in the engine's memory
 	now        int64  // time of day in Unix ms
 	seed       uint64 // state of the random number generator
 	draws      uint64 // how many random numbers statements have drawn
-	otherStack int32  // the pointer of the stack that is not in use
+	otherStack int32  // the stack pointer of the inactive stack; see swapStacks
 	zoneCalls  int    // number of local time conversions
 
-	ioErr error // the first error of a file; see hookFiles
+	ioErr error // the first I/O error on any file; see hookFiles
 
-	meter         meter // counts the work of functions
-	shrinking     bool  // the connection writes to a shrinking file
-	hidesCounters bool  // see hidingCounters
+	meter         meter // counts the work of SQL functions
+	shrinking     bool  // true if the connection writes to an auto-vacuum file
+	hidesCounters bool  // true while FTS5's counters are hidden; see hidingCounters
 	// updated is called with the arguments of every xUpdate of a virtual table.
 	updated func(n, args int32)
 	// written is called for every page that is written to the WAL. Spurious calls are
@@ -42,8 +42,9 @@ type host struct {
 	mayAccess func(bytes int, write bool) bool
 }
 
-// Offsets in the engine's memory. That in sqlite3_vfs is part of SQLite's interface; the others
-// belong to this build.
+// These constants are opcodes, addresses, offsets and flags of the engine. The opcodes and the offset in
+// sqlite3_vfs are part of SQLite's public interface. The other addresses and offsets are specific to this
+// build.
 const (
 	fcntlFilePointer = 7
 	fcntlVFSPointer  = 27
@@ -52,7 +53,7 @@ const (
 
 	zoneReplaced = 161672 // sqlite3Config.bLocaltimeFault
 	zoneFunction = 161676 // sqlite3Config.xAltLocaltime
-	randomSeed   = 161688 // sqlite3Config.iPrngSeed; 0 = from the machine
+	randomSeed   = 161688 // sqlite3Config.iPrngSeed; zero means a seed from the OS
 
 	dbFlags       = 32  // sqlite3.flags
 	lastChanges   = 104 // sqlite3.nChange
@@ -70,9 +71,10 @@ const (
 	resultError = 1
 )
 
-var errEngine = errors.New("sqlite: this build of the engine asks the machine for its time")
+var errEngine = errors.New("sqlite: cannot make this build of the engine deterministic")
 
-// install makes db use h.
+// install loads h into db as an extension, which replaces the clock and the time zone and hooks the file
+// methods.
 func (h *host) install(db *sqlite3.Conn) error {
 	noMemory := func() (int64, int64, int64, int64) { return 0, 0, 0, 0 }
 	//nolint:staticcheck // its replacement needs generic methods
@@ -104,16 +106,17 @@ func (h *host) verify(db *sqlite3.Conn) error {
 // setChanges sets the result of changes(), for which SQLite has no API.
 func (h *host) setChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
 
-// clearInterrupt ends the effect of sqlite3_interrupt. SQLite does that only when no statement is
-// active, and an R*Tree keeps one active.
+// clearInterrupt resets the flag that sqlite3_interrupt sets. SQLite resets it only when no statement is
+// active, but an R*Tree keeps an internal statement active.
 func (h *host) clearInterrupt() { h.put32(uint32(h.db)+dbInterrupted, 0) }
 
 // isDoomed reports whether SQLite refuses to commit the transaction, as it does after any statement
 // has failed with CORRUPT.
 func (h *host) isDoomed() bool { return h.get64(h.db+dbFlags)&flagDoomed != 0 }
 
-// violations returns SQLite's counts of violated foreign keys: of deferred ones, and of those that
-// the pragma defer_foreign_keys has postponed.
+// violations returns SQLite's two counts of foreign key violations. deferred covers the constraints that
+// are declared as deferred, and postponed covers the constraints that PRAGMA defer_foreign_keys has
+// deferred.
 func (h *host) violations() (deferred, postponed int64) {
 	return int64(h.get64(h.db + dbDeferred)), int64(h.get64(h.db + dbPostponed))
 }
@@ -123,8 +126,8 @@ func (h *host) clearViolations() {
 	h.put64(h.db+dbPostponed, 0)
 }
 
-// suspend turns a flag of the connection off for the statements that are compiled until resume is
-// called. Unlike SQLite's API, it does not invalidate the others.
+// suspend clears a connection flag until resume is called, which affects the statements that are compiled
+// in between. Unlike SQLite's API, it does not invalidate the statements that are already compiled.
 func (h *host) suspend(flag uint32) (resume func()) {
 	at := uint32(h.db) + dbFlags
 	before := h.get32(at) & flag
@@ -162,7 +165,7 @@ func (h *host) Xsqlite3_extension_init(db, _, _ int32) int32 {
 	return 0
 }
 
-// pointer returns the result of a file control of the main database.
+// pointer runs the file control op on the main database, and returns the resulting pointer.
 func (h *host) pointer(db, op int32) uint32 {
 	out := h.env.Xsqlite3_malloc(4)
 	defer h.env.Xsqlite3_free(out)
@@ -171,7 +174,7 @@ func (h *host) pointer(db, op int32) uint32 {
 	return h.get32(uint32(out))
 }
 
-// replace installs fn where the engine has a function pointer.
+// replace makes the function pointer at the given address refer to fn.
 func (h *host) replace(at uint32, fn any) {
 	table := h.env.X__indirect_function_table()
 	*table = append(*table, fn)
@@ -185,7 +188,8 @@ func (h *host) reseed(seed uint64) {
 	h.env.Xsqlite3_randomness(0, 0)
 }
 
-// unseed makes the engine seed itself from the operating system again, which its files need.
+// unseed makes the engine seed itself from the operating system again, because its file handling needs real
+// randomness.
 func (h *host) unseed() {
 	h.put32(randomSeed, 0)
 	h.env.Xsqlite3_randomness(0, 0)
@@ -239,7 +243,7 @@ func (h *host) functions(db *sqlite3.Conn, totalChanges func() int64) error {
 		db.CreateFunction("uuid_str", 1, 0, nil),
 		db.CreateFunction("uuid_blob", 1, 0, nil),
 		db.CreateFunction("random", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
-			// Never the smallest integer, which has no absolute value.
+			// Never return math.MinInt64, because abs() would overflow on it.
 			ctx.ResultInt64(max(int64(h.random()), -math.MaxInt64))
 		}),
 		db.CreateFunction("randomblob", 1, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, arg ...sqlite3.Value) {

@@ -21,11 +21,11 @@ import (
 type image struct {
 	db, wal    *os.File
 	pages      uint32           // number of pages of the database
-	frames     uint32           // valid frames in the WAL; 0 = all are checkpointed
-	salt       [8]byte          // of these frames
+	frames     uint32           // the number of valid WAL frames, or 0 if all are checkpointed
+	salt       [8]byte          // the salt in the headers of the valid WAL frames
 	latest     map[uint32]int64 // page number -> offset of its latest version in the WAL
 	free       roaring.Bitmap   // the numbers of the free pages that read as zeros; see readFreeList
-	generation int              // of the database
+	generation int              // the value of chunkedCopy.generation when the image was taken
 }
 
 // The parts of SQLite's file formats that an image needs. The WAL index is in native byte
@@ -34,17 +34,17 @@ const (
 	pageSize = 4096
 	lockPage = 1<<30/pageSize + 1
 
-	indexFrames     = 16 // in the -shm file
+	indexFrames     = 16 // the offset of the frame count in the -shm file
 	indexPages      = 20
 	indexSalt       = 32
-	indexBackfilled = 96 // number of checkpointed frames
+	indexBackfilled = 96 // the offset of the count of checkpointed frames
 	indexBytes      = 100
 
 	walHeader   = 32
 	frameHeader = 24
 	frameSalt   = 8
 
-	headerWrites = 18 // in the first page: 2 = WAL mode, 1 = rollback journal
+	headerWrites = 18 // the offset of the write version in page 1, which is 2 in WAL mode and otherwise 1
 	headerReads  = 19
 )
 
@@ -80,8 +80,8 @@ func (i *image) readIndex(path string) error {
 		return err
 	}
 	var b [indexBytes]byte
-	// A lane may restart the WAL meanwhile, which resets the header and then the number of
-	// checkpointed frames. So they are read in the other order.
+	// An SQL lane may restart the WAL concurrently, which resets first the header and then the count of
+	// checkpointed frames. Read the two in the opposite order to get a consistent result.
 	if _, err = f.ReadAt(b[indexBackfilled:], indexBackfilled); err == nil {
 		_, err = f.ReadAt(b[:indexBackfilled], 0)
 	}
@@ -92,8 +92,8 @@ func (i *image) readIndex(path string) error {
 	i.pages = binary.NativeEndian.Uint32(b[indexPages:])
 	copy(i.salt[:], b[indexSalt:])
 	if binary.NativeEndian.Uint32(b[indexBackfilled:]) >= i.frames {
-		// The next transaction may restart the WAL. Nothing is checkpointed while the read
-		// transaction is open.
+		// Ignore a fully checkpointed WAL, because the next transaction may restart it. The database file
+		// stays valid, because nothing more is checkpointed while the read transaction is open.
 		i.frames = 0
 	}
 	return f.Close()
@@ -119,7 +119,7 @@ func (i *image) index() error {
 			return err
 		}
 		if !bytes.Equal(head[frameSalt:frameSalt+8], i.salt[:]) {
-			return fmt.Errorf("frame %d of the database's log is of another one", n)
+			return fmt.Errorf("frame %d of the WAL has an unexpected salt", n)
 		}
 		i.latest[binary.BigEndian.Uint32(head[:])] = at + frameHeader
 	}
@@ -160,7 +160,7 @@ func (i *image) readPage(page []byte, number uint32, whole bool) error {
 	} else if !whole || checksum(page) != binary.LittleEndian.Uint64(page[pageSize-8:]) {
 		return fmt.Errorf("page %d of the database: %w", number, sqlite3.IOERR_DATA)
 	}
-	if number == 1 { // the copy has no WAL
+	if number == 1 { // The copy has no WAL, so set its header to rollback journal mode.
 		page[headerWrites], page[headerReads] = 1, 1
 	}
 	if inWAL || number == 1 {

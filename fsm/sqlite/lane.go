@@ -13,54 +13,57 @@ import (
 )
 
 const (
-	// maxLaneResults is how many bytes of results a lane keeps for clients that ask again.
+	// maxLaneResults is the total size of the results that a lane retains for clients that retry a request.
 	maxLaneResults = 4 * maxRowBytes
-	// LongStep is the duration from which the work of a lane is worth waiting for outside apply.
+	// LongStep is the duration above which SQL counts as slow, so that apply should not block on it.
 	LongStep = 20 * time.Millisecond
 )
 
 // ErrLaneClosed is returned by a lane whose transaction has ended or has moved to another lane.
 var ErrLaneClosed = errors.New("sqlite: the lane is closed")
 
-// errAborted answers the steps after the one that has ended a transaction.
+// errAborted is the result of every step that follows a step which has rolled the transaction back.
 var errAborted = fault.New(fault.TransactionEnded, "an earlier statement has rolled the transaction back")
 
-// Step is a part of a transaction, with everything that its result depends on.
+// Step is one operation of a transaction, such as a write or a savepoint, together with all inputs that its
+// result depends on.
 type Step struct {
-	Op     record.SQLStepOp // at most record.StepCheck
+	Op     record.SQLStepOp // StepExec, a savepoint operation, or StepCheck
 	Exec   []byte           // an encoded record.SQLExec
-	Depth  uint64           // of a savepoint: how many enclose it
-	Format uint64           // whose rules apply
+	Depth  uint64           // the number of enclosing savepoints, for savepoint operations
+	Format uint64           // the record format under which the step runs
 	Time   int64            // the store's time in Unix ms
-	Seed   uint64           // of its random numbers
+	Seed   uint64           // the seed for the step's random numbers
 
-	Limits record.SQLLimits // the limits decide only whether there is an Excess
+	// Limits determines when the step is stopped with an Excess. It has no other effect on the result.
+	Limits record.SQLLimits
 }
 
-// Lane runs the steps of one transaction on the writing connection, on a goroutine beside apply.
-// Their results depend only on the committed database and the steps, so they are the same on every
-// node, whenever it runs them, unless there is an Excess. Its exported methods are safe for concurrent use.
+// Lane runs the steps of one transaction on the writing connection, in a background goroutine, so that they
+// do not block apply. The results depend only on the committed database and the steps. They are therefore
+// the same on every node, no matter when the node runs them, unless a step exceeds a cost limit (see
+// Excess). The exported methods are safe for concurrent use.
 type Lane struct {
-	slowRequest bool // its steps are the records of one request, not those of a client's transaction
-	approved    bool // its steps run without limits on their cost
+	slowRequest bool // true if the lane runs a single slow request, not a client's transaction
+	approved    bool // true if the steps run without cost limits
 
-	readers *readers
-	ctx     context.Context // ends with the lane
-	cancel  context.CancelFunc
-	queries context.Context // ends earlier, at a commit
-	noMore  context.CancelFunc
-	session chan *session // holds the session while neither a step nor a query uses it
-	done    chan struct{} // closed when the goroutine has ended; nil = it was not started
+	readers       *readers
+	ctx           context.Context // canceled when the lane is closed
+	cancel        context.CancelFunc
+	queries       context.Context // the context of queries; canceled as soon as a commit begins
+	cancelQueries context.CancelFunc
+	session       chan *session // holds the session while neither a step nor a query uses it
+	done          chan struct{} // closed when the goroutine exits; nil until it is started
 
-	// fileFailed is set after a failure of a file, which stops the node at once. Other failures stop
-	// it at the entry that ends the transaction, which is the same in each replay of the log.
+	// fileFailed is set after an I/O error, which stops the node at once. Other failures stop the node only
+	// at the entry that ends the transaction, so that every replay of the log stops at the same entry.
 	fileFailed atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
 	steps    []Step
 	outcomes []Outcome
-	evicted  int // number of outcomes without a result
-	bytes    int // of the other results
+	evicted  int // the number of leading outcomes whose Result was evicted
+	bytes    int // the total size of the retained results
 	took     time.Duration
 	err      error         // a local failure, or ErrLaneClosed
 	changed  chan struct{} // closed and replaced after each change
@@ -68,20 +71,21 @@ type Lane struct {
 
 // Outcome is the result of a step.
 type Outcome struct {
-	Result []byte     // an encoded record.Result; nil = it is no longer kept
+	Result []byte     // an encoded record.Result, or nil if it was evicted
 	Types  [][]string // declared types of the columns of each statement, which Result omits
 	Ended  bool       // the transaction is rolled back
 	Excess *Excess    // set if this step or an earlier step has exceeded a limit on this node
 
-	changes   *record.SQLChanges // only for the steps of a slow request
-	needed    bool               // apply will read Result, which is that of a slow request
+	changes   *record.SQLChanges // the changed rows; set only for the steps of a slow request
+	needed    bool               // true if apply will read Result, so that it must not be evicted
 	unchecked bool               // foreign keys were off, so the commit must check all tables
 }
 
-// Excess describes the step at which a lane has exceeded a limit on its cost. Another node may not have reached
-// that limit, so only the log can turn it into a result. An Excess is immutable.
+// Excess describes the step at which a lane has exceeded a cost limit on this node. Costs can differ
+// between nodes, so the refusal becomes the request's result only through a record in the log. An Excess is
+// immutable.
 type Excess struct {
-	Step   uint64 // how many steps precede it
+	Step   uint64 // the zero-based index of the step
 	Op     record.SQLStepOp
 	Result record.Result // the refusal
 }
@@ -92,7 +96,7 @@ func newLane(readers *readers, steps []Step) *Lane {
 		session: make(chan *session, 1), changed: make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.queries, l.noMore = context.WithCancel(l.ctx)
+	l.queries, l.cancelQueries = context.WithCancel(l.ctx)
 	return l
 }
 
@@ -127,8 +131,8 @@ func (l *Lane) await(ctx context.Context, ready func() bool) error {
 	}
 }
 
-// Outcome waits for the step with this number, counted from 1. An error is that of ctx,
-// ErrLaneClosed, or a local failure.
+// Outcome waits until the given step, counted from 1, has run, and returns its outcome. The error is
+// ctx.Err(), ErrLaneClosed, or a local failure.
 func (l *Lane) Outcome(ctx context.Context, step uint64) (o Outcome, err error) {
 	err = l.await(ctx, func() bool {
 		if step > uint64(len(l.outcomes)) {
@@ -140,13 +144,13 @@ func (l *Lane) Outcome(ctx context.Context, step uint64) (o Outcome, err error) 
 	return o, err
 }
 
-// Progress describes a lane.
+// Progress describes how far a lane has run its steps.
 type Progress struct {
 	Done      int           // number of steps that have run
 	Busy      bool          // there are steps to run
-	Unchecked bool          // the commit needs a record.StepCheck of all tables
-	Took      time.Duration // of all steps so far
-	Excess    *Excess       // nil while all steps have kept the limits
+	Unchecked bool          // true if foreign keys must be checked with a record.StepCheck before the commit
+	Took      time.Duration // the total running time of the steps so far
+	Excess    *Excess       // nil unless a step has exceeded a cost limit
 	Changed   <-chan struct{}
 }
 
@@ -169,13 +173,13 @@ func (l *Lane) Progress() Progress {
 	}
 }
 
-// Wait waits until all steps have run. Its errors are those of Outcome.
+// Wait blocks until all steps have run. It returns the same errors as Outcome.
 func (l *Lane) Wait(ctx context.Context) error {
 	return l.await(ctx, func() bool { return len(l.outcomes) == len(l.steps) })
 }
 
-// Query runs a read-only statement after all steps, and sees their changes. Its errors are those
-// of Reader.Query and Outcome.
+// Query waits for all steps, and then runs a read-only statement that sees their changes. It returns the
+// same errors as Reader.Query and Outcome.
 func (l *Lane) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	if err := l.Wait(ctx); err != nil {
 		return record.SQLResult{}, err
@@ -187,7 +191,7 @@ func (l *Lane) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	var err error
 	select {
 	case s := <-l.session:
-		if err = l.queries.Err(); err == nil { // see finish
+		if err = l.queries.Err(); err == nil { // No query may start once finish has been called.
 			res, err = s.query(ctx, l.readers, q, l.fail)
 		}
 		l.session <- s
@@ -247,7 +251,7 @@ func (l *Lane) run(n int) error {
 	}
 	s := <-l.session
 	defer func() { l.session <- s }()
-	if err := l.failure(); err != nil { // a query has lost the connection
+	if err := l.failure(); err != nil { // A query may have broken the connection in the meantime.
 		return err
 	}
 	began := time.Now()
@@ -264,14 +268,17 @@ func (l *Lane) run(n int) error {
 	}
 	l.update(func() {
 		l.took += time.Since(began)
-		if l.err == nil { // else it may have been interrupted
+		// Discard the outcome if the lane has failed or was closed, because the step may have been
+		// interrupted.
+		if l.err == nil {
 			l.keep(o)
 		}
 	})
 	return err
 }
 
-// keep stores an outcome, and drops the oldest results. It is called with mu held.
+// keep stores o, and evicts the oldest results while their total size exceeds maxLaneResults. It is called
+// with mu held.
 func (l *Lane) keep(o Outcome) {
 	l.outcomes = append(l.outcomes, o)
 	l.bytes += len(o.Result)
@@ -281,19 +288,20 @@ func (l *Lane) keep(o Outcome) {
 	}
 }
 
-// finish ends the queries of a started lane, and waits until nothing runs that close could
-// interrupt: neither a step, nor the repetition of the steps after a query has lost the connection.
-// It returns errStopped if ctx ends first.
+// finish cancels the queries of a started lane and waits until the lane is idle, so that close interrupts
+// nothing. It waits both for pending steps and for steps that are being repeated because a query broke the
+// connection. It returns errStopped if ctx is done first.
 func (l *Lane) finish(ctx context.Context) error {
-	l.noMore()
-	if l.Wait(ctx) != nil && ctx.Err() != nil { // for other errors, see failure
+	l.cancelQueries()
+	if l.Wait(ctx) != nil && ctx.Err() != nil { // The caller gets any other error from l.failure.
 		return errStopped
 	}
 	l.session <- <-l.session
 	return nil
 }
 
-// close interrupts what is running, and returns the session; nil if the lane was not started.
+// close interrupts any running step or query, and stops the goroutine. It returns the session, or nil if
+// the lane was never started.
 func (l *Lane) close() *session {
 	l.fail(ErrLaneClosed)
 	l.cancel()

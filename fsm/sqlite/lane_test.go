@@ -53,15 +53,15 @@ func wantCommitted(t *testing.T, s *Store, rows int64) {
 	}
 }
 
-// TestCommitAwaitsRepetition: after a query has run out of memory, the steps are repeated on a new
-// connection. A commit that arrives meanwhile does not cut that short.
+// TestCommitAwaitsRepetition checks that a commit waits while the lane repeats its steps on a new
+// connection, as it does after a query has run out of memory.
 func TestCommitAwaitsRepetition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, l := testLane(t, nil, "CREATE TABLE t(x)", "INSERT INTO t SELECT value FROM generate_series(1, 10000)")
 		l.Add(Step{Op: record.StepCheck})
 		synctest.Wait()
-		session := <-l.session // as Query does
+		session := <-l.session // Take the session, as Lane.Query does.
 		go func() {
 			synctest.Wait()
 			if err := session.w.reconnect(); err != nil {
@@ -73,8 +73,8 @@ func TestCommitAwaitsRepetition(t *testing.T) {
 	})
 }
 
-// TestLaneQueryChecksSpace: a query in a lane is refused before it fills the disk, which would stop
-// the node. The writes of the transaction are not.
+// TestLaneQueryChecksSpace checks that a query in a lane is refused before it fills the disk, which would
+// stop the node. The transaction's writes must still succeed.
 func TestLaneQueryChecksSpace(t *testing.T) {
 	t.Parallel()
 	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
@@ -88,8 +88,8 @@ func TestLaneQueryChecksSpace(t *testing.T) {
 	wantCommitted(t, s, 1000)
 }
 
-// TestLaneQuerySetsNoPragma: only one node runs a query, so the replicas would differ. Some pragmas take
-// effect when they are compiled.
+// TestLaneQuerySetsNoPragma checks that a query in a lane cannot set a pragma, not even a pragma that takes
+// effect during compilation. Only one node runs a query, so the replicas would diverge.
 func TestLaneQuerySetsNoPragma(t *testing.T) {
 	t.Parallel()
 	s, l := testLane(t, nil, "CREATE TABLE t(x)")
@@ -114,8 +114,9 @@ func TestLaneQuerySetsNoPragma(t *testing.T) {
 	}
 }
 
-// TestReconnectBesideAnotherConnection: when the writer has closed the only connection, the next one
-// recovers the index of the WAL under a lock. The others must wait for that.
+// TestReconnectBesideAnotherConnection checks that connections wait for the recovery of the WAL index.
+// After the writer has closed the only connection, the next connection to open recovers that index under a
+// lock.
 func TestReconnectBesideAnotherConnection(t *testing.T) {
 	t.Parallel()
 	s, _ := testLane(t, nil, "CREATE TABLE t AS SELECT zeroblob(4000) FROM generate_series(1, 5000)")
@@ -139,7 +140,8 @@ func TestReconnectBesideAnotherConnection(t *testing.T) {
 	}
 }
 
-// TestLanesRestartWAL: the WAL is bounded even if all writes belong to transactions, small or large.
+// TestLanesRestartWAL checks that the WAL stays bounded even if all writes belong to transactions, small or
+// large.
 func TestLanesRestartWAL(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ step, from, to int }{
@@ -147,7 +149,7 @@ func TestLanesRestartWAL(t *testing.T) {
 		{largePages, restartPages + overduePages, restartPages + overduePages + 3*largePages},
 		{2 * overduePages, 4 * overduePages, 6 * overduePages},
 	} {
-		k, pages := &checkpointer{}, tt.step // it never gets to a checkpoint
+		k, pages := &checkpointer{}, tt.step // This checkpointer never runs a background checkpoint.
 		for ; pages <= tt.to && !k.committed(pages, tt.step >= largePages); pages += tt.step {
 		}
 		if pages <= tt.from || pages > tt.to {
@@ -156,7 +158,8 @@ func TestLanesRestartWAL(t *testing.T) {
 	}
 }
 
-// TestLargeCommitIsCheckpointed: the checkpointer copies a large commit to the database.
+// TestLargeCommitIsCheckpointed checks that the background checkpointer copies a large commit to the
+// database.
 func TestLargeCommitIsCheckpointed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -172,8 +175,8 @@ func TestLargeCommitIsCheckpointed(t *testing.T) {
 	})
 }
 
-// TestFailedLane: a panic of a step does not end the process. It is the error of the entry that
-// ends the transaction, and a restore that ends before that entry can discard the lane.
+// TestFailedLane checks that a panic in a step does not end the process. The panic becomes the error of the
+// entry that ends the transaction, and a restore that stops before that entry can discard the lane.
 func TestFailedLane(t *testing.T) {
 	t.Parallel()
 	for _, discard := range []bool{false, true} {
@@ -202,8 +205,8 @@ func TestFailedLane(t *testing.T) {
 	}
 }
 
-// TestRollbackAfterLostConnection: a step that a rollback interrupts may give up its connection and fail
-// to get another. Nobody sees that error, since the lane is closed.
+// TestRollbackAfterLostConnection checks that a rollback recovers if the step that it interrupts has lost
+// its connection and failed to reconnect. The step's error is discarded, because the lane is closed.
 func TestRollbackAfterLostConnection(t *testing.T) {
 	t.Parallel()
 	s, l := testLane(t, nil, "CREATE TABLE t(x)")

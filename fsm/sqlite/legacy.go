@@ -4,33 +4,37 @@ package sqlite
 // quota whether a request was slow. Those entries keep their effect, so what a quota counts for their formats must
 // not change.
 
-// A Reading is what the quota has decided for a request.
+// A Reading is the result of running a request under a step quota. See Store.Quickly.
 type Reading struct {
 	Slow bool // the quota was exceeded, so the record was refused
-	// Uncertain is set if another node may have decided otherwise. The quota counts the operands in the registers
-	// of a statement, which include what an earlier run has left on the same connection.
+	// Uncertain is true if another node may have reached a different value of Slow. The quota charges for
+	// the operands in a statement's registers, and these include values left over from an earlier execution
+	// on the same connection.
 	Uncertain bool
-	Random    bool // the request has drawn random numbers, which depend on when and how it runs
+	Random    bool // true if the request has drawn random numbers, which depend on when and how it runs
 }
 
-// An Override corrects an uncertain Reading.
+// An Override forces a request whose Reading was uncertain to count as quick or as slow.
 type Override uint8
 
-// The overrides.
+// These are the possible values of an Override.
 const (
-	NoOverride    Override = iota
-	OverrideQuick          // operands do not count, so the request is slow only if it was slow on every node
+	NoOverride Override = iota
+	// OverrideQuick ignores the cost of operands, so the request counts as slow only if it was slow on
+	// every node.
+	OverrideQuick
 	OverrideSlow
 )
 
-// operandCount is the part of a quota that depends on the connection.
+// operandCount tracks the cost of large operands, which is the part of a quota that can differ between
+// connections.
 type operandCount struct {
 	waived  bool
-	sampled bool // the registers were read
-	charged bool // they have added to the cost
+	sampled bool // true if the statement's registers were inspected
+	charged bool // true if an operand was large enough to add to the cost
 }
 
-// charge returns the cost per step of an operand with this size.
+// charge returns the extra cost per VM step for an operand of the given size in bytes.
 func (o *operandCount) charge(bytes int) int {
 	if o.waived {
 		return 0
@@ -40,7 +44,8 @@ func (o *operandCount) charge(bytes int) int {
 	return bytes / movedPerStep
 }
 
-// Quickly calls apply with a Runner that has a quota of steps.
+// Quickly calls apply with a Runner that is limited to quickSteps, and reports whether the request has
+// exceeded that quota.
 func (s *Store) Quickly(override Override, apply func(Runner)) Reading {
 	q := &quota{operands: operandCount{waived: override == OverrideQuick}}
 	if override == OverrideSlow {
@@ -63,5 +68,6 @@ func (s *Store) randomDraws() uint64 {
 	return s.w.c.host.draws
 }
 
-// EntryIsFull reports whether the current entry has used up its quota or has ended a lane.
+// EntryIsFull reports whether the current entry can take no more SQL, because it has used up its step quota
+// or has committed a lane.
 func (s *Store) EntryIsFull() bool { return s.entry.steps > quickSteps }

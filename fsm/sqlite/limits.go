@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The limits of a record. The limits on values and results are part of its meaning, and must not be configurable.
-// approval.go describes how the limits on steps and growth apply.
+// These constants limit a record. The limits on values and results determine what a record returns on every
+// node, so they must not be configurable. approval.go describes how the limits on steps and growth apply.
 const (
 	// maxLength is the maximum size of a value, a row and a statement in bytes.
 	maxLength = 2 << 20
@@ -21,8 +21,9 @@ const (
 	// maxSteps is how many steps of SQLite's virtual machine a record may take: a few
 	// seconds of one core, or up to ten if it writes rows.
 	maxSteps = 100_000_000
-	// runawaySteps stops the node if an approved record takes far more than any meter can have approved. The node
-	// then runs something else than was measured, and would otherwise hang.
+	// runawaySteps is the safety limit for records that run without cost limits because another node has
+	// already run them. A record that reaches it is not doing what the other node measured, so this node
+	// stops rather than hang.
 	runawaySteps = 10 * maxSteps
 	// maxRepeated is how many steps an entry may repeat after rollbacks. Once it is exceeded,
 	// the remaining records of the entry are refused, if they are older than record.FormatScheduled.
@@ -30,8 +31,8 @@ const (
 	// maxRows and maxRowBytes limit what the statements of a record return.
 	maxRows     = 10_000
 	maxRowBytes = 4 << 20
-	// maxNameBytes limits the names of the columns that a record returns, and of the tables in an
-	// event. It is below the size of a record of the event log.
+	// maxNameBytes limits the total size of the column names that a record returns, and of the table names
+	// in an event. It is below the event log's maximum record size.
 	maxNameBytes = 60 << 20
 	// maxGrowth is how many bytes the tables may grow by in one entry. The documented limit is
 	// half of it.
@@ -52,19 +53,19 @@ type budget struct {
 	steps       int
 	rows        int
 	bytes       int
-	names       int          // bytes of the names of columns
-	perValue    int          // bytes that each value of a row counts in addition
-	checkGrowth func() error // for writes: returns an error if the tables have grown too much
+	names       int          // the remaining bytes for column names
+	perValue    int          // the extra bytes charged for each value in a row
+	checkGrowth func() error // returns an error if a write has grown the tables too much
 	growthErr   error        // the error of checkGrowth
 
-	// Only for writes.
+	// The next two fields are set only for writes.
 	quota *quota
 	host  *host
 
-	// Only for queries, which can also time out.
+	// The fields below are set only for queries, which can also time out.
 	deadline time.Time
-	end      time.Time // when the timeout of the request passes; zero = it has none
-	lifted   bool      // that timeout replaces the other limits
+	end      time.Time // the end of the request's own timeout, or zero if it has none
+	lifted   bool      // true if that timeout replaces the default limits
 	timedOut bool      // the query was canceled or its deadline has passed
 	slice    timeSlice
 }
@@ -76,14 +77,15 @@ func newBudget() *budget {
 	}
 }
 
-// newBudget returns a budget for internal statements, which also ends with a lane.
+// newBudget returns a budget for the store's internal statements. Closing the current lane also interrupts
+// them.
 func (w *writer) newBudget() *budget {
 	left := newBudget()
 	left.Context = w.ctx
 	if w.approved {
 		left.lift()
 	}
-	if w.trusted { // such work is bounded by the size of the tables
+	if w.trusted { // No step limit is needed, because the size of the tables bounds the work of internal statements.
 		left.setSteps(endlessSteps)
 	}
 	return left
@@ -98,7 +100,8 @@ func (w *writer) recordBudget(format uint64) *budget {
 	return left
 }
 
-// scaled returns the number of steps at which the meter of this node reaches a limit.
+// scaled returns limit adjusted by Config.MeterScale, with which tests simulate a node that counts steps
+// differently.
 func (w *writer) scaled(limit int) int {
 	if w.meterScale == nil {
 		return limit
@@ -148,7 +151,7 @@ func (b *budget) spend(steps int) error {
 	return nil
 }
 
-// addRow deducts a row.
+// addRow charges the budget for one result row of the given size.
 func (b *budget) addRow(bytes int) error {
 	b.rows--
 	b.bytes -= bytes
@@ -161,7 +164,7 @@ func (b *budget) addRow(bytes int) error {
 	return nil
 }
 
-// addNames deducts the names of columns.
+// addNames charges the budget for column names of the given total size.
 func (b *budget) addNames(bytes int) error {
 	if b.names -= bytes; b.names < 0 {
 		return errNames
@@ -169,7 +172,8 @@ func (b *budget) addNames(bytes int) error {
 	return nil
 }
 
-// formatFullIndex is the format from which errFull is not reported as errGrowth.
+// formatFullIndex is the first record format in which SQLITE_FULL is reported as errFull. Older formats
+// report it as errGrowth.
 const formatFullIndex = 8
 
 var (

@@ -17,14 +17,14 @@ import (
 
 // location is where the database is stored: in a file or in memory.
 type location struct {
-	path       string                              // empty = in memory
+	path       string                              // the database file; empty for an in-memory database
 	memory     string                              // name of the in-memory database
-	checkSpace func(bytes int64, frees bool) error // for queries and copies
-	shrinking  bool                                // the kind of a new file; see FollowFormat
+	checkSpace func(bytes int64, frees bool) error // Config.CheckSpace; may be nil
+	shrinking  bool                                // true if a new file gets auto-vacuum; see FollowFormat
 
-	// replacing is write-locked while the database is replaced. A connection opened meanwhile
-	// could get the old database, none, or the old one with the WAL of the new one. It is
-	// acquired before any other lock of the store.
+	// replacing is write-locked while the database is being replaced. Without it, a new connection could
+	// find the old database, no database, or the old database with the new WAL. It is acquired before any
+	// other lock of the store.
 	replacing *sync.RWMutex
 }
 
@@ -41,7 +41,7 @@ func newLocation(cfg Config) location {
 		return loc
 	}
 	loc.memory = "kissvdb-" + rand.Text()
-	mvcc.Create(loc.memory, mvcc.Snapshot{}) // keeps it alive while there is no connection
+	mvcc.Create(loc.memory, mvcc.Snapshot{}) // This keeps the database alive while no connection is open.
 	return loc
 }
 

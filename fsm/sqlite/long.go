@@ -14,8 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// This file applies record.SQLLimits. A lane does not watch the timeout of a write: the node that decides about the
-// request does, and ends it through the log. See docs/decisions/0047-schedules.md.
+// This file implements record.SQLLimits. A lane does not enforce the timeout of a write itself. Instead,
+// one node watches the timeout and proposes a record that ends the request on all nodes. See
+// docs/decisions/0047-schedules.md.
 
 // endlessSteps is a number of steps that no statement reaches.
 const endlessSteps = math.MaxInt / 2
@@ -26,7 +27,8 @@ var ErrAborted = refuseAs(sqlite3.INTERRUPT, "an operator has aborted the statem
 // ErrTimeout refuses a statement whose record.SQLLimits.TimeoutMS has passed.
 var ErrTimeout = refuseAs(sqlite3.INTERRUPT, "the statement has not finished within its Kiss-Statement-Timeout")
 
-// withAdvice adds to a refusal for too many steps, too much time or too much growth how to lift that limit.
+// withAdvice appends a hint on how to lift the limit, if f reports too many steps, too much time or too
+// much space. It returns other faults unchanged.
 func withAdvice(f *fault.Error) *fault.Error {
 	if f.SQLiteCode != errSteps.SQLiteCode && !mentions(f, errGrowth) && !mentions(f, errScratch) {
 		return f
@@ -37,7 +39,8 @@ func withAdvice(f *fault.Error) *fault.Error {
 	return &advised
 }
 
-// mentions reports whether f is cause, possibly with the position of its statement.
+// mentions reports whether the message of f contains the message of cause. The two need not be equal,
+// because f may also name the failed statement.
 func mentions(f, cause *fault.Error) bool { return strings.Contains(f.Message, cause.Message) }
 
 // isExempt reports whether a statement has no limits on its steps and its growth.
@@ -54,9 +57,9 @@ func isExempt(limits record.SQLLimits, sql []byte) bool {
 	}
 }
 
-// exempt lifts the limits for one statement, until restore is called. The statement does not count against the
-// limits of later statements either. A database in memory keeps the limits on its size, because no diskGuard
-// protects it.
+// exempt lifts the limits on steps and growth for one statement, until restore is called. What the
+// statement uses does not count against later statements either. An in-memory database keeps its size
+// limits, because no diskGuard protects it.
 func (w *writer) exempt(left *budget) (restore func()) {
 	c, steps := w.c, left.steps
 	left.setSteps(endlessSteps)
@@ -74,7 +77,7 @@ func (w *writer) exempt(left *budget) (restore func()) {
 
 type queryLimitsKey struct{}
 
-// WithQueryLimits returns a context whose queries have other limits than the usual limits.
+// WithQueryLimits returns a context that applies the timeout in limits to the queries that run with it.
 func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Context {
 	if limits.TimeoutMS == 0 {
 		return ctx
@@ -94,7 +97,8 @@ func (r *Reader) queryBudget(ctx context.Context) *budget {
 	return left
 }
 
-// renew gives a query the steps and the time for its result, or for its next row.
+// renew resets the step limit and the deadline of a query. It is called when the query starts, and before
+// each row of a stream.
 func (b *budget) renew(now time.Time) {
 	if b.lifted {
 		b.setSteps(endlessSteps)

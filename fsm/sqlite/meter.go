@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// resultInterrupt is SQLITE_INTERRUPT, returned for a method that was skipped.
+// resultInterrupt is SQLITE_INTERRUPT. A wrapper returns it instead of calling the wrapped method when a
+// limit is reached.
 const resultInterrupt = 9
 
 // wrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
 // host can count their work, observe their writes, and hide their counters.
 func (h *host) wrapFunctions() {
-	wrappers := []func(name string, entry any) any{h.metered, h.searching, h.reportingUpdates, h.hidingCounters}
+	wrappers := []func(name string, entry any) any{h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters}
 	h.stopMeter()
 	table := *h.env.X__indirect_function_table()
 	for i, entry := range table {
@@ -28,7 +29,7 @@ func (h *host) wrapFunctions() {
 	}
 }
 
-// functionName returns the C name of an engine function, after an underscore.
+// functionName returns the C name of an engine function, prefixed with an underscore.
 func functionName(entry any) string {
 	if entry == nil || reflect.TypeOf(entry).Kind() != reflect.Func {
 		return ""
@@ -86,7 +87,9 @@ func (h *host) metered(name string, entry any) any {
 
 func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any {
 	match := name == "_likeFunc" || name == "_re_sql_func"
-	connects := name == "_lengthFunc" // an R*Tree calls it when a connection first uses it
+	// An R*Tree calls length() when a connection first uses it. That call must not count, because it
+	// differs between nodes.
+	connects := name == "_lengthFunc"
 	pairs := pairsPerStep(name)
 	moves := name == "_groupConcatInverse"
 	return func(ctx, n, args int32) {
@@ -106,7 +109,8 @@ func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any 
 			steps += h.accumulatedLength(ctx) / movedPerStep
 		}
 		if !h.spend(steps) {
-			return // its result is NULL, but the statement ends anyway
+			// Skipping the call yields NULL, which is harmless because the statement has been interrupted.
+			return
 		}
 		call(ctx, n, args)
 		h.spend(h.resultOf(ctx) / writtenPerStep)
@@ -116,7 +120,7 @@ func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any 
 // spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
 func (h *host) spend(steps int) bool {
 	h.meter.steps += steps
-	if h.meter.steps+h.meter.searched <= h.meter.limit {
+	if h.meter.steps+h.meter.hiddenSteps <= h.meter.limit {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)

@@ -6,8 +6,8 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// This build of the engine lacks the table sqlite_dbpage, so this file calls the functions that the table would call.
-// If another build lacks one of them, the program fails to link.
+// This build of SQLite lacks the virtual table sqlite_dbpage, so this file calls the underlying pager
+// functions directly. If a later build lacks one of these functions, the program fails to link.
 
 //go:linkname pagerGet github.com/ncruces/go-sqlite3-wasm/v6.(*Module)._getPageNormal
 func pagerGet(engine unsafe.Pointer, pager, number, out, flags int32) int32

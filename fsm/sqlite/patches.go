@@ -19,8 +19,8 @@ import (
 // snapshots are not affected.
 const (
 	patchBytes = 4 + pageSize
-	// maxPatches limits the patches in a file. With one per page, a changed page is written
-	// twice on average.
+	// maxPatches limits the number of patches in a chunk file, after which the file is rewritten. Allowing
+	// as many patches as the chunk has pages means that a changed page is written twice on average.
 	maxPatches = chunkPages
 )
 
@@ -57,7 +57,7 @@ func readPatched(r io.Reader, chunk []byte, patches int) error {
 		}
 		at := int64(binary.LittleEndian.Uint32(patch[:])) * pageSize
 		if at+pageSize > int64(len(chunk)) {
-			return corrupt("a page outside of its part of the SQL database")
+			return corrupt("a patched page lies outside its chunk of the SQL database")
 		}
 		copy(chunk[at:], patch[4:])
 	}

@@ -38,7 +38,9 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 	t.Parallel()
 	r := large(t)
 	size, before := r.patched().size(), names(t, r.path+".snapshot")
-	r.format = 0 // the list of changed rows would grow the replay log, and so the file
+	// Turn off change capture, because the list of changed rows would grow the replay log and thus the
+	// file.
+	r.format = 0
 	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 50 = 0 AND id <= 4000"))
 	s := r.patched()
 	if pages := (s.size() - size) / 4096; pages < 80 || pages > 90 {
@@ -117,7 +119,7 @@ func TestPatchFormat(t *testing.T) {
 	page, wrong := []byte{0xff, 0x07, 0, 0}, make([]byte, 4096)
 	chunk := s.attached[0]
 	s.attached[0] = slices.Concat(chunk[:end-4096], wrong, page, wrong, page, chunk[end-4096:])
-	s.blocks[0][10] = 2 // the source, after kind, entry and chain
+	s.blocks[0][10] = 2 // Set the source byte, which follows kind, entry and chain, to sourcePatched.
 	s.blocks[0] = append(s.blocks[0], 2, 0, 0)
 	r.wantCopy(t, s)
 

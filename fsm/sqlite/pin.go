@@ -11,7 +11,8 @@ import (
 // connection.
 const maxPins = 256
 
-// pinMargin is how close the WAL may bring the disk to its reserve for the sake of pins.
+// pinMargin is the free disk space, beyond the reserve, below which pins are released so that the WAL can
+// restart.
 const pinMargin = 32 << 20
 
 // Pin keeps a version of the database readable after later commits. It is safe for concurrent use.
@@ -21,8 +22,8 @@ type Pin struct {
 	refs    atomic.Int64
 }
 
-// Pin returns the committed database with one reference, or nil if this node cannot keep it. It is
-// called by the writer.
+// Pin pins the last committed version of the database, or returns nil if this node cannot keep that
+// version. The caller owns one reference. Pin must be called by the applying goroutine.
 func (s *Store) Pin() *Pin {
 	q := s.readers
 	if s.replayUntil != 0 || q.pins.Load() >= maxPins {
@@ -45,8 +46,9 @@ func (s *Store) Pin() *Pin {
 	return p
 }
 
-// PinsFillDisk reports whether the WAL, which cannot restart while there are pins, is too long, or is about
-// to make the node refuse all writes.
+// PinsFillDisk reports whether pins should be released to save disk space. The WAL cannot restart while
+// there are pins, so the result is true if the WAL is too long, or is about to make the node refuse all
+// writes.
 func (s *Store) PinsFillDisk() bool {
 	pages, check := s.readers.walPages.Load(), s.location.checkSpace
 	return pages > maxPinnedPages || pages > restartPages && check != nil && check(pinMargin, false) != nil
@@ -68,8 +70,8 @@ func (p *Pin) Release() {
 	}
 }
 
-// Query is Reader.Query. The caller holds a reference. It returns ErrOutdated if the version is
-// lost, as it is if p is nil.
+// Query is like Reader.Query, but reads the pinned version. The caller must hold a reference. It returns
+// ErrOutdated if p is nil or the version is no longer available.
 func (p *Pin) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	if p == nil {
 		return record.SQLResult{}, ErrOutdated

@@ -14,16 +14,16 @@ import (
 
 // primaryKey describes how the rows of a table are identified. It depends only on the schema.
 type primaryKey struct {
-	columns      []keyColumn // in the order of the key; only "rowid" if none is declared
-	index        string      // the index of the key; "" if the key is the row id
+	columns      []keyColumn // the key columns in key order; just "rowid" if no key is declared
+	index        string      // the name of the key's index; empty if the key is the row id
 	withoutRowID bool
 	hidesRowID   bool // a column is named _rowid_
 }
 
 type keyColumn struct {
 	name     string
-	position int // in the table, counting generated columns
-	rank     int // in the key
+	position int // the column's index in the table, counting generated columns
+	rank     int // the column's position in the key, counted from 1
 }
 
 // primaryKey returns the key of a table, or nil if it is virtual or an invalid view. It may run SQL.
@@ -35,7 +35,7 @@ func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
 		return nil, err
 	}
 	key, err := l.c.primaryKey(table)
-	if errors.Is(err, sqlite3.ERROR) { // a view whose table is gone
+	if errors.Is(err, sqlite3.ERROR) { // The name refers to a view whose underlying table was dropped.
 		return nil, nil
 	}
 	if err != nil {
@@ -87,7 +87,8 @@ func (c *conn) isWithoutRowID(table string) (withoutRowID bool, err error) {
 	return withoutRowID, err
 }
 
-// identify completes a row that the hook reports. value returns a column by its position.
+// identify sets the primary key of a row that the preupdate hook reports. value returns the row's column at
+// a given position.
 func (l *changeLog) identify(row *record.SQLChange, value func(int) (sqlite3.Value, error)) {
 	if !l.keyed || l.err != nil {
 		return
@@ -96,7 +97,7 @@ func (l *changeLog) identify(row *record.SQLChange, value func(int) (sqlite3.Val
 	l.err = key.set(row, func(i int) (sqlite3.Value, error) { return value(key.columns[i].position) })
 }
 
-// set sets the key of a row that has its row id. value returns the ith column of the key.
+// set fills in row.Key. row.RowID must already be set. value returns the ith column of the key.
 func (k *primaryKey) set(row *record.SQLChange, value func(i int) (sqlite3.Value, error)) error {
 	encoded := make([]byte, 0, 64)
 	for i, column := range k.columns {
@@ -117,7 +118,8 @@ func (k *primaryKey) set(row *record.SQLChange, value func(i int) (sqlite3.Value
 	return nil
 }
 
-// borrowValue converts a value. Its bytes are valid until the next call of the engine.
+// borrowValue converts v without copying its bytes, which are valid only until the next call into the
+// engine.
 func borrowValue(v sqlite3.Value) record.SQLValue {
 	switch v.Type() {
 	case sqlite3.INTEGER:
@@ -136,8 +138,8 @@ func borrowValue(v sqlite3.Value) record.SQLValue {
 // errEnough ends a query early.
 var errEnough = errors.New("sqlite: enough rows")
 
-// readFirstKeys sets truncated to the first rows of a table, in the order in which it stores
-// them. It leaves it nil if they cannot be read.
+// readFirstKeys reads the keys of the first rows of table, in storage order, into l.truncated. It leaves
+// l.truncated nil if the keys cannot be read.
 func (l *changeLog) readFirstKeys(table string) error {
 	key, err := l.primaryKey(table)
 	if key == nil || key.hidesRowID {
@@ -162,8 +164,8 @@ func (l *changeLog) readFirstKeys(table string) error {
 	return nil
 }
 
-// scan returns a query for the row id and the key of all rows. It leaves the planner no choice
-// of their order, and needs no sorting.
+// scan returns a query for the row id and the key of every row in table. The query forces storage order, so
+// it is deterministic and needs no sorting.
 func (k *primaryKey) scan(table string) string {
 	var columns strings.Builder
 	for i := 0; i < len(k.columns) && k.index != ""; i++ {
@@ -175,7 +177,7 @@ func (k *primaryKey) scan(table string) string {
 	return "SELECT _rowid_" + columns.String() + k.from(table) + " ORDER BY _rowid_"
 }
 
-// from returns the FROM clause that reads the table itself, and none of its other indexes.
+// from returns a FROM clause that forces a scan of the table itself rather than of a secondary index.
 func (k *primaryKey) from(table string) string {
 	from := " FROM main." + sqlite3.QuoteIdentifier(table)
 	if k.withoutRowID {

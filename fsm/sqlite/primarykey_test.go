@@ -48,7 +48,8 @@ func TestKeys(t *testing.T) {
 	for _, test := range []struct{ sql, want string }{
 		{"CREATE TABLE none(x); INSERT INTO none VALUES (5); UPDATE none SET rowid = 0", "+none(rowid=1) -none(rowid=1) +none(rowid=0)"},
 		{"CREATE TABLE n(x, id INTEGER PRIMARY KEY); INSERT INTO n(x) VALUES (5); UPDATE n SET x = 6; DELETE FROM n", "+n(id=1) ~n(id=1) -n(id=1)"},
-		{"CREATE TABLE d(id INTEGER PRIMARY KEY DESC); INSERT INTO d VALUES (7)", "+d(id=7)"}, // not the row id
+		// With DESC, an INTEGER PRIMARY KEY is not an alias of the row id.
+		{"CREATE TABLE d(id INTEGER PRIMARY KEY DESC); INSERT INTO d VALUES (7)", "+d(id=7)"},
 		{"CREATE TABLE t(k PRIMARY KEY); INSERT INTO t VALUES (NULL), (1), (1.5), (''), (zeroblob(1))", "+t(k=NULL) +t(k=1) +t(k=r1.5) +t(k=') +t(k=x'00')"},
 		{"UPDATE t SET k = 'a' WHERE k = 1; UPDATE t SET k = 'b', rowid = 9 WHERE k = 'a'", "~t(k=1>k='a) -t(k='a) +t(k='b)"},
 		{"ALTER TABLE t RENAME k TO j; DELETE FROM t", "-t(j=NULL) -t(j=r1.5) -t(j=') -t(j=x'00') -t(j='b)"},
@@ -88,7 +89,7 @@ func TestLargeKeys(t *testing.T) {
 	}
 }
 
-// mirrored are tables with the columns a, b and v, and their keys.
+// mirrored lists the tables of TestMirror with their primary keys. Each table has the columns a, b and v.
 var mirrored = []struct{ name, columns, key string }{
 	{"plain", "(a, b, v)", "rowid"},
 	{"alias", "(g AS (v || 1), b UNIQUE, a INTEGER PRIMARY KEY, v)", "a"},
@@ -133,7 +134,7 @@ func (r *replica) contents() map[string]string {
 	return all
 }
 
-// follow applies changes to a mirror, which reads the rows that they name from source.
+// follow updates mirror by copying the rows that are listed in changes from source.
 func follow(mirror, source map[string]string, changes *record.SQLChanges) error {
 	for _, row := range changes.Rows {
 		key, old := row.Table+" "+formatKey(row.Key), row.Table+" "+formatKey(row.OldKey)
@@ -153,8 +154,8 @@ func follow(mirror, source map[string]string, changes *record.SQLChanges) error 
 	return nil
 }
 
-// TestMirror follows random writes by the keys in their events. A replica that keeps losing its
-// caches must produce the same events.
+// TestMirror maintains a copy of randomly written tables, using only the primary keys in the events to find
+// the changed rows. A replica that keeps losing its caches must produce the same events.
 func TestMirror(t *testing.T) {
 	t.Parallel()
 	warm, cold := newReplica(t, ""), newReplica(t, t.TempDir())

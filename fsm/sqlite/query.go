@@ -15,8 +15,8 @@ import (
 // work of a step depends on the size of its values.
 const queryTime = 10 * time.Second
 
-// maxLargeBytes limits the result of a large Query.
-// Each value counts with largeValueBytes more, for its memory.
+// maxLargeBytes limits the size of the result when Query.Large is set. Each value counts for an extra
+// largeValueBytes, to cover its overhead in memory.
 const (
 	maxLargeBytes   = 64 << 20
 	largeValueBytes = 48
@@ -25,13 +25,13 @@ const (
 // Query is a read-only statement whose rows are collected in memory.
 type Query struct {
 	record.SQLStatement
-	// Large lifts the limit of rows, and raises that of bytes. It is for transactions, which cannot
-	// stream rows, because their next statement may come before the last row is read.
+	// Large removes the row limit and raises the size limit of the result. It is used in transactions,
+	// which cannot stream rows, because their next statement may arrive before the last row has been read.
 	Large bool
 	Now   int64 // the time of day in Unix ms; not used by Reader.Query
 }
 
-// queryAt is Query at the time of day of q.
+// queryAt is like Query, but uses q.Now as the current time.
 func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error) {
 	r.c.host.now = q.Now
 	return r.Query(ctx, q)
@@ -48,7 +48,7 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 	defer left.slice.release()
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
 		if res, err = r.c.results(s, left); err == nil && r.c.host.meter.steps > left.steps {
-			err = errSteps // the meter has interrupted a function
+			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.
 		}
 		_, res.Types = s.columns()
 		return err
@@ -59,9 +59,9 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 	return res, r.explain(left, err)
 }
 
-// errResultTooLarge is for queries only; writes cannot stream their rows.
+// errResultTooLarge suggests streaming, so it is used only for queries. Writes cannot stream their rows.
 var errResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d rows or %d MiB: "+
-	"ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"",
+	"ask for fewer rows with LIMIT, or stream all rows with \"Accept: application/x-ndjson\"",
 	maxRows, maxRowBytes>>20)
 
 var errTransactionResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d MiB within a transaction: "+
@@ -71,7 +71,7 @@ var errTransactionResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns m
 // explained statement.
 func (s *statement) reads() bool {
 	switch syntax.FirstWord(s.SQL()) {
-	case "EXPLAIN", "PRAGMA": // the authorizer has refused those that write
+	case "EXPLAIN", "PRAGMA": // The authorizer has already denied pragmas that write.
 		return true
 	case "SELECT", "WITH", "VALUES":
 		return s.ReadOnly()
@@ -89,9 +89,9 @@ func (a *authorizer) authorizeRead(
 	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE:
-		return sqlite3.AUTH_OK // refused as a write by statement.reads
+		return sqlite3.AUTH_OK // statement.reads rejects ANALYZE later, as a write.
 	case action == sqlite3.AUTH_PRAGMA && syntax.IsStoreTable(name4th):
-		return sqlite3.AUTH_IGNORE // no rows, as for any table that does not exist
+		return sqlite3.AUTH_IGNORE // Return no rows, as if the table did not exist.
 	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}

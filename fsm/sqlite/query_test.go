@@ -252,8 +252,8 @@ func TestQueryLimits(t *testing.T) {
 	}
 }
 
-// TestQueryDuringRestore checks that a running query continues on the old database, and the
-// next one sees the new one.
+// TestQueryDuringRestore checks that a running query continues on the old database, and that the next query
+// sees the new database.
 func TestQueryDuringRestore(t *testing.T) {
 	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
@@ -332,14 +332,13 @@ func TestQueryClock(t *testing.T) {
 	}
 }
 
-// TestValidate checks that exactly those statements are refused that are invalid for any
-// schema.
+// TestValidate checks that a statement is refused if, and only if, it is invalid for every schema.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())
 	for _, c := range []struct {
 		s       record.SQLStatement
-		message string // empty = valid
+		message string // the expected error; empty for a valid statement
 	}{
 		{stmt("INSERT INTO t(v) VALUES (?)", 1), ""},
 		{stmt("INSERT INTO t(v) VALUES (?)", 1, 2), "takes 1 parameters, 2 are given"},
@@ -368,7 +367,7 @@ func TestValidate(t *testing.T) {
 		{stmt("ATTACH 'x' AS x"), "ATTACH and DETACH are not allowed"},
 		{stmt("DELETE FROM _kissvdb"), "the table _kissvdb belongs to the store"},
 	} {
-		for range 2 { // the second result is cached
+		for range 2 { // The second call uses the cache.
 			err := r.validate(c.s)
 			if c.message == "" && err != nil || c.message != "" && (!fault.Is(err, fault.SQLite) || !strings.Contains(err.Error(), c.message)) {
 				t.Errorf("%s: %v, want %q", c.s.SQL, err, c.message)

@@ -11,13 +11,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// SQL that runs within apply delays all other writes. A quota stops a request that needs more than quickSteps, so
-// that it runs in a Lane instead. It counts the steps of the client's statements and their triggers, and the steps
-// of the meter. A Rehearsal also has a deadline, which covers the work that no step counts, such as compiling.
+// SQL that runs within apply delays all other writes. A quota therefore stops a request that needs more
+// than quickSteps, so that the request can run in a Lane instead. The quota counts the VM steps of the
+// client's statements and their triggers, plus the work of SQL functions as estimated by the meter. A
+// Rehearsal also has a deadline, which covers work that is not counted in steps, such as compiling.
 const (
 	// quickSteps is about 10 ms of work.
 	quickSteps = 150_000
-	// statementSteps, and a step for each byte of its text, is the cost of starting a statement.
+	// statementSteps is the fixed cost of starting a statement. Each byte of the statement's text adds one
+	// more step.
 	statementSteps = 20
 )
 
@@ -70,8 +72,8 @@ func (q *quota) start(s *record.SQLStatement) error {
 	return q.spend(steps)
 }
 
-// compile counts the work of compiling a statement by the size of its program. A rehearsal may find the statement
-// in its cache, while another node has to compile it within apply.
+// compile charges q for compiling s, in proportion to the size of the compiled program. It does so even if
+// the leader's rehearsal finds s in the cache, because other nodes may have to compile s within apply.
 func (q *quota) compile(s *statement) error {
 	if !q.rehearses() || s.paidBy == q {
 		return nil
@@ -83,23 +85,25 @@ func (q *quota) compile(s *statement) error {
 	return q.spend(s.size / bytesPerStep)
 }
 
-// hidesWork reports whether a statement can process a whole table in a few steps.
+// hidesWork reports whether s can process a whole table in a few VM steps, so that counting steps
+// underestimates its cost.
 func hidesWork(s *record.SQLStatement) bool {
 	sql := string(s.SQL)
 	switch syntax.FirstWord(sql) {
 	case "DROP", "ALTER":
 		return true
-	case "CREATE": // a step of the sorter takes up to ten times as long as others
+	case "CREATE": // CREATE INDEX sorts, and a sorter step takes up to ten times as long as other steps.
 		return syntax.CreatesIndex(sql)
 	case "DELETE":
 		_, truncates := syntax.TruncatedTable(sql)
 		return truncates
-	case "INSERT": // commands of FTS5
+	case "INSERT": // FTS5 maintenance commands are written as INSERT statements.
 		for _, command := range []string{"'rebuild'", "'optimize'", "'merge'", "'integrity-check'", "'delete-all'"} {
 			if bytes.Contains(s.SQL, []byte(command)) {
 				return true
 			}
 		}
 	}
-	return s.Action == record.SQLForeignKeysOff // all tables are checked at the end
+	// Turning foreign keys off causes a check of all tables at the end of the request.
+	return s.Action == record.SQLForeignKeysOff
 }

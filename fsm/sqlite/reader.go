@@ -18,7 +18,7 @@ const (
 	defaultReaders = 64
 	// readerMemory is the memory limit of a query, without its page cache.
 	readerMemory = 64 << 20
-	// readerSpace is the address space of its connection.
+	// readerSpace is the address space that a read connection reserves.
 	readerSpace = readerMemory + 2*maxPageCache
 )
 
@@ -36,7 +36,7 @@ type readers struct {
 
 	mu         sync.Mutex // guards the fields below
 	idle       []*conn    // most recently used last
-	cacheLimit int64      // in bytes; see SetCacheLimit
+	cacheLimit int64      // the memory limit in bytes; see SetCacheLimit
 	lent       int64      // bytes of the page caches of running queries
 	generation int        // incremented when the database is replaced
 	closed     bool
@@ -59,9 +59,9 @@ type Reader struct {
 	readers    *readers
 	c          *conn
 	generation int
-	internal   bool          // it does not count as a running query
-	lent       int64         // its part of readers.lent
-	borrowed   bool          // c is the connection that writes
+	internal   bool          // true if the reader does not count as a running query
+	lent       int64         // the size of this reader's page cache, included in readers.lent
+	borrowed   bool          // true if c is the writing connection, borrowed from a lane
 	hold       *sqlite3.Stmt // a started query, which keeps the read transaction open
 }
 
@@ -104,7 +104,7 @@ func (s *Store) view() (*Reader, error) {
 	})
 }
 
-// enlarge begins again on a connection that can hold any schema.
+// enlarge reopens r on a connection with enough memory for any schema, and begins a new read transaction.
 func (r *Reader) enlarge() error {
 	if r.c != nil {
 		r.drop()
@@ -116,8 +116,8 @@ func (r *Reader) enlarge() error {
 	return r.Begin(0)
 }
 
-// probeFiles is how many more files the process must be able to open to rule out its limit of
-// open files as the cause of an error.
+// probeFiles is the number of files that explainOpen tries to open, to test whether the process has run out
+// of file descriptors.
 const probeFiles = 16
 
 // explainOpen joins err with the error of the operating system if the process has run out of
@@ -148,7 +148,8 @@ func (r *Reader) connect() (err error) {
 	}
 	q.mu.Unlock()
 	if r.c == nil {
-		changes := q.schemaChanges.Load() // A commit may happen while the connection opens.
+		// Load the counter first, because a commit may change the schema while the connection opens.
+		changes := q.schemaChanges.Load()
 		if r.c, err = openPooledReader(q.location); err == nil {
 			r.c.schemaChanges = changes
 		}
@@ -156,8 +157,8 @@ func (r *Reader) connect() (err error) {
 	return explainOpen(err)
 }
 
-// sqlPinSnapshot returns a row from any database of the store. Until it is reset, its
-// connection stays in one read transaction.
+// sqlPinSnapshot always returns a row, because the schema contains at least the replay log. Until the
+// statement is reset, it keeps its connection in one read transaction.
 const sqlPinSnapshot = "SELECT 1 FROM sqlite_schema"
 
 // Begin starts a read transaction that lasts until Close. The caller holds the lock that
@@ -202,9 +203,9 @@ func (r *Reader) begin(now int64) error {
 	if !hold.Step() {
 		err := hold.Reset()
 		if err == nil {
-			err = errDiverged // the replay log is missing
+			err = errDiverged // The schema is empty, so the replay log is missing.
 		}
-		r.drop() // it might not retry a file that it failed to open
+		r.drop() // The connection might never retry a file that it has failed to open.
 		return explainOpen(err)
 	}
 	if hold.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
@@ -250,7 +251,7 @@ func (r *Reader) drop() {
 	c := r.c
 	r.c, r.hold = nil, nil
 	if !r.borrowed {
-		_ = c.abandon() // nothing is lost: it only reads
+		_ = c.abandon() // Nothing is lost, because the connection only reads.
 	}
 }
 
@@ -281,7 +282,7 @@ func (q *readers) close() {
 	q.invalidate()
 }
 
-// openPooledReader opens a read-only connection with the memory of a query.
+// openPooledReader opens a read-only connection with the usual memory limit for queries.
 func openPooledReader(loc location) (*conn, error) {
 	c, err := openReader(loc, readerSpace)
 	if err != nil {
@@ -296,7 +297,7 @@ func openPooledReader(loc location) (*conn, error) {
 	return c, nil
 }
 
-// openLargeReader opens a read-only connection with the memory of the writer.
+// openLargeReader opens a read-only connection with the same memory limit as the writing connection.
 func openLargeReader(loc location) (*conn, error) {
 	memory, err := writerSpaceWithin(addressLimit())
 	if err != nil {
@@ -305,15 +306,15 @@ func openLargeReader(loc location) (*conn, error) {
 	return openReader(loc, memory)
 }
 
-// openReader opens a read-only connection with a limit of its memory.
+// openReader opens a read-only connection that may use at most the given number of bytes of memory.
 func openReader(loc location, memory int64) (*conn, error) {
 	c, err := open(loc, memory)
 	if err != nil {
 		return nil, err
 	}
 	c.scratch.checkSpace = loc.checkSpace
-	// The last connection to a file removes its WAL by name, which may by then belong to
-	// another file.
+	// Disable the checkpoint on close. The last connection to a file would delete the WAL by name, and
+	// after a restore that name may belong to the WAL of a new database.
 	_, err = c.db.Config(sqlite3.DBCONFIG_NO_CKPT_ON_CLOSE, true)
 	if err == nil {
 		err = c.db.Exec("PRAGMA query_only=1")
@@ -327,8 +328,8 @@ func openReader(loc location, memory int64) (*conn, error) {
 	return c, nil
 }
 
-// Columns compiles a statement, and returns the names and declared types of its result columns.
-// Errors are those of Query.
+// Columns compiles sql, and returns the names and declared types of its result columns. It returns the same
+// errors as Query.
 func (r *Reader) Columns(sql string) (names, types []string, err error) {
 	defer func() { err = r.explain(newBudget(), err) }()
 	defer guardEngine(&err)()

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// The page caches of running queries, and the idle connections, may each take the memory that
-// SetCacheLimit allows. It is outside the Go heap, and is given up by closing a connection.
+// The limit of SetCacheLimit applies twice: to the page caches of running queries, and separately to the
+// idle connections. This memory is outside the Go heap, and is freed by closing a connection.
 const (
 	maxCacheLimit = 256 << 20
 	// minPageCache is SQLite's default. It also limits what a sorter keeps in memory.
@@ -34,7 +34,7 @@ func (s *Store) CacheBytes() int64 {
 	return s.readers.idleBytes()
 }
 
-// idleBytes is called with mu held.
+// idleBytes returns the total memory of the idle connections. It is called with mu held.
 func (q *readers) idleBytes() (n int64) {
 	for _, c := range q.idle {
 		n += c.memory()
@@ -42,7 +42,7 @@ func (q *readers) idleBytes() (n int64) {
 	return n
 }
 
-// trim closes the least recently used idle connections until the others are within the limit.
+// trim evicts the least recently used idle connections until the rest fit in q.cacheLimit.
 func (q *readers) trim() {
 	var evicted []*conn
 	q.mu.Lock()
@@ -56,8 +56,9 @@ func (q *readers) trim() {
 	}
 }
 
-// lend returns the size of a page cache for a query: at most half of what is left, and a power of two, so
-// that connections seldom change theirs.
+// lend reserves memory for the page cache of a query, and returns its size. A query gets up to half of the
+// remaining memory. The size is rounded down to a power of two, so that connections rarely have to resize
+// their caches.
 func (q *readers) lend() (bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -84,7 +85,8 @@ func (r *Reader) sizeCache() error {
 	return r.c.resizeCache(r.lent)
 }
 
-// resizeCache sets the page cache of a reader, on top of readerMemory.
+// resizeCache sets the page cache of a read connection to the given size, and its heap limit to that size
+// plus readerMemory.
 func (c *conn) resizeCache(bytes int64) error {
 	if c.cacheBytes == bytes {
 		return nil
@@ -98,8 +100,8 @@ func (c *conn) resizeCache(bytes int64) error {
 	return nil
 }
 
-// setSorterMemory sets the setting by which each sorter takes as much memory as the page cache, and leaves
-// the cache as it is.
+// setSorterMemory limits the memory of each sorter to the given size. SQLite derives that limit from the
+// cache_size setting, so the setting is overwritten directly, which leaves the actual page cache unchanged.
 func (h *host) setSorterMemory(bytes int32) {
 	h.put32(h.follow(dbDatabases, databaseSchema)+schemaCache, uint32(-bytes>>10))
 }

@@ -2,7 +2,8 @@ package sqlite_test
 
 import "testing"
 
-// TestReaderCache: a query caches as many pages as the limit allows, sorts beside them, and gives them up.
+// TestReaderCache checks that a query caches as many pages as the limit allows, that it still has memory to
+// sort, and that the cache can be freed.
 func TestReaderCache(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())

@@ -13,13 +13,15 @@ import (
 )
 
 const (
-	// minFreePages is the number of free pages from which they are worth returning.
+	// minFreePages is the smallest number of free pages that is worth returning to the file system.
 	minFreePages = 256
-	// vacuumPatience is how many calls of Reclaim leave free pages for new rows, unless the disk is short.
+	// vacuumPatience is the number of calls for which Reclaim postpones a vacuum, so that new rows can
+	// reuse the free pages. It does not apply when the disk is nearly full.
 	vacuumPatience = 5
 
-	// A step holds the writer for about stepTime, and then leaves it to apply for as long. It removes at most
-	// stepPages from the database, in batches of batchPages, and at most stepWALBytes from the WAL.
+	// A Reclaimer works in steps. Each step holds the writing connection for about stepTime, and is
+	// followed by a pause of the same length. It removes at most stepPages from the database, in batches of
+	// batchPages, and at most stepWALBytes from the WAL.
 	stepTime     = 5 * time.Millisecond
 	stepPages    = 2048
 	batchPages   = 16
@@ -27,20 +29,21 @@ const (
 	// roundSteps is the maximum number of steps between two checkpoints.
 	roundSteps = 16
 
-	// The file of the WAL is cut to busyWALBytes while there are writes and the disk has room, and otherwise to
-	// idleWALBytes.
+	// The WAL file is truncated to busyWALBytes while there are writes and the disk has room, and to
+	// idleWALBytes otherwise.
 	busyWALBytes = 2 * restartPages * pageSize
 	idleWALBytes = 1 << 20
 )
 
-// A chore is local work that needs the writer between two entries. It changes no data.
+// A chore is a local maintenance task that needs the writing connection between two entries. It changes no
+// data.
 type chore struct {
 	run  func(*writer) error
-	done chan error // has a capacity of 1
+	done chan error // receives the result of run; capacity 1
 }
 
-// RunChore runs the step that a Reclaimer waits for, if the writer is free. It must be called between entries. An
-// error is fatal.
+// RunChore runs the Reclaimer's pending task, if there is one and the writing connection is free. It must
+// be called between entries. An error is fatal.
 func (s *Store) RunChore() error {
 	if s.chore.Load() == nil || !s.writerIsFree() {
 		return nil
@@ -60,23 +63,25 @@ func (s *Store) RunChore() error {
 	return s.fatal(err)
 }
 
-// Reclaimer returns the space that the database and its WAL do not need to the file system. Each node does so on its
-// own, because no result depends on where the pages are. A Reclaimer is used by one goroutine, and a store has at
-// most one.
+// Reclaimer returns unused space in the database and its WAL to the file system. Each node does so
+// independently, because no result depends on the page layout. A Reclaimer is used by one goroutine, and a
+// store has at most one.
 type Reclaimer struct {
 	s     *Store
 	offer func()
 
-	entry   uint64 // the latest entry with SQL at the last survey
-	waited  int    // the number of consecutive surveys that have found free pages
-	punched int64  // the number of free pages that are probably holes
-	size    int64  // the size of a shrinking file without its free pages, or 0 for a plain file
+	entry   uint64 // the index of the latest entry with SQL, as of the last call of Reclaim
+	waited  int    // the number of consecutive calls of Reclaim that have found free pages
+	punched int64  // the estimated number of free pages that are already holes in the file
+	size    int64  // the size of the used pages if the file can shrink, and otherwise 0
 }
 
-// NewReclaimer returns the Reclaimer of a store that is not in memory. offer must call RunChore between two entries.
+// NewReclaimer returns a Reclaimer for s, which must not be an in-memory store. The Reclaimer calls offer
+// whenever it needs the writing connection, and offer must then call RunChore between two entries.
 func (s *Store) NewReclaimer(offer func()) *Reclaimer { return &Reclaimer{s: s, offer: offer} }
 
-// withWriter waits until the writer has called fn, which it omits if there is no database.
+// withWriter runs fn on the writing connection between two entries, and waits for the result. fn is not
+// called if there is no database.
 func (r *Reclaimer) withWriter(ctx context.Context, fn func(*writer) error) error {
 	c := &chore{run: fn, done: make(chan error, 1)}
 	r.s.chore.Store(c)
@@ -89,17 +94,18 @@ func (r *Reclaimer) withWriter(ctx context.Context, fn func(*writer) error) erro
 	}
 }
 
-// reclaimPlan is the work that a survey has found.
+// reclaimPlan describes the work for one call of Reclaim.
 type reclaimPlan struct {
-	due      bool  // a file is longer than it should be
-	vacuum   bool  // the free pages are to be removed from a shrinking file
-	punch    int64 // the number of free pages of a plain file that are to be holes
-	walBytes int64 // the size to which the WAL is cut
-	walPages int   // the length of the WAL at which a vacuum waits for it to restart
+	due      bool  // true if the database or the WAL should shrink
+	vacuum   bool  // true if an incremental vacuum should run
+	punch    int64 // the number of free pages to punch out of a file that cannot shrink
+	walBytes int64 // the size to which the WAL file is truncated
+	walPages int   // the WAL length at which the vacuum pauses until the WAL restarts
 }
 
-// Reclaim returns the space that no reader holds. It should be called about once a second, with short set if the disk
-// is nearly full. It waits while a lane has the writer. The Reclaimer must not be used after ctx has ended.
+// Reclaim frees the disk space that no reader still needs. It should be called about once a second, with
+// short set if the disk is nearly full. It blocks while a lane is using the writing connection. The
+// Reclaimer must not be used after ctx is done.
 func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
 	var p reclaimPlan
 	err := r.withWriter(ctx, func(w *writer) (err error) {
@@ -148,7 +154,7 @@ func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	k := r.s.checkpointer
 	k.exclusive.Store(true)
 	defer k.exclusive.Store(false)
-	// The writer may have begun a checkpoint before.
+	// Wait for any checkpoint that the writer began before exclusive was set.
 	if err := r.withWriter(ctx, func(*writer) error { return nil }); err != nil {
 		return err
 	}
@@ -158,8 +164,8 @@ func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	})
 }
 
-// round runs a checkpoint, which also cuts the database file, and then some steps. It reports whether those have
-// achieved anything.
+// round runs a checkpoint, which also truncates the database file, followed by up to roundSteps steps. It
+// reports whether any step has made progress.
 func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, err error) {
 	copied := -1
 	err = r.s.checkpointer.request(ctx, func(pages int) error {
@@ -190,8 +196,8 @@ func (r *Reclaimer) SnapshotsAreOversized() bool {
 // SnapshotsTrimmed records that only the latest snapshot is left.
 func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.largest.Store(r.s.copy.size.Load()) }
 
-// reclaim runs one step, and reports whether it has made a file smaller. copied is set if a checkpoint has copied the
-// whole WAL.
+// reclaim runs one step of p, and reports whether it has made progress. copied is true if a checkpoint has
+// copied the whole WAL to the database.
 func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error) {
 	var restarts bool
 	if copied {
@@ -209,7 +215,8 @@ func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error)
 	if err != nil || w.pages == 0 { // the length of the WAL is unknown until the first commit
 		return progress, err
 	}
-	// PRAGMA journal_size_limit would cut gigabytes at once, within the commit of an entry.
+	// Truncate the WAL gradually. PRAGMA journal_size_limit would truncate gigabytes at once, during the
+	// commit of an entry.
 	wal := w.location.path + "-wal"
 	if size, keep := sizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
 		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
@@ -220,8 +227,8 @@ func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error)
 // walBytes returns the length of the committed part of the WAL.
 func (w *writer) walBytes() int64 { return walHeader + int64(w.pages)*(frameHeader+pageSize) }
 
-// prepareRestart reports whether the next commit restarts the WAL, which a checkpoint has copied. It does not wait
-// for readers.
+// prepareRestart tries to make the next commit restart the fully checkpointed WAL, and reports whether it
+// has succeeded. It does not wait for readers.
 func (w *writer) prepareRestart() (bool, error) {
 	if err := errors.Join(w.c.exec("ROLLBACK"), w.c.db.BusyTimeout(0)); err != nil {
 		return false, err

@@ -26,7 +26,7 @@ func (r *replica) createBulk(name string, megabytes int) {
 	r.must(sql(fmt.Sprintf("CREATE TABLE %s AS SELECT randomblob(100000) b FROM generate_series(1, %d)", name, 10*megabytes)))
 }
 
-// reclaim returns space as on a disk that is nearly full.
+// reclaim frees unused disk space as if the disk were nearly full.
 func (r *replica) reclaim() {
 	r.t.Helper()
 	var fatal error
@@ -43,7 +43,8 @@ func (r *replica) expectQuery(text, want string) {
 	}
 }
 
-// expectAllocated checks the space that the files with a suffix of the database's path take.
+// expectAllocated checks the disk space of the files at the database's path plus suffix, which must not
+// exceed most.
 func (r *replica) expectAllocated(suffix string, most int64) {
 	r.t.Helper()
 	var total int64
@@ -153,7 +154,7 @@ func TestConvert(t *testing.T) {
 	} {
 		r.must(sql(text))
 	}
-	r.createBulk("bulk", 5) // This is more than the cache of the copy holds.
+	r.createBulk("bulk", 5) // The table is larger than the page cache that the conversion uses.
 	r.must(sql("DELETE FROM bulk WHERE rowid < 5"))
 	want := r.digest()
 	if converted, err := r.Convert(t.Context()); !converted || err != nil {
@@ -170,8 +171,8 @@ func TestConvert(t *testing.T) {
 	r.expectIntactCopy()
 }
 
-// TestFailedCopyLeavesNoChunks lets other files fill the disk during a copy. The rest of the copy would still fit, but
-// only into the room for deletes.
+// TestFailedCopyLeavesNoChunks lets other files fill the disk during a snapshot copy. The rest of the copy
+// would fit only by using the space that is reserved for deletes.
 func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	t.Parallel()
 	errFull := errors.New("the disk is full")
@@ -200,8 +201,8 @@ func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	r.expectIntactCopy()
 }
 
-// TestCopyShrinksWithFile checks that the pages that a vacuum has moved replace the deleted rows in the copy for
-// snapshots, instead of being appended to them as patches.
+// TestCopyShrinksWithFile checks that after a vacuum the snapshot copy is rewritten instead of patched, so
+// that it no longer contains the deleted rows.
 func TestCopyShrinksWithFile(t *testing.T) {
 	t.Parallel()
 	r := newShrinkingReplica(t)

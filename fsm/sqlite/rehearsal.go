@@ -7,14 +7,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Rehearsal runs the SQL of requests that are not in the log yet, to find out which of them are quick enough for
-// apply. It borrows the writer between two entries, and End undoes all that it has done.
+// Rehearsal is a trial run, on the leader, of SQL requests that are not in the log yet. It finds out which
+// requests are quick enough to run within apply. It borrows the writing connection between two entries, and
+// End rolls back all of its changes.
 type Rehearsal struct {
 	s     *Store
 	now   int64 // the store's time of the entry
 	began time.Time
 	steps int
-	slow  bool // a request was cut short
+	slow  bool // true if a request was stopped as too slow
 	lost  bool // the connection has to be replaced
 }
 
@@ -22,7 +23,7 @@ type Rehearsal struct {
 type Request struct {
 	Records [][]byte // encoded record.SQLExec
 	InTx    bool     // the records are operations of a record.Tx
-	Doomed  bool     // another operation is expected to refuse that transaction
+	Doomed  bool     // true if a non-SQL operation of that transaction is expected to fail
 	Format  uint64
 	Seed    uint64
 }
@@ -38,15 +39,15 @@ func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 	return &Rehearsal{s: s, now: now, began: time.Now()}, nil
 }
 
-// Full reports whether the rehearsal takes no more requests, because the entry has about 10 ms of work.
-// A change of the schema also ends it: a rollback would load the schema and its statistics again, which apply may
-// not do at the same request.
+// Full reports whether the rehearsal can take no more requests, because a request was slow or the entry
+// already has about 10 ms of work. A schema change also fills the rehearsal: a later rollback would reload
+// the schema and its statistics, and apply might not reload them at the same request.
 func (h *Rehearsal) Full() bool {
 	return h.slow || h.s.w.schema || h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
 }
 
-// Run rehearses a request. A request that meets a limit or a local failure counts as slow, so that the lane
-// deals with it.
+// Run rehearses r and returns the verdict. A request that exceeds a limit or hits a local failure counts as
+// slow, so that it is run again in a lane, which handles the problem.
 func (h *Rehearsal) Run(r *Request) (verdict record.Verdict) {
 	skew := quickSteps - h.s.w.scaled(quickSteps)
 	q := &quota{used: skew, deadline: time.Now().Add(h.s.cfg.RehearsalTime)}
@@ -62,7 +63,7 @@ func (h *Rehearsal) Run(r *Request) (verdict record.Verdict) {
 	return verdict
 }
 
-// run makes the same calls of a Runner as apply does.
+// run executes r with the same sequence of Runner calls that apply will use.
 func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 	runner := Runner{s: h.s, quota: q, seed: r.Seed}
 	if r.InTx {
@@ -102,7 +103,8 @@ func (h *Rehearsal) End() error {
 		return h.s.fatal(w.reconnect())
 	}
 	if h.slow {
-		w.log.invalidate() // the interrupt may have hit a query that fills those caches
+		// The interrupt may have hit an internal query that was filling the cached table properties.
+		w.log.invalidate()
 	}
 	return h.s.fatal(w.rollbackAll())
 }

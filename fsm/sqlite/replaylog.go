@@ -111,11 +111,11 @@ func positionOf(row []any) (position, error) {
 	return position{uint64(entry), uint64(chain)}, nil
 }
 
-var errDiverged = errors.New("sqlite: the database has another past than the log")
+var errDiverged = errors.New("sqlite: the history of the database does not match the log")
 
 // hasPosition reports whether p is in the history of the database.
 func (s *Store) hasPosition(p position) (bool, error) {
-	r, err := s.view() // the writer may be in use
+	r, err := s.view() // Use a reader, because a lane may be using the writing connection.
 	if err != nil {
 		return false, err
 	}
@@ -131,10 +131,10 @@ func (s *Store) hasPosition(p position) (bool, error) {
 // saveResults adds an entry to the replay log, as part of its transaction, and removes up to
 // maxPruned entries below pruned.
 func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
-	// The results of many records may exceed the limit for client values.
+	// The combined results of an entry may exceed the size limit for a client's values.
 	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	// The tables of clients may have foreign keys that name the replay log.
+	// Disable foreign keys, because a client's table may reference the replay log.
 	defer w.c.host.suspend(flagForeignKeys)()
 	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {
@@ -148,7 +148,7 @@ func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 		pruned, uint64(maxPruned))
 }
 
-// savedResults holds the results of an entry from an earlier run.
+// savedResults holds the results of an entry as they were saved in the replay log before a restart.
 type savedResults struct {
 	chain  uint64
 	reader *record.Reader
@@ -173,8 +173,8 @@ func (w *writer) loadResults(entry uint64) (savedResults, error) {
 	return savedResults{chain: uint64(chain), reader: record.NewReader(results)}, nil
 }
 
-// next returns the result of the next record and, if its format has them, its row changes. A record
-// with a quota is preceded by the steps that its request had used.
+// next returns the saved result of the next record and, if format includes them, its row changes. If q is
+// not nil, next also restores q.used, which was saved in front of the result.
 func (a *savedResults) next(format uint64, q *quota) (record.Result, *record.SQLChanges, error) {
 	if q != nil {
 		q.used = int(min(a.reader.Uint("steps"), quickSteps+1))

@@ -19,10 +19,10 @@ import (
 // It is used by the writer, which applies nothing meanwhile.
 type Restore struct {
 	s        *Store
-	at       position // zero = the snapshot has no database
+	at       position // zero if the snapshot has no database
 	attached bool
 	size     int64
-	patches  []int // number for each chunk; empty if the copy is not patched
+	patches  []int // the number of patches for each chunk; empty if the copy is not patched
 	local    bool
 
 	memory  bytes.Buffer
@@ -45,7 +45,7 @@ func (x *Restore) Add(block []byte) error {
 	case kind == BlockPages && x.at.entry != 0 && !x.attached:
 		return x.write(block[1:])
 	}
-	return corrupt("a block of the SQL database")
+	return corrupt("unexpected block in the SQL database")
 }
 
 func (x *Restore) addDatabase(r *record.Reader) error {
@@ -73,15 +73,15 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 	return nil
 }
 
-// Local reports whether the store's own database can be used instead of the attached files.
-// That is the case after a restart: the snapshot's position is in its history, and it can
-// continue from where it is.
+// Local reports whether the store's existing database can be kept instead of reading the attached files.
+// That is usually the case after a restart, when the database has the same history as the snapshot and is
+// at or ahead of its position.
 func (x *Restore) Local() bool {
 	if x.at.entry == 0 || !x.attached {
 		return true
 	}
 	if x.s.w == nil || x.s.replayUntil == 0 && x.s.at.entry > x.at.entry {
-		return false // there is no database, or it would have to go back
+		return false // There is no database, or it has already applied entries after the snapshot.
 	}
 	found, err := x.s.hasPosition(x.at)
 	if err != nil || !found || x.s.replayUntil > max(x.s.logEnd, x.at.entry) {
@@ -166,7 +166,7 @@ func (x *Restore) Commit() error {
 	return nil
 }
 
-// replace replaces the store's database with that of the snapshot.
+// replace overwrites the store's database with the snapshot's database.
 func (x *Restore) replace() error {
 	loc := x.s.location
 	if err := loc.remove(); err != nil || x.at.entry == 0 {

@@ -14,15 +14,15 @@ import (
 // statementError is the error of one statement of a record.
 type statementError struct {
 	statement int
-	of        *record.SQLExec
+	exec      *record.SQLExec
 	err       error
 }
 
 func (f *statementError) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
 func (f *statementError) Unwrap() error { return f.err }
 
-// refuse rolls back a record after an error, and returns the record's fault. An error is a local
-// failure.
+// refuse rolls back the current record, which has failed with cause, and returns the fault for the client.
+// A returned error is a local failure.
 func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 	f, lost := w.c.classify(cause)
 	if lost != nil {
@@ -38,25 +38,26 @@ func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 	return locate(*f, cause), w.rollbackRecord()
 }
 
-// refusePanic is refuse after a panic of the engine.
+// refusePanic is like refuse, but handles a panic of the engine, which requires a new connection.
 func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
 	if w.c.host.ioErr != nil {
 		return nil, p
 	}
-	if w.space < writerSpace && p.outOfMemory() { // other nodes may have enough
+	if w.space < writerSpace && p.outOfMemory() {
+		// Nodes with the full address space may succeed, so this is a local failure.
 		return nil, errors.Join(errWriterSpace, w.reconnect())
 	}
 	return errMemory(), w.reconnect()
 }
 
-// locate adds to f which of several statements has caused it.
+// locate returns a copy of f that identifies the failed statement, if the record has several statements.
 func locate(f fault.Error, cause error) *fault.Error {
 	var failed *statementError
-	if !errors.As(cause, &failed) || len(failed.of.Statements) == 1 {
+	if !errors.As(cause, &failed) || len(failed.exec.Statements) == 1 {
 		return &f
 	}
-	if failed.of.Script {
-		sql := failed.of.Statements[failed.statement].SQL
+	if failed.exec.Script {
+		sql := failed.exec.Statements[failed.statement].SQL
 		f.Message = syntax.RefuseStatement(failed.statement, sql, "%s", f.Message).Message
 	}
 	f.Operation, f.HasOperation = failed.statement, true
@@ -74,8 +75,9 @@ func (w *writer) rollbackRecord() error {
 	return w.rollBack(sqlUndo, sqlKeep)
 }
 
-// rollBack returns to a savepoint that was set after w.done, and releases it. If that fails, or the
-// transaction could not commit afterwards, it reaches the same state on a new connection.
+// rollBack runs the statements rollback and release to return to a savepoint that was set after the
+// operations in w.done. If that fails, or leaves the transaction unable to commit, it reaches the same
+// state by repeating w.done on a new connection.
 func (w *writer) rollBack(rollback, release string) error {
 	err := recovering(func() error { return cmp.Or(w.c.exec(rollback), w.c.exec(release), w.prepareCommit()) })
 	if err == nil || w.c.host.ioErr != nil {
@@ -84,7 +86,8 @@ func (w *writer) rollBack(rollback, release string) error {
 	return w.reconnect()
 }
 
-// forgetSchema drops what was cached for a schema that may be rolled back.
+// forgetSchema clears the caches that depend on the schema, because a schema change may be about to be
+// rolled back.
 func (w *writer) forgetSchema() {
 	w.log.invalidate()
 	if w.schema {
@@ -112,8 +115,8 @@ func (w *writer) redo() error {
 	return w.repeat(false)
 }
 
-// repeat runs the operations of the entry again; fresh is as for tryExec. On a new connection they
-// have the results of the first run, for the reasons for which they have those on every node.
+// repeat runs the successful operations of the current entry again. fresh is true if the connection is new.
+// The results are the same as the first time, because records are deterministic.
 func (w *writer) repeat(fresh bool) error {
 	done := w.done
 	w.done, w.marked = nil, false
@@ -133,7 +136,7 @@ func (w *writer) repeat(fresh bool) error {
 		} else if _, f, err := w.tryExec(op, fresh); err != nil {
 			return err
 		} else if f != nil {
-			return fmt.Errorf("sqlite: a record does not repeat: %w", f)
+			return fmt.Errorf("sqlite: a successful record has failed when it was repeated: %w", f)
 		}
 	}
 	w.mark = mark
@@ -170,14 +173,14 @@ func (w *writer) undo() error {
 	return w.rollBack(sqlToMark, sqlUnmark)
 }
 
-// control runs a statement about a savepoint of a client.
+// control runs sql, a SAVEPOINT, RELEASE or ROLLBACK TO statement of a client's transaction.
 func (w *writer) control(sql string) error {
 	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})
 	return recovering(func() error { return w.c.db.Exec(sql) })
 }
 
-// detach prepares the writer for a lane that ends with ctx. It is called between entries.
+// detach hands the writer over to a lane whose context is ctx. It is called between entries.
 func (w *writer) detach(ctx context.Context) { w.ctx, w.detached, w.mark = ctx, true, -1 }
 
 // attach takes the writer back from a lane, and rolls back its transaction unless keep is set.
@@ -196,14 +199,15 @@ func (w *writer) discard() error {
 	if w.temporary {
 		return w.dropTemporary()
 	}
-	if w.c.abandoned { // by an interrupted step, whose error nobody has seen
+	if w.c.abandoned { // An interrupted step has lost the connection, and its error was discarded.
 		return w.reconnect()
 	}
 	w.log.invalidate()
 	return w.rollbackAll()
 }
 
-// forgetOperations is called at the end of a transaction, when its operations need not be repeated anymore.
+// forgetOperations clears the list of operations to repeat after a rollback. It is called at the end of a
+// transaction.
 func (w *writer) forgetOperations() {
 	clear(w.done)
 	w.done, w.mark, w.marked, w.repeated = w.done[:0], -1, false, 0

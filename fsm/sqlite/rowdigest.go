@@ -6,8 +6,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// An SQL event names the rows that have changed, but not their values. The values reach the stamps through
-// record.SQLChanges.Digest, which is the sum of one hash for each written row.
+// An SQL event identifies the changed rows, but omits their values. So that nodes can still compare the
+// values, record.SQLChanges.Digest sums up a hash of each written row, and becomes part of the entry's
+// stamp.
 
 // digestChange adds a row that the preupdate hook reports to the digest: its old key and its new values.
 func (l *changeLog) digestChange(u *sqlite3.PreUpdateData) {
@@ -38,8 +39,9 @@ func appendColumn(row []byte, column func(int) (sqlite3.Value, error), position 
 	return record.AppendSQLValue(row, borrowValue(value))
 }
 
-// reportingUpdates returns a wrapper of the xUpdate of a virtual table that calls h.updated, or nil for other
-// functions. The writes to shadow tables are no substitute, because they depend on caches.
+// reportingUpdates wraps the xUpdate method of a virtual table so that it calls h.updated. It returns nil
+// for other functions. Observing the shadow tables instead would not work, because the writes to them
+// depend on caches.
 func (h *host) reportingUpdates(name string, entry any) any {
 	call, ok := entry.(func(int32, int32, int32, int32) int32)
 	if !ok || name != "_fts5UpdateMethod" && name != "_rtreeUpdate" && name != "_geopolyUpdate" {
@@ -66,7 +68,8 @@ func (l *changeLog) digestUpdate(n, args int32) {
 	l.digestRow(row)
 }
 
-// valueAt is borrowValue for the address of a value. It leaves out the trailing zeros of a zeroblob.
+// valueAt is like borrowValue, but takes the address of a value in the engine's memory. It omits the
+// trailing zeros of a zeroblob.
 func (h *host) valueAt(value uint32) record.SQLValue {
 	switch sqlite3.Datatype(h.env.Xsqlite3_value_type(int32(value))) {
 	case sqlite3.INTEGER:
@@ -81,7 +84,8 @@ func (h *host) valueAt(value uint32) record.SQLValue {
 	}
 }
 
-// digestTable adds the rows of a table that CREATE TABLE AS has filled, which the hook does not report.
+// digestTable adds all rows of table to the digest. It is used after CREATE TABLE AS, whose rows the
+// preupdate hook does not report.
 func (l *changeLog) digestTable(table string) error {
 	return l.c.queryEach("SELECT * FROM main."+sqlite3.QuoteIdentifier(table), func(s *sqlite3.Stmt) error {
 		row := l.encodedRow[:0]

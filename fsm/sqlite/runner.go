@@ -7,21 +7,22 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Runner runs the SQL records of one request. It is used by the writer, within one entry.
+// Runner runs the SQL records of one request. It is used by the applying goroutine, within one entry.
 type Runner struct {
 	s     *Store
-	quota *quota // nil = none
+	quota *quota // the step quota, or nil if there is none
 
-	approved bool   // see Store.Approved
-	seed     uint64 // see nextSeed
-	declined *bool  // see Store.Decline
+	approved bool   // true if cost limits are lifted; see Store.Approved
+	seed     uint64 // the state from which nextSeed derives random seeds
+	declined *bool  // if not nil, Exec sets it and refuses the record; see Store.Decline
 
-	// joined is set if the records have run in a lane. outcomes has the results that Exec has yet to return.
+	// joined is true if the records have already run in a lane. Exec then returns the next element of
+	// outcomes instead of running SQL.
 	joined   bool
 	outcomes []Outcome
 
-	shared   *budget  // of all records since the savepoint; nil = no savepoint
-	counters counters // after the last record since the savepoint
+	shared   *budget  // the budget of all records since Savepoint; nil outside a savepoint
+	counters counters // the counters that carry over to the next record within a savepoint
 }
 
 // Runner returns a Runner without a quota.
@@ -72,7 +73,7 @@ func (r *Runner) nextSeed() uint64 {
 	return r.seed
 }
 
-// nextOutcome returns the result that the next record has had in the lane.
+// nextOutcome returns the result that the lane has produced for the next record.
 func (r *Runner) nextOutcome() (record.Result, *record.SQLChanges, error) {
 	o := r.outcomes[0]
 	r.outcomes = r.outcomes[1:]
@@ -103,13 +104,16 @@ func (r *Runner) Undo() error {
 	return r.s.fatal(r.s.w.undo())
 }
 
-// hasWriter reports whether there is a database whose writer is not that of a lane.
+// hasWriter reports whether r may use the writing connection: the database is open, and no lane owns the
+// connection.
 func (r *Runner) hasWriter() bool { return r.s.w != nil && r.s.lane == nil && !r.joined }
 
-// Cost is what a request has cost the database, with all steps of a lane that it has ended. It may
-// differ between nodes.
+// Cost is the storage and time that a request has used. For a request that ends a lane, it includes all
+// steps of that lane. It may differ between nodes.
 type Cost struct {
-	Stored   int64 // bytes: its growth, or the pages that did not fit into the cache if those are more
+	// Stored is the growth of the database in bytes, or the size of the pages that have spilled from the
+	// cache, whichever is larger.
+	Stored   int64
 	LaneTime time.Duration
 }
 
@@ -124,7 +128,8 @@ func (r *Runner) Measure() func() Cost {
 	return func() Cost { return Cost{Stored: max(s.entryPages()-before, 0) * pageSize, LaneTime: s.laneTime} }
 }
 
-// entryPages returns the pages that the current entry has stored, or 0 while a lane has the writer.
+// entryPages estimates the number of pages that the current entry has stored. It returns 0 while a lane
+// owns the writing connection.
 func (s *Store) entryPages() int64 {
 	if s.w == nil || s.lane != nil {
 		return 0

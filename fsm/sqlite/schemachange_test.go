@@ -21,7 +21,8 @@ func TestQueryAfterSchemaChange(t *testing.T) {
 	}
 }
 
-// TestAddCheckedColumn: SQLite checks the existing rows by a pragma that clients cannot use in a write.
+// TestAddCheckedColumn checks that ALTER TABLE can add a column with constraints, although SQLite verifies
+// the existing rows with a pragma that clients may not use in a write.
 func TestAddCheckedColumn(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())

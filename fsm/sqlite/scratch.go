@@ -39,11 +39,11 @@ const (
 type scratch struct {
 	vfs.VFS
 	name       string                              // the engine's name for this VFS
-	path       string                              // of the database file; empty = in memory
-	checkSpace func(bytes int64, frees bool) error // nil = no check
+	path       string                              // the path of the database file; empty for an in-memory database
+	checkSpace func(bytes int64, frees bool) error // nil disables the check
 	unlimited  bool                                // maxScratch does not apply
 	used       int64                               // bytes in sorters and temporary tables
-	checked    int64                               // how much of it checkSpace has allowed
+	checked    int64                               // the value of used up to which disk space has been checked
 	refused    error                               // the error of checkSpace
 }
 
@@ -95,7 +95,7 @@ func (s *scratch) reserve(bytes int64) error {
 		}
 	}
 	if s.refused != nil {
-		return sqlite3.NOLFS // no other error has this code
+		return sqlite3.NOLFS // SQLite never returns NOLFS itself, so the code identifies this refusal.
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestWithoutTempDir(t *testing.T) {
 			t.Errorf("a query that sorts: %s, %v", got, err)
 		}
 		if dir != "" && !testing.Short() {
-			// More than a sorter of the writer keeps in memory.
+			// This statement sorts more data than the writing connection keeps in memory.
 			const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 72) ORDER BY x"
 			if got := r.rows("SELECT count(x) FROM (" + long + " LIMIT -1 OFFSET 1)"); got != "71" {
 				t.Errorf("a large sort returns %s rows", got)

@@ -177,12 +177,12 @@ func TestManyStatements(t *testing.T) {
 func TestPlanRefuses(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"PRAGMA foreign_keys=OFF":           "holds for one request",
-		"PRAGMA defer_foreign_keys=ON":      "holds for one request",
+		"PRAGMA foreign_keys=OFF":           "lasts for only one request",
+		"PRAGMA defer_foreign_keys=ON":      "lasts for only one request",
 		"BEGIN":                             "transactions are not controlled by statements",
 		"BEGIN; SELECT 1":                   "BEGIN without COMMIT",
-		"BEGIN; BEGIN; COMMIT":              "statement 2, BEGIN: there is a BEGIN before",
-		"SELECT 1; COMMIT":                  "statement 2, COMMIT: there is no BEGIN before",
+		"BEGIN; BEGIN; COMMIT":              "statement 2, BEGIN: the previous BEGIN has no COMMIT",
+		"SELECT 1; COMMIT":                  "statement 2, COMMIT: there is no matching BEGIN",
 		"BEGIN; SELECT 1; ROLLBACK":         "statement 3, ROLLBACK: a request is one transaction",
 		"SAVEPOINT a; SELECT 1; RELEASE a;": "statement 1, SAVEPOINT a: a request is one transaction",
 	} {
@@ -223,8 +223,8 @@ func TestDump(t *testing.T) {
 		t.Errorf("%s rows with a word", got)
 	}
 	for create, want := range map[string]string{
-		"CREATE TABLE x(a)":                                  "the schema is not written by hand",
-		"CREATE VIRTUAL TABLE x USING rtree(id, a, b)":       "a table by rtree is not taken from a dump",
+		"CREATE TABLE x(a)":                                  "the schema table cannot be written directly",
+		"CREATE VIRTUAL TABLE x USING rtree(id, a, b)":       "a table that uses rtree cannot be loaded from a dump",
 		"CREATE VIRTUAL TABLE x USING fts5(a, content='''')": "the table keeps no content",
 	} {
 		statements, err := syntax.Split("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','x','x',0,'" + create + "')")

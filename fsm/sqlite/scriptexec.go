@@ -14,7 +14,7 @@ type execResult struct {
 	total    record.SQLTotal
 	results  []record.SQLResult
 	changes  *record.SQLChanges // nil unless they are captured
-	counters counters           // after the last statement
+	counters counters           // the connection's counters after the last statement
 }
 
 func newExecResult(x *record.SQLExec) execResult {
@@ -25,7 +25,8 @@ func newExecResult(x *record.SQLExec) execResult {
 	return execResult{results: make([]record.SQLResult, 0, n)}
 }
 
-// add adds the result of a statement. It returns the bytes of the column names that it keeps.
+// add records the result of a statement. It returns the total size of the column names that it has
+// retained.
 func (a *execResult) add(res record.SQLResult) (nameBytes int) {
 	a.total.Statements++
 	a.total.RowsAffected += res.RowsAffected

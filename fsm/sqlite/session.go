@@ -8,24 +8,24 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// session is a transaction that spans entries, as the writing connection sees it. It is used by one
-// goroutine at a time.
+// session is the state of the writing connection during a transaction that spans several log entries. It is
+// used by one goroutine at a time.
 type session struct {
 	w     *writer
 	guard diskGuard
-	// shared is the budget of all steps of a slow request, whose first refusal ends it. It is nil
-	// for the transaction of a client.
+	// shared is the budget that all steps of a slow request share. Such a request ends at its first
+	// refusal. shared is nil for a client's transaction.
 	shared   *budget
 	counters counters
-	approved bool   // see Lane.approved
+	approved bool   // true if the steps run without cost limits
 	steps    uint64 // how many steps have run
 	excess   *Excess
 	ended    bool
 	effect   effect
-	marks    []effect // at each savepoint
+	marks    []effect // the value of effect at each open savepoint
 }
 
-// effect is what the steps so far have changed.
+// effect summarizes the changes that the steps of a transaction have made so far.
 type effect struct {
 	total   record.SQLTotal
 	changes record.SQLChanges
@@ -33,7 +33,7 @@ type effect struct {
 
 // run runs a step. An error is a local failure.
 func (s *session) run(step *Step) (o Outcome, err error) {
-	if s.approved && step.Op != record.StepExec { // the writer lifts the limits for a record
+	if s.approved && step.Op != record.StepExec { // For StepExec, writer.runAtomically lifts the limits itself.
 		defer s.w.liftLimits()()
 	}
 	s.w.trusted = s.w.trusted || step.Limits.Trusted
@@ -66,8 +66,8 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	return o, err
 }
 
-// endAfter ends the transaction after an error of an internal statement, if there is one, and
-// returns it as a refusal or as a local failure.
+// endAfter ends the transaction if err, the error of an internal statement, is not nil. It returns err
+// either as a refusal or as a local failure.
 func (s *session) endAfter(err error) (*fault.Error, error) {
 	if err == nil {
 		return nil, nil
@@ -75,7 +75,7 @@ func (s *session) endAfter(err error) (*fault.Error, error) {
 	s.ended = true
 	switch f, lost := s.w.c.classify(err); {
 	case lost != nil:
-		s.w.done = nil // there is nothing to repeat
+		s.w.done = nil // The transaction has ended, so the new connection must not repeat its steps.
 		return s.w.refusePanic(lost)
 	case f != nil:
 		return f, nil
@@ -95,7 +95,8 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	})
 	res := all.result(&x, f)
 	if f != nil || err != nil {
-		// A refused record is not repeated on a new connection, so it must leave no setting behind.
+		// A refused record that has changed the foreign key settings also ends the transaction. Refused
+		// records are not repeated after a reconnect, so the change would be lost on some nodes only.
 		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys != keys
 		return res, nil, err
 	}
@@ -125,8 +126,8 @@ func (s *session) savepoint(step *Step) error {
 	return s.w.control(fmt.Sprintf("%s client%d", verb, step.Depth))
 }
 
-// query runs a read-only statement. Its errors are those of Reader.Query. If the session cannot go on
-// afterwards, it calls fail.
+// query runs a read-only statement within the transaction, and returns the same errors as Reader.Query. If
+// the session is unusable afterwards, it calls fail.
 func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(error)) (record.SQLResult, error) {
 	if s.ended {
 		return record.SQLResult{}, errAborted
@@ -137,8 +138,8 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err := r.queryAt(ctx, q)
 	c.authorizer.querying, c.scratch.checkSpace, c.scratch.refused = false, nil, nil
-	// Only this node runs the query, so it must leave no trace. An error, such as a full disk,
-	// may have ended the transaction.
+	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
+	// disk, has ended the transaction, rebuild it on a new connection.
 	if r.c == nil || c.host.ioErr != nil || c.host.isDoomed() || c.db.GetAutocommit() {
 		if err := s.w.reconnect(); err != nil {
 			fail(err)

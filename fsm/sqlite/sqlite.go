@@ -23,20 +23,21 @@ const FilesPerReader = 4
 
 // Config holds the settings of the database.
 type Config struct {
-	Path string // empty = in memory
+	Path string // the database file; empty for an in-memory database
 	// Open opens the database at once, so that it can be queried. Otherwise the first
 	// SQL record opens it.
 	Open bool
-	// CheckSpace returns an error if this many more bytes of the disk must not be used. frees
-	// is set for snapshots, which allow older ones to be removed. nil = no check.
+	// CheckSpace returns an error if the disk has no room for the given number of additional bytes. frees
+	// is true for writes that may use the disk reserve, such as snapshots, which allow older snapshots to
+	// be removed. If CheckSpace is nil, space is not checked.
 	CheckSpace func(bytes int64, frees bool) error
-	// Readers is how many queries may run concurrently, each with FilesPerReader open files.
-	// Others wait. 0 = 64.
+	// Readers is the maximum number of concurrent queries, each with FilesPerReader open files. Further
+	// queries wait. Zero means 64.
 	Readers int
-	// MeterScale lets a test distort the meter. The steps of each measured request are multiplied by its result.
-	// It may be nil.
+	// MeterScale lets a test simulate a node that counts steps differently: the step count of each request
+	// is multiplied by its result. It may be nil.
 	MeterScale func() float64
-	// RehearsalTime is the duration after which a request counts as slow. 0 = LongStep.
+	// RehearsalTime is the duration after which a rehearsed request counts as slow. Zero means LongStep.
 	RehearsalTime time.Duration
 	Logger        *slog.Logger
 }
@@ -50,32 +51,34 @@ type Store struct {
 	cfg          Config
 	log          *slog.Logger
 	location     location
-	w            *writer // nil = there is no database yet
+	w            *writer // nil until the database is opened
 	checkpointer *checkpointer
 	readers      *readers
-	copy         *chunkedCopy // for snapshots; nil = in memory
+	copy         *chunkedCopy // the copy for snapshots; unused for an in-memory database
 	validated    validated
-	corrupted    atomic.Bool  // Close quarantines the file
+	corrupted    atomic.Bool  // if true, Close quarantines the file
 	uncopied     atomic.Int64 // number of chunks written since the last snapshot
 
 	at          position // the latest applied entry with SQL
 	replayUntil uint64
-	logEnd      uint64        // see SetLogEnd
-	saved       atomic.Uint64 // entry of the latest snapshot; the replay log needs no older ones
-	entry       entry         // the current one
+	logEnd      uint64 // the index of the last entry that can be replayed
+	// saved is the index of the last entry with SQL in the latest snapshot. Older entries can be pruned
+	// from the replay log.
+	saved atomic.Uint64
+	entry entry // the state of the entry that is being applied
 
-	lane        *Lane           // has the writer; nil = none
+	lane        *Lane           // the lane that owns the writing connection, or nil
 	laneTime    time.Duration   // how long the last closed lane has run
-	waiting     context.Context // ends with StopWaiting
+	waiting     context.Context // canceled by StopWaiting
 	stopWaiting context.CancelFunc
-	noRoomSince atomic.Pointer[time.Time] // see WaitedForRoom
+	noRoomSince atomic.Pointer[time.Time] // when apply began to wait for disk space, or nil
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
-	chore atomic.Pointer[chore] // waits for the writer; see RunChore
+	chore atomic.Pointer[chore] // the pending maintenance task; see RunChore
 
-	// replaying is set while the database contains entries of an earlier run, up to
-	// replayUntil, that this run has not applied yet.
+	// replaying is true after a restart, while the database file already contains entries, up to
+	// replayUntil, that this process has not applied yet.
 	replaying atomic.Bool
 }
 
@@ -137,22 +140,24 @@ func (s *Store) open() error {
 	return nil
 }
 
-// afterCommit is checkpointer.committed, and also informs the readers.
+// afterCommit reports the size of the WAL to the readers and to the checkpointer. It returns the result of
+// checkpointer.committed.
 func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
 	s.readers.walPages.Store(int64(pages))
 	return s.checkpointer.committed(pages, large)
 }
 
-// replaysFromStart reports whether the database is left from an earlier run, and has the results of all its SQL
-// records in the log. Results are pruned only after a snapshot has copied the database. Keeping such a database
-// preserves what the node has acknowledged, even if running the statements again would give other results.
+// replaysFromStart reports whether the database is left over from before a restart and still has the
+// results of every SQL record in the log. Results are pruned only after a snapshot has copied the database.
+// Keeping such a database preserves what the node has acknowledged, even if running the statements again
+// would give different results.
 func (s *Store) replaysFromStart() bool {
 	inLog := s.replayUntil != 0 && s.replayUntil <= s.logEnd && s.logEnd != math.MaxUint64
 	return inLog && s.at.entry == 0 && s.CopiedSize() == 0
 }
 
-// Start is called before the first entry, if no snapshot was restored. It clears a database that cannot supply
-// the results of the log. Replaying the log then restores the content.
+// Start is called before the first entry if no snapshot was restored. It deletes an existing database
+// unless that database has saved results for the whole log. Replaying the log then rebuilds the content.
 func (s *Store) Start() error {
 	if s.replayUntil == 0 || s.replaysFromStart() {
 		return nil
@@ -206,16 +211,17 @@ func (s *Store) Close() error {
 	return errors.Join(err, s.location.close())
 }
 
-// SetLogEnd sets the last entry that can be replayed. It is called before the first restore. A
-// database with later entries, as in a copy of a running node's directory, is replaced by that
-// of the snapshot.
+// SetLogEnd sets the index of the last entry that can be replayed. It is called before the first restore.
+// If the database contains later entries, as it can in a copy of a running node's directory, the restore
+// replaces it with the snapshot's database.
 func (s *Store) SetLogEnd(index uint64) { s.logEnd = index }
 
 // Replaying reports whether the database is ahead of the other stores, as after a crash.
 // It must not be read until the log was replayed or a snapshot restored.
 func (s *Store) Replaying() bool { return s.replaying.Load() }
 
-// ReplayEnd returns the entry with which Replaying ends, or 0. It must be called between entries.
+// ReplayEnd returns the log index at which the replay will have caught up with the database, or 0 if
+// Replaying is false. It must be called between entries.
 func (s *Store) ReplayEnd() uint64 { return s.replayUntil }
 
 // CheckCorruption reports whether err means that the database file is corrupt. If so, the node

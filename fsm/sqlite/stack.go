@@ -6,28 +6,32 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// The engine's own stack has 64 KiB, which is too small for SQLite's limits. Each connection gets a larger
-// one in the engine's heap. Views nest without a limit, so pages below it that fault stop an overflow; see
-// guardEngine. They are many, because a frame need not touch its memory.
+// The engine's built-in stack of 64 KiB is too small for SQLite's limits, so each connection allocates a
+// larger stack in the engine's heap. Views can nest without limit, so protected guard pages below the stack
+// turn an overflow into a fault; see guardEngine. The guard area is large, because a stack frame that does
+// not touch all of its memory could skip over a small area.
 const (
 	stackBytes = 1 << 20
-	// stackReserve lies above the stack, and only approved records use it.
+	// stackReserve is extra stack space that is used only while cost limits are lifted. See
+	// writer.liftLimits.
 	stackReserve = stackBytes
 	guardBytes   = 1 << 20
-	stackAlign   = 64 << 10 // the largest page size
-	// stackSpace is the address space, of which a connection uses little. It begins with padding, because
-	// the search for the end of a string reads beyond it.
+	stackAlign   = 64 << 10 // the largest page size of an operating system
+	// stackSpace is the total address space reserved for the stack, most of which is never touched. Padding
+	// precedes the guard pages, because the engine reads past the end of a string when it searches for the
+	// terminator.
 	stackSpace = stackAlign + guardBytes + stackBytes + stackReserve
 
-	// maxDepth is the maximum depth of an expression, and maxShallowDepth that on the engine's own stack.
+	// maxDepth is the maximum depth of an expression. maxShallowDepth replaces it on the engine's small
+	// built-in stack.
 	maxDepth        = 1000
 	maxShallowDepth = 200
 )
 
-// formatDeepStack is the format from which records run on the larger stack.
+// formatDeepStack is the first record format that runs on the larger stack.
 const formatDeepStack = 8
 
-// enlargeStack moves the stack of an idle engine.
+// enlargeStack allocates the larger stack and switches to it. The engine must be idle.
 func (h *host) enlargeStack() error {
 	at := uint32(h.env.Xmemalign(stackAlign, stackSpace))
 	if at == 0 {
@@ -46,7 +50,8 @@ func (h *host) swapStacks() {
 	*pointer, h.otherStack = h.otherStack, *pointer
 }
 
-// useShallowStack returns to the engine's own stack and its limit, until restore is called.
+// useShallowStack switches to the engine's small built-in stack and to maxShallowDepth, until restore is
+// called.
 func (c *conn) useShallowStack() (restore func()) {
 	c.db.Limit(sqlite3.LIMIT_EXPR_DEPTH, maxShallowDepth)
 	c.host.swapStacks()

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// releasedFormat is that of 0.3.0.
+// releasedFormat is the record format of version 0.3.0.
 const releasedFormat = 7
 
 func chainOfViews(n int) string {
@@ -20,7 +20,8 @@ func chainOfViews(n int) string {
 	return fmt.Sprintf("%s SELECT a FROM c%d", &chain, n)
 }
 
-// wantNested checks that a query succeeds or is refused, alone and within a write, and affects no other.
+// wantNested runs query both within a write and on its own. writes and reads say which of the two must
+// succeed. Other statements must not be affected.
 func wantNested(t *testing.T, r *replica, query string, writes, reads bool) {
 	t.Helper()
 	text := "INSERT INTO t " + query
@@ -39,8 +40,8 @@ func wantNested(t *testing.T, r *replica, query string, writes, reads bool) {
 	}
 }
 
-// TestNested: statements nest as deeply as in SQLite, except in old records. One that overflows the stack
-// is a refusal.
+// TestNested checks that statements can nest as deeply as in SQLite, except in old record formats, and that
+// a statement which overflows the stack is refused.
 func TestNested(t *testing.T) {
 	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
@@ -73,7 +74,8 @@ func TestNested(t *testing.T) {
 	})
 }
 
-// TestDeepSchema: every connection can load it, also for an old record.
+// TestDeepSchema checks that every connection can load a deeply nested schema, even for a record with an
+// old format.
 func TestDeepSchema(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())

@@ -8,18 +8,21 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// formatPlainExplain is the format from which a record returns no operands for EXPLAIN.
+// formatPlainExplain is the first record format in which the output of EXPLAIN omits the operands. See
+// clearOperands.
 const formatPlainExplain = 8
 
-// formatLoadedSchema is the format from which CREATE finds the schema loaded. SQLite refuses the name of
-// a shadow table only then. A rollback unloads the schema, and a query on one node loads it.
+// formatLoadedSchema is the first record format in which the schema is always loaded before a CREATE is
+// compiled. SQLite rejects the name of a shadow table only if the schema is loaded, and that could differ
+// between nodes: a rollback unloads the schema, and a query on a single node loads it again.
 const formatLoadedSchema = 8
 
-// formatMeterFirst is the format from which the limit of steps is reported even if the function that it has
-// interrupted violates a constraint by its NULL.
+// formatMeterFirst is the first record format in which an exceeded step limit takes precedence over other
+// errors. A function that is interrupted at the limit returns NULL, which could otherwise be reported as a
+// constraint violation.
 const formatMeterFirst = 8
 
-// statement runs the statement at index of a record.
+// statement runs the statement of op with the given index, and charges it to the budget left.
 func (w *writer) statement(op *operation, index int, left *budget) (record.SQLResult, error) {
 	x := &op.x.Statements[index]
 	if err := left.quota.start(x); err != nil {
@@ -50,14 +53,16 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	defer w.c.release(s)
 	if s.schema {
 		w.schema = true
-		defer w.c.clearCache() // they were compiled for the old schema
+		defer w.c.clearCache() // The cached statements were compiled for the old schema.
 	}
 	if err := w.startStatement(op, index, s); err != nil {
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
 	if op.format >= formatFullTextSettings && w.c.host.meter.commanded {
-		w.schema = true // FTS5 keeps a setting that is rolled back until the schema is loaded again
+		// Force a reload of the schema, because until then FTS5 remembers a changed setting even if it is
+		// rolled back.
+		w.schema = true
 	}
 	if err = w.account(s, left, err); err == nil && w.captures() {
 		err = w.log.finish(s)
@@ -86,12 +91,14 @@ func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 		}
 	}
 	if w.captures() {
-		return w.log.prepare(sql, !w.temporary) // a temporary table may hide the one that DELETE names
+		// Avoid the truncate optimization if a temporary table may shadow the table that a DELETE names.
+		return w.log.prepare(sql, !w.temporary)
 	}
 	return w.c.prepare(sql)
 }
 
-// startStatement makes s, the statement at index of a record, ready to run.
+// startStatement binds the parameters of s, the statement of op with the given index, and sets up change
+// capture and metering.
 func (w *writer) startStatement(op *operation, index int, s *statement) (err error) {
 	if err := op.quota.compile(s); err != nil {
 		return err
@@ -116,20 +123,21 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 		return nil
 	}
 	if op.quota == nil {
-		w.c.host.meter.counts = searches{commands: true}
+		w.c.host.meter.counts = hiddenWork{commands: true}
 		return nil
 	}
 	if s.rewritesTable() {
 		return op.quota.spend(quickSteps + 1)
 	}
-	w.c.host.meter.counts, err = w.searchesOf(s)
+	w.c.host.meter.counts, err = w.hiddenWorkOf(s)
 	return err
 }
 
-// account deducts the work of a statement that has ended with err. An exceeded limit replaces err.
+// account charges the work of the finished statement s to the budget left. It returns the error of an
+// exceeded limit if there is one, and otherwise err, the statement's own error.
 func (w *writer) account(s *statement, left *budget, err error) error {
 	meter := &w.c.host.meter
-	steps := s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + meter.steps + meter.searched
+	steps := s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + meter.steps + meter.hiddenSteps
 	if slow := left.quota.spend(steps); slow != nil {
 		return slow
 	}
@@ -139,7 +147,8 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if meter.steps > left.steps && w.format >= formatMeterFirst {
 		return errSteps
 	}
-	if w.format >= record.FormatScheduled { // a virtual table may have replaced or ignored the error of a limit
+	// Check the limits directly, because a virtual table may have replaced or ignored their errors.
+	if w.format >= record.FormatScheduled {
 		if left.checks < 0 {
 			return errSteps
 		}
@@ -156,11 +165,11 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	return left.spend(w.c.host.steps() + meter.steps)
 }
 
-// clearOperands leaves of a program that EXPLAIN lists only the addresses and opcodes. The operands
-// have page numbers and pointers, which differ between nodes.
+// clearOperands clears all columns of an EXPLAIN result except the address and the opcode. The operands
+// contain page numbers and pointers, which differ between nodes.
 func clearOperands(res *record.SQLResult) {
 	if res.Columns[1] != "opcode" {
-		return // EXPLAIN QUERY PLAN
+		return // The result comes from EXPLAIN QUERY PLAN, which has no operands.
 	}
 	for _, row := range res.Rows {
 		clear(row[2:])

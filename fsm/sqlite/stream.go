@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxStreams is how many of the running queries may be streams. Their clients may
-	// be slow, and must not block all others.
+	// maxStreams is how many of the running queries may be streams. The limit keeps slow clients from
+	// occupying all read connections.
 	maxStreams = defaultReaders / 4
 	// maxPinnedPages is how many pages the WAL may grow by while a stream prevents it from
 	// restarting.
@@ -24,10 +24,10 @@ const (
 
 // errWALPinned ends a stream that would fill the disk.
 var errWALPinned = fault.New(fault.Overloaded,
-	"%d GiB were written while the rows were read, which the database has to keep that long: "+
-		"read them in parts, or faster", maxPinnedPages*pageSize>>30)
+	"%d GiB were written while this query was streaming, and cannot be checkpointed until it ends: "+
+		"read the rows in smaller parts, or faster", maxPinnedPages*pageSize>>30)
 
-var errStreams = fault.New(fault.Overloaded, "%d queries of this node are answered row by row already", maxStreams)
+var errStreams = fault.New(fault.Overloaded, "this node is already streaming %d queries", maxStreams)
 
 // Sink receives the rows of a stream. An error from Flush ends the stream.
 type Sink interface {
@@ -53,8 +53,8 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	return r.explain(left, err)
 }
 
-// collect is Stream while there is no room for another: it passes a result within the limits of Query to
-// out at once, and never waits for the client.
+// collect is the fallback of Stream when maxStreams streams are already running. It buffers the whole
+// result, within the limits of Query, and passes it to out without waiting for the client.
 func (r *Reader) collect(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	res, err := r.Query(ctx, &Query{SQLStatement: *x})
 	if f, ok := errors.AsType[*fault.Error](err); ok && ExceedsLimit(f) && f != ErrTimeout {
@@ -89,7 +89,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 			return err
 		}
 		if c.host.meter.steps > left.steps {
-			return errSteps // the meter has interrupted a function
+			return errSteps // A function call was skipped at the step limit, so the row may be wrong.
 		}
 		if r.readers.walPages.Load()-startPages > maxPinnedPages {
 			return errWALPinned
@@ -120,7 +120,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 		sql = []byte(sqlDatabaseList)
 	}
 	var s *statement
-	if r.borrowed { // writes are compiled differently, and must not find it in the cache
+	if r.borrowed { // Bypass the cache of the writing connection, because writes are compiled under different rules.
 		s, err = c.newStatement(string(sql))
 	} else {
 		s, err = c.prepare(sql)
@@ -138,7 +138,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	c.scratch.unlimited = left.lifted && c.scratch.path != ""
 	defer func() { c.scratch.unlimited = false }()
 	c.host.reseed(rand.Uint64())
-	// Table-valued pragma functions are compiled when they run.
+	// Keep the authorizer active, because table-valued pragma functions are compiled only when they run.
 	c.authorizer.begin("")
 	defer c.authorizer.end()
 	return c.authorizer.explain(fn(s))
@@ -162,7 +162,7 @@ func (r *Reader) explain(left *budget, err error) error {
 	full, err := r.c.explain(err)
 	if full {
 		return fault.New(fault.InsufficientStorage,
-			"this node's disk has no room for what the query sorts or sets aside")
+			"this node's disk has no room for the query's temporary files")
 	}
 	return err
 }

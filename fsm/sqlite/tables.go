@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// From record.FormatSQLTables on, an event names a renamed table by both names, and omits
-// internal tables: SQLite's own, the shadow tables of virtual tables, and temporary ones. A
-// table is temporary if the record that creates it also drops it; see syntax.Plan.
+// From record.FormatSQLTables on, an event lists a renamed table under both names, and omits internal
+// tables: SQLite's own tables, the shadow tables of virtual tables, and temporary tables. A table counts as
+// temporary if the record that creates it also drops it; see syntax.InlineTemporary.
 
 // lastDrops returns the index of the last DROP TABLE of each table, by folded name.
 func lastDrops(statements []record.SQLStatement) map[string]int {
@@ -29,12 +29,13 @@ func lastDrops(statements []record.SQLStatement) map[string]int {
 	return drops
 }
 
-// dropInternal removes the internal tables from those that the statement at index may change.
+// dropInternal removes the internal tables from l.mayWrite and l.alters. index is the position of s in its
+// record.
 func (l *changeLog) dropInternal(s *statement, index int) error {
 	if name := syntax.FoldName(s.creates); s.creates != "" && l.drops[name] > index {
 		_, _, _, _, _, err := l.c.db.TableColumnMetadata("main", s.creates, "")
 		switch {
-		case errors.Is(err, sqlite3.ERROR): // it does not exist yet
+		case errors.Is(err, sqlite3.ERROR): // The table does not exist yet, so this record creates it.
 			l.temporary = append(l.temporary, name)
 		case err != nil:
 			return err
@@ -49,7 +50,7 @@ func (l *changeLog) dropInternal(s *statement, index int) error {
 	} else if l.alters, err = l.withoutInternal(s.alters); err != nil || !s.drops {
 		return err
 	}
-	// The name is free for another table.
+	// The table is being dropped or renamed, so a permanent table may reuse its name.
 	l.temporary = slices.DeleteFunc(l.temporary, func(name string) bool { return name == syntax.FoldName(s.alters[0]) })
 	return nil
 }
@@ -67,8 +68,9 @@ func (l *changeLog) withoutInternal(tables []string) (kept []string, err error) 
 	return kept, nil
 }
 
-// isShadow reports whether a table stores the data of a virtual table. The authorizer sees
-// such tables if a module connects while a statement is compiled, which differs between nodes.
+// isShadow reports whether the named table stores the data of a virtual table. Such tables must be filtered
+// out, because the authorizer reports them only if the virtual table connects during compilation, and that
+// differs between nodes.
 func (l *changeLog) isShadow(name string) (shadow bool, err error) {
 	cut := strings.LastIndexByte(name, '_')
 	if cut < 0 {

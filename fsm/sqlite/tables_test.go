@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTables checks the changes in the events of requests, and those of format 3 where they
-// differ.
+// TestTables checks the rows and tables that events list, both in the current record format and, where the
+// result differs, in format 3.
 func TestTables(t *testing.T) {
 	t.Parallel()
 	current, legacy := newReplica(t, ""), newReplica(t, "")
@@ -33,7 +33,7 @@ func TestTables(t *testing.T) {
 		{"CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1); DROP TABLE t", "+t3 [t]", ""},
 		{"DROP TABLE price; CREATE TABLE price(x); DROP TABLE price", "[price]", ""},
 		{"CREATE TABLE a(x); ALTER TABLE a RENAME TO b; DROP TABLE IF EXISTS a", "[a b]", "[a]"},
-		// Shadow tables, and those of SQLite.
+		// These cases cover shadow tables and SQLite's internal tables.
 		{"CREATE VIRTUAL TABLE my_box USING rtree(id, a, b)", "[]", ""},
 		{"INSERT INTO my_box VALUES (1, 2, 3)", "[my_box]", "+my_box_rowid1 -my_box_node1 +my_box_node1 [my_box my_box_node my_box_rowid]"},
 		{"ALTER TABLE my_box RENAME TO box", "[box my_box]", "[my_box]"},
@@ -61,7 +61,8 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// TestTemporaryRowsAreNotCounted checks that they do not displace the rows of other tables.
+// TestTemporaryRowsAreNotCounted checks that the rows of temporary tables do not count toward the limit of
+// rows in an event.
 func TestTemporaryRowsAreNotCounted(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "")

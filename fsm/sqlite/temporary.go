@@ -5,16 +5,18 @@ import (
 	"math"
 )
 
-// The transaction of a client may have temporary objects. It holds the write lock, so they belong to the
-// connection that writes. That is replaced at the end of the transaction, which drops them in constant time.
+// A client's transaction may create temporary objects. The transaction holds the write lock, so the objects
+// belong to the writing connection. That connection is replaced at the end of the transaction, which drops
+// them in constant time.
 
-// FormatTemporary is the format from which it may.
+// FormatTemporary is the first record format in which a client's transaction may create temporary objects.
 const FormatTemporary = 8
 
 // maxTemporary is how many bytes the temporary tables and indexes may have.
 const maxTemporary = 512 << 20
 
-// useTemporary is called before a statement that concerns temporary objects.
+// useTemporary records that the transaction has temporary objects, and limits their size. It is called
+// before each statement that changes such an object.
 func (w *writer) useTemporary(s *statement) error {
 	w.temporary = true
 	pages := maxTemporary / pageSize
@@ -25,12 +27,12 @@ func (w *writer) useTemporary(s *statement) error {
 		return nil
 	}
 	w.temporaryPages = pages
-	w.c.authorizer.inRecord = false // it would refuse the pragma
+	w.c.authorizer.inRecord = false // Within a record, the authorizer would deny the pragma.
 	defer func() { w.c.authorizer.inRecord = true }()
 	return w.c.db.Exec(fmt.Sprintf("PRAGMA temp.max_page_count=%d", pages))
 }
 
-// dropTemporary replaces the connection, and begins the next transaction.
+// dropTemporary drops all temporary objects by replacing the connection, and begins the next transaction.
 func (w *writer) dropTemporary() error {
 	w.temporary = false
 	return w.reconnect()

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// sliceTime is how long a query runs before it yields to other slow ones. Shorter queries
-// never wait.
+// sliceTime is how long a query runs before it yields to other slow queries. Shorter queries never wait.
 const sliceTime = 50 * time.Millisecond
 
 // slowCores returns how many slow queries may run concurrently. One core is reserved for the
@@ -18,7 +17,7 @@ func slowCores() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 type timeSlice struct {
 	cores chan struct{}
 	until time.Time
-	held  bool // this query occupies one of cores
+	held  bool // true while this query holds a slot of the semaphore cores
 }
 
 // renew waits for the next slice if the current one has expired. It returns false if the

@@ -18,7 +18,8 @@ func TestSlowQueries(t *testing.T) {
 	for range 16 {
 		wg.Go(func() {
 			_, err := r.query(ctx, "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c")
-			if err == nil || !strings.Contains(err.Error(), "too long") && !errors.Is(err, context.Canceled) { // it may not have started
+			// The query may have been canceled before it started.
+			if err == nil || !strings.Contains(err.Error(), "too long") && !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v", err)
 			}
 		})

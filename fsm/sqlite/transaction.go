@@ -13,11 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// The methods in this file hand the writing connection to a Lane and take it back. They are called
-// by the writer.
+// The methods in this file hand the writing connection to a Lane and take it back. They are called by the
+// applying goroutine.
 //
-// SQLite commits nothing while there is a lane. So if the database is ahead of a replayed log, it
-// also has the end of the lane's transaction, and the lane is not started.
+// SQLite commits nothing while a lane is open. If the database is ahead of the log that is being replayed,
+// it therefore already contains the end of the lane's transaction, and the lane is not started.
 
 // Refusals of statements in transactions that do not hold the write lock.
 var (
@@ -57,9 +57,12 @@ func (s *Store) StartLane() error {
 	return nil
 }
 
-// ReopenLane replaces the lane of a client's transaction by one that runs these steps from the beginning.
+// ReopenLane rolls back the lane of a client's transaction, and replaces it with a new lane that runs steps
+// from the beginning.
 func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
-	started := s.lane.done != nil // then it has had the writer since the entry began
+	// A started lane has owned the writing connection since before this entry, so its replacement can start
+	// at once.
+	started := s.lane.done != nil
 	err := s.RollbackLane()
 	l := s.OpenLane(steps, false)
 	if err == nil && started {
@@ -68,10 +71,11 @@ func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
 	return l, err
 }
 
-// longestRoomPause limits the pause between two attempts to run a completed statement on a disk without room.
+// longestRoomPause is the maximum backoff between attempts to run a committed statement while the disk is
+// full.
 const longestRoomPause = 30 * time.Second
 
-var errStopped = errors.New("the node stops before it has finished a long SQL statement, which its next start repeats")
+var errStopped = errors.New("the node is stopping during a long SQL statement, which runs again at the next start")
 
 // StopWaiting makes apply fail instead of waiting for a lane, so that the node can stop. It is safe for concurrent use.
 func (s *Store) StopWaiting() { s.stopWaiting() }
@@ -79,7 +83,9 @@ func (s *Store) StopWaiting() { s.stopWaiting() }
 // joinLane waits for all steps and closes the lane. The changes stay in the transaction of the
 // current entry. It returns nil during a replay.
 func (s *Store) joinLane() (*session, []Outcome, error) {
-	s.entry.steps = quickSteps + 1 // after an interrupt, a later record would repeat all steps
+	// Admit no more SQL to this entry: if a later record were interrupted, all steps of the lane would have
+	// to be repeated.
+	s.entry.steps = quickSteps + 1
 	if s.lane.done != nil {
 		if err := s.lane.finish(s.waiting); err != nil {
 			return nil, nil, err
@@ -93,8 +99,9 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 	return session, l.outcomes, err
 }
 
-// overcomeExcess repeats a completed lane until it has no Excess. An approved lane has an Excess only while the disk
-// has no room.
+// overcomeExcess runs a lane that the log has committed again, without cost limits, if it has exceeded a
+// limit on this node. Only a full disk can stop the lane then, in which case overcomeExcess retries with
+// backoff.
 func (s *Store) overcomeExcess() error {
 	defer s.noRoomSince.Store(nil)
 	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
@@ -134,8 +141,8 @@ func (s *Store) closeLane() (*session, error) {
 	return session, nil
 }
 
-// CommitLane stages the transaction of a client, with one event if it has run a statement. If it is
-// refused, it is rolled back.
+// CommitLane stages the commit of a client's transaction, and emits one event if the transaction has run
+// any statement. If the commit is refused, the transaction is rolled back.
 func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error) {
 	steps := s.lane.steps
 	var chain uint64
@@ -161,8 +168,8 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 	return res.Fault, err
 }
 
-// CompleteLane calls apply with a Runner that returns the results of the steps of a slow request in
-// order. Unless apply returns true, their changes are rolled back.
+// CompleteLane waits for the lane of a slow request, and then calls apply with a Runner that returns the
+// lane's results in order. The changes are rolled back unless apply returns true.
 func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	session, outcomes, err := s.joinLane()
 	if err != nil {
@@ -175,7 +182,8 @@ func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	return s.fatal(session.end(keep))
 }
 
-// end returns the writer to apply, and rolls the transaction back unless keep is set.
+// end hands the writing connection back to the applying goroutine, and rolls the transaction back unless
+// keep is true.
 func (s *session) end(keep bool) error {
 	if err := s.w.attach(keep); err != nil || keep {
 		return err
@@ -192,7 +200,7 @@ func (s *Store) RollbackLane() error {
 	return s.fatal(session.end(false))
 }
 
-// DiscardLane is RollbackLane, but also succeeds if the lane has failed.
+// DiscardLane is like RollbackLane, but succeeds even if the lane has failed.
 func (s *Store) DiscardLane() error {
 	l := s.lane
 	s.lane = nil

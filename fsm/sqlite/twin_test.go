@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// twinSchema is what the statements of twinStatements expect, until they change it.
+// twinSchema is the initial schema for twinStatements.
 var twinSchema = []string{
 	"CREATE TABLE a(id INTEGER PRIMARY KEY, x UNIQUE, y)",
 	"CREATE TABLE b(x PRIMARY KEY, y REFERENCES a ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED) WITHOUT ROWID",
@@ -20,7 +20,8 @@ var twinSchema = []string{
 	"CREATE VIRTUAL TABLE r USING rtree(id, x, y)",
 }
 
-// In twinStatements, $T and $U are tables, and $N is a number. Statements that write are repeated.
+// twinStatements holds templates in which $T and $U stand for tables, and $N for a number. Writes are
+// listed several times, so that they are picked more often.
 var twinStatements = strings.Split(strings.Repeat(`INSERT INTO $T(x, y) VALUES($N, $N)
 INSERT INTO $T(x, y) VALUES(?, 9) RETURNING *
 INSERT INTO $T(x, y) SELECT value * $N, value * $N FROM generate_series(1, 300)
@@ -83,12 +84,12 @@ func randomRecord(rng *rand.Rand) *record.SQLExec {
 	return x
 }
 
-// twin is a store with what it has answered in the current entry.
+// twin is a store with a transcript of its results in the current entry.
 type twin struct {
 	*Store
 	runner   Runner
 	t        *testing.T
-	forgets  bool // it has no caches
+	forgets  bool // true if the caches are cleared before each record
 	change   record.Change
 	answered strings.Builder
 }
@@ -188,9 +189,9 @@ func (w *twin) digest() {
 	w.must(z.Release())
 }
 
-// FuzzTwinWithoutCaches applies random entries to a store, and to one that gets a new connection for
-// each entry and forgets its statements and tables before each record. That one is in memory, where
-// the replay log is pruned, so its pages have other numbers. No entry may fail or tell them apart.
+// FuzzTwinWithoutCaches applies random entries to two stores. The second store gets a new connection for
+// each entry, and clears its caches before each record. It is also in memory, where the replay log is
+// pruned, so its page numbers differ. No entry may fail, or give different results on the two stores.
 func FuzzTwinWithoutCaches(f *testing.F) {
 	for _, seed := range []uint64{0, 3, 62, 168} {
 		f.Add(seed)
@@ -206,7 +207,8 @@ func FuzzTwinWithoutCaches(f *testing.F) {
 	})
 }
 
-// TestTwinAfterRestart: a new connection treats these records like one that has run those before.
+// TestTwinAfterRestart checks that records have the same results on a new connection as on the connection
+// that has run the earlier records.
 func TestTwinAfterRestart(t *testing.T) {
 	t.Parallel()
 	const fails = "; SELECT abs(-9223372036854775808)"

@@ -14,16 +14,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Allowed is what statements may do besides writing to the database.
+// Allowed selects what Validate accepts in addition to ordinary writes.
 type Allowed struct {
-	Reads     bool // they may only read
-	Temporary bool // they may use temporary objects
+	Reads     bool // accept statements that only read
+	Temporary bool // accept statements that use temporary objects
 }
 
-// Validate returns an error for statements that cannot run on any database: invalid SQL,
-// several statements in one text, and forbidden ones.
-// Anything that depends on the schema is decided when the statement is applied, because
-// earlier writes may still be in flight. The error is a *fault.Error, that of ctx, or a local
+// Validate rejects statements that cannot run on any database: invalid SQL, several statements in one text,
+// and forbidden statements. Anything that depends on the schema is decided when the statement is applied,
+// because earlier writes may still be in flight. The error is a *fault.Error, ctx.Err(), or a local
 // failure.
 func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
 	v := validation{s: s, script: x.Script, allowed: allowed}
@@ -35,7 +34,9 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed
 		}
 		err := v.validate(ctx, statement)
 		if errors.Is(err, errLargeSchema) {
-			return nil // only the writer can tell, and the statement may make the schema smaller
+			// Only the writing connection can load this schema. Accept the statement, because it may be
+			// meant to shrink the schema.
+			return nil
 		}
 		var f *fault.Error
 		if len(x.Statements) == 1 || !errors.As(err, &f) {
@@ -52,7 +53,7 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed
 	return nil
 }
 
-// validation is one call of Validate.
+// validation holds the state of one call of Validate.
 type validation struct {
 	s       *Store
 	r       *Reader // opened lazily
@@ -80,7 +81,8 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		return checkParams(params, len(x.Params))
 	}
 	if v.r == nil {
-		if err := v.open(ctx, v.script); err != nil { // a script locks the file once
+		// Validate a script within one read transaction, so that the file is locked only once.
+		if err := v.open(ctx, v.script); err != nil {
 			return err
 		}
 	}
@@ -98,7 +100,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		if f == nil {
 			return err
 		}
-		// The tables may change before the statement is applied.
+		// Ignore errors that depend on the schema, which may change before the statement is applied.
 		if (errors.Is(err, sqlite3.ERROR) || errors.Is(err, sqlite3.SCHEMA)) && !isSyntax(f.Message) {
 			return nil
 		}
@@ -118,7 +120,7 @@ func (c *conn) validate(sql string, reads bool) (params int, err error) {
 	switch word {
 	case "SELECT", "VALUES", "EXPLAIN":
 		if !reads {
-			return 0, errReadOnly // regardless of the tables
+			return 0, errReadOnly // These statements only read, whatever the schema is.
 		}
 	}
 	c.authorizer.validating = true
@@ -170,7 +172,7 @@ func (v *validated) put(sql []byte, params int) {
 
 var (
 	errEmpty    = refuse("there is no statement")
-	errReadOnly = refuse("the statement only reads: /v1/sql/query is for that")
+	errReadOnly = refuse("the statement only reads: send it to /v1/sql/query")
 )
 
 func checkParams(taken, given int) error {

@@ -2,8 +2,8 @@ package sqlite
 
 import "github.com/ncruces/go-sqlite3"
 
-// formatFreshViews is the format from which a view has the columns of the current schema, whatever the connection
-// has compiled before.
+// formatFreshViews is the first record format in which the columns of a view always reflect the current
+// schema, regardless of what the connection has compiled earlier.
 const formatFreshViews = 9
 
 // forgetViewColumns drops the columns that SQLite has cached for views. It must follow each change of the schema.
@@ -12,7 +12,8 @@ const formatFreshViews = 9
 // them when a table of another schema is dropped, or when a table is created that hides another one. It forgets
 // them for all views of a schema whenever it compiles a DROP in that schema.
 func (w *writer) forgetViewColumns() error {
-	defer w.c.host.suspend(flagDefensive)() // a view may have the name of a shadow table
+	// Defensive mode would reject the DROP if the view is named like a shadow table.
+	defer w.c.host.suspend(flagDefensive)()
 	schemas := []string{"main"}
 	if w.temporary {
 		schemas = append(schemas, tempSchema)

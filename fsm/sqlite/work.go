@@ -14,22 +14,21 @@ const (
 	// writtenPerStep how many it writes.
 	bytesPerStep   = 16
 	writtenPerStep = 8
-	// movedPerStep is how many bytes are compared or moved.
+	// movedPerStep is roughly how many bytes are compared or copied in the time of a step.
 	movedPerStep = 256
-	// wordsPerStep is for text that is split into words and indexed.
+	// wordsPerStep is roughly how many bytes of text are tokenized and indexed in the time of a step.
 	wordsPerStep = 1
-	// matchesPerStep is for LIKE, GLOB and REGEXP: the length of the text times the
-	// square of the pattern's length. Short patterns are rarely compared at every
-	// position; long ones may be written to do so.
+	// matchesPerStep converts the cost of LIKE, GLOB and REGEXP to steps. That cost is the length of the
+	// text times the square of the pattern's length. The square keeps short patterns cheap, because they
+	// are rarely compared at every position, whereas a long pattern can be crafted to force that.
 	matchesPerStep = 1024
-	// shortPair is the length from which the second argument counts, for functions that
-	// scan the first argument once for each part of the second.
+	// shortPair is the number of bytes of the second argument that are free of charge, for functions that
+	// scan their first argument once for each part of the second. See pairsPerStep.
 	shortPair = 16
 )
 
-// pairsPerStep is for functions whose work is the product of the lengths of their first
-// two arguments. It returns how much of it is done in the time of a step, and 0 for
-// other functions.
+// pairsPerStep returns how many pairs of bytes the named SQL function processes in the time of a step, if
+// its work is the product of the lengths of its first two arguments. It returns 0 for other functions.
 func pairsPerStep(function string) int {
 	switch function {
 	case "_instrFunc", "_replaceFunc":
@@ -42,22 +41,23 @@ func pairsPerStep(function string) int {
 	return 0
 }
 
-// meter counts the work of the functions of a connection.
+// meter counts the work that SQL functions and virtual tables do on a connection, expressed in VM steps.
 type meter struct {
 	steps int
-	limit int // the limit, after which the statement is interrupted
+	limit int // the number of steps after which the statement is interrupted
 
-	counts    searches // until the meter is stopped
-	searched  int      // their cost in steps
-	commanded bool     // FTS5 has run a command, which may have changed a setting
+	counts      hiddenWork // the kinds of hidden work to count; reset by stopMeter
+	hiddenSteps int        // the cost of the hidden work in steps
+	commanded   bool       // FTS5 has run a command, which may have changed a setting
 }
 
 // start resets the meter for a statement that may take limit steps.
 func (m *meter) start(limit int) { *m = meter{limit: limit, counts: m.counts} }
 
-// stopMeter removes the limit, and any interrupt that it has caused, for internal statements.
+// stopMeter removes the meter's limit and clears any interrupt that the limit has caused, so that internal
+// statements can run.
 func (h *host) stopMeter() {
-	h.meter.limit, h.meter.counts = math.MaxInt, searches{}
+	h.meter.limit, h.meter.counts = math.MaxInt, hiddenWork{}
 	h.clearInterrupt()
 }
 
@@ -81,7 +81,7 @@ const (
 	accumulatorLength = 16
 )
 
-// lengthOf returns the size of a value; 0 for a number.
+// lengthOf returns the size in bytes of the value at the given address, or 0 for a number.
 func (h *host) lengthOf(value uint32) int {
 	flags := binary.LittleEndian.Uint16(h.env.Memory.Buf[value+valueFlags:])
 	length := 0
@@ -94,7 +94,8 @@ func (h *host) lengthOf(value uint32) int {
 	return length
 }
 
-// lengthsOf returns the sizes of the first two of n values at args, and of all of them.
+// lengthsOf returns the size of the first value, the size of the second value, and the total size of the n
+// values at args.
 func (h *host) lengthsOf(n, args int32) (first, second, total int) {
 	for i := range uint32(n) {
 		length := h.lengthOf(h.get32(uint32(args) + 4*i))
@@ -129,14 +130,14 @@ func (h *host) accumulatedLength(ctx int32) int {
 
 // Offsets in sqlite3, the connection, and in Vdbe, a compiled statement.
 const (
-	dbPrograms   = 4   // head of a linked list, newest first
+	dbPrograms   = 4   // the head of the list of compiled statements, newest first
 	dbExecuting  = 208 // sqlite3.nVdbeExec
 	programNext  = 8
 	programSteps = 180
 
-	programRegisters = 88 // Vdbe.aMem; those of a trigger while it runs
+	programRegisters = 88 // Vdbe.aMem; points to a trigger's registers while the trigger runs
 	registerCount    = 20 // Vdbe.nMem
-	registerSize     = 40 // of sqlite3_value
+	registerSize     = 40 // the size of an sqlite3_value
 )
 
 // program returns the address of the compiled statement, which the driver does not export.
@@ -153,8 +154,8 @@ func (h *host) longestRegister(program uint32) (longest int) {
 	return longest
 }
 
-// Offsets along the pointers from the connection to the first page of the database, which is
-// in memory during a transaction, and within that page.
+// These offsets lead from the connection to the first page of the database, which stays in memory during a
+// transaction. pageCount and freeCount are offsets within that page.
 const (
 	dbDatabases  = 16 // sqlite3.aDb
 	databaseTree = 4  // Db.pBt
@@ -166,7 +167,8 @@ const (
 	freeCount = 36
 )
 
-// follow follows the pointers at some offsets, from the connection on. It returns 0 if one is null.
+// follow starts at the connection struct, and dereferences the pointer at each of the given offsets in
+// turn. It returns the final address, or 0 if any pointer is null.
 func (h *host) follow(offsets ...uint32) uint32 {
 	at := uint32(h.db)
 	for i := 0; i < len(offsets) && at != 0; i++ {
@@ -185,13 +187,13 @@ func (h *host) usedPages() int64 {
 	page := h.env.Memory.Buf[at:]
 	all, free := binary.BigEndian.Uint32(page[pageCount:]), binary.BigEndian.Uint32(page[freeCount:])
 	if all >= lockPage {
-		all-- // SQLite does not use this page
+		all-- // SQLite never uses the lock page.
 	}
 	return int64(all) - int64(free)
 }
 
-// inOutermostStatement reports whether the engine is running a statement, and not one that this
-// statement has started.
+// inOutermostStatement reports whether the engine is running a top-level statement, as opposed to a nested
+// statement such as the internal query of a virtual table.
 func (h *host) inOutermostStatement() bool { return h.get32(uint32(h.db)+dbExecuting) == 1 }
 
 // firstProgram returns the head of the connection's list of compiled statements.

@@ -18,7 +18,8 @@ func TestWork(t *testing.T) {
 		sql  string
 		done bool
 	}{
-		{large + "SELECT x LIKE '%' || substr(x, 1, 900) || 'b' FROM large", false}, // one call is too much
+		// A single call already exceeds the limit.
+		{large + "SELECT x LIKE '%' || substr(x, 1, 900) || 'b' FROM large", false},
 		{large + "SELECT max(x GLOB '*' || substr(x, 1, 300) || 'b') FROM large, generate_series(1, 100)", false},
 		{large + "SELECT max(json_valid(x)) FROM large, generate_series(1, 1000000)", false},
 		{large + "SELECT instr(x, substr(x, 1, 900000) || 'b') FROM large", false},
@@ -48,7 +49,8 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// TestIndexCommandsAreLimited: each may take any time, so a request cannot repeat them without end.
+// TestIndexCommandsAreLimited checks that a request can run only a limited number of FTS5 maintenance
+// commands, because each command may take arbitrarily long.
 func TestIndexCommandsAreLimited(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "")

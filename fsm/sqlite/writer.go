@@ -19,7 +19,8 @@ const (
 	// retain some of it, and how much differs between nodes. A statement that runs out of
 	// memory is therefore retried on a new connection, and refused only if it fails there too.
 	writerMemory = 1 << 30
-	// writerSpace is the address space for this memory, which may be fragmented.
+	// writerSpace is the address space of the writing connection. It is larger than writerMemory to allow
+	// for fragmentation.
 	writerSpace = 2 * writerMemory
 	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. It is more
 	// than the tables can grow between two checks.
@@ -28,66 +29,68 @@ const (
 	sqliteMaxPages = 1<<32 - 2
 )
 
-// writer runs the SQL records of entries, each entry in one transaction. A transaction
-// is always open, so that other programs can read the database but not change it.
+// writer runs the SQL records of log entries, each entry in one transaction. A transaction is always open,
+// so that other programs can read the database but not change it.
 //
-// SQLite rolls back the whole transaction when a writing statement is interrupted, or
-// uses OR ROLLBACK. Then the earlier records of the entry run again, with the same
-// results. After too many repeated steps, the entry's other records are refused.
+// SQLite rolls back the whole transaction when a writing statement is interrupted or uses OR ROLLBACK. The
+// writer then runs the earlier records of the entry again, with the same results. Before
+// record.FormatScheduled, the remaining records are refused once too many steps have been repeated.
 type writer struct {
 	location    location
 	committed   func(pages int, large bool) (checkpoint bool)
 	c           *conn
 	space       int64 // address space of c
 	log         *changeLog
-	pages       int             // in the WAL
-	maxPages    int64           // limit of the database file
+	pages       int             // the number of pages in the WAL
+	maxPages    int64           // the current value of PRAGMA max_page_count
 	usedAtStart int64           // pages in use when the current entry began
-	uncommitted roaring.Bitmap  // like written, but since the last commit
+	uncommitted roaring.Bitmap  // zero-based indexes of the pages written since the last commit
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
-	chunks      map[uint32]bool // the chunks of those pages
+	chunks      map[uint32]bool // the snapshot chunks that contain the pages in written
 	freeOrder   freeOrder
 
-	done      []operation // operations of the current entry so far, without refused ones
+	done      []operation // the successful operations of the current entry so far
 	repeated  int         // steps that were repeated in this entry
-	mark      int         // index in done of the savepoint; -1 = there is none
+	mark      int         // the savepoint's index in done, or -1 if there is no savepoint
 	marked    bool        // the savepoint exists in SQLite too; it is created lazily
 	schema    bool        // the current entry has changed the schema
 	keys      foreignKeys
 	temporary bool   // the current transaction may have temporary objects
-	format    uint64 // of the last record
+	format    uint64 // the record format of the last record
 
-	temporaryPages int            // the limit that useTemporary has set
-	approved       bool           // see liftLimits
+	temporaryPages int            // the page limit for temporary objects that useTemporary has set
+	approved       bool           // true while liftLimits is in effect
 	meterScale     func() float64 // see Config.MeterScale
 
 	trusted     bool       // the lane has a step with record.SQLLimits.Trusted
 	exempting   bool       // the current statement has no limit on its growth; see exempt
-	exemptPages int64      // the pages that such statements have added in this transaction
+	exemptPages int64      // the pages that exempt statements have added in this transaction
 	guard       *diskGuard // set while a lane runs a step
 
-	// While a Lane has the writer, ctx is that of the lane, and a transaction that SQLite rolls
-	// back is not repeated, but aborted.
+	// While a Lane owns the writer, detached is true and ctx is the lane's context. If SQLite then rolls
+	// the transaction back, the writer sets aborted instead of repeating the transaction.
 	ctx      context.Context
 	detached bool
 	aborted  bool
-	large    bool // the current entry commits a lane; after commit, also that it had largePages
+	// large is true if the current entry commits a lane. commit clears it unless at least largePages were
+	// written.
+	large bool
 }
 
 // operation is a record with everything that its result depends on.
 type operation struct {
 	x        *record.SQLExec
 	limits   record.SQLLimits
-	format   uint64   // whose rules apply
-	counters counters // before its first statement
+	format   uint64   // the record format under which the record runs
+	counters counters // the connection's counters before the first statement
 	now      int64    // the store's time in Unix ms
-	seed     uint64   // of its random numbers
-	shared   *budget  // shared by several records; nil = it has its own
-	quota    *quota   // nil = none
-	approved bool     // it has been measured, and runs without limits on its cost
-	open     bool     // the transaction goes on, so foreign keys are checked later
-	cost     int      // the steps that it took
-	control  string   // a statement about a client's savepoint, which replaces all of the above
+	seed     uint64   // the seed for the record's random numbers
+	shared   *budget  // a budget shared with other records, or nil
+	quota    *quota   // the step quota, or nil if there is none
+	approved bool     // true if the record has been measured and runs without cost limits
+	open     bool     // true if the transaction continues, so foreign keys are checked later
+	cost     int      // the number of steps that the record took
+	control  string   // a client's savepoint statement; if it is set, all other fields are unused
 }
 
 const (
@@ -162,8 +165,8 @@ func (w *writer) checkGrowth() error {
 	return nil
 }
 
-// limitFileSize limits the size of the database file, in case the other limits fail. From
-// record.FormatSQLLimits on, the diskGuard does that.
+// limitFileSize caps the size of the database file, as a safeguard in case the other limits fail. From
+// record.FormatSQLLimits on, it removes the cap, because the diskGuard protects the disk instead.
 func (w *writer) limitFileSize() error {
 	if w.format >= record.FormatSQLLimits {
 		return w.setMaxPages(sqliteMaxPages)
@@ -214,7 +217,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		quotaBefore = *op.quota
 	}
 	results, err := w.runAtomically(op, left)
-	if op.quota.rehearses() { // a slow request ends the rehearsal, so nothing has to be repeated
+	if op.quota.rehearses() { // A slow request ends the rehearsal, so there is no need to repeat the earlier records.
 		if isEnginePanic(err) {
 			return execResult{}, nil, err
 		}
@@ -223,7 +226,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		}
 	}
 	if isEnginePanic(err) && !fresh {
-		// This happens only on some nodes, so it must not count against any limit.
+		// The retry may happen on some nodes only, so the failed attempt must not count against any limit.
 		if *left = before; op.quota != nil {
 			*op.quota = quotaBefore
 		}
@@ -242,7 +245,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		}
 		return execResult{}, f, err
 	}
-	op.shared, op.quota = nil, nil // a repetition gets a budget of its own
+	op.shared, op.quota = nil, nil // If the record has to be repeated, it gets a fresh budget.
 	op.approved = op.format >= record.FormatScheduled
 	op.cost = before.steps - left.steps
 	w.done = append(w.done, op)
@@ -292,7 +295,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c.catalog.off = op.format < formatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < formatDeepStack {
-		if err := c.loadSchema(); err != nil { // it may be too deep for that stack
+		// Load the schema first, because it may be nested too deeply for the small stack.
+		if err := c.loadSchema(); err != nil {
 			return execResult{}, err
 		}
 		defer c.useShallowStack()()
@@ -304,7 +308,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 			err = left.addNames(all.add(res))
 		}
 		if err != nil {
-			return all, w.endRecord(op, &statementError{statement: i, of: op.x, err: err})
+			return all, w.endRecord(op, &statementError{statement: i, exec: op.x, err: err})
 		}
 	}
 	all.counters = c.counters()
@@ -314,8 +318,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	return all, w.endRecord(op, w.settle(op, all.changes))
 }
 
-// settle checks for one record what could otherwise fail with its entry, when the record can no
-// longer be refused.
+// settle runs the checks at the end of a record that would otherwise fail only when the whole entry
+// commits, which is too late to refuse the record.
 func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if changes != nil && lengthOfAll(changes.Tables) > maxNameBytes {
 		return errNames
@@ -332,8 +336,8 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	return nil
 }
 
-// prepareCommit does the work of a commit that can fail on an intact machine. A savepoint makes
-// virtual tables write what they have buffered.
+// prepareCommit performs in advance the parts of a commit that can fail even on a healthy machine. It sets
+// a savepoint, which makes virtual tables flush their buffers.
 func (w *writer) prepareCommit() error {
 	return w.c.bounded(w.newBudget(), func() error {
 		if err := w.c.exec(sqlFlush); err != nil {
@@ -342,7 +346,7 @@ func (w *writer) prepareCommit() error {
 		if w.c.host.isDoomed() {
 			return errVirtualTable
 		}
-		if w.log.rowsCounted { // it undoes nothing, but resets the count
+		if w.log.rowsCounted { // This rollback undoes nothing, but resets FTS5's pending row count; see fullText.countsRows.
 			if err := w.c.exec(sqlToFlush); err != nil {
 				return err
 			}
@@ -351,7 +355,8 @@ func (w *writer) prepareCommit() error {
 	})
 }
 
-// endRecord resets the foreign keys after a record that has returned err.
+// endRecord resets the foreign key settings after op, unless its transaction stays open. It returns err,
+// the record's own error, unless the reset fails.
 func (w *writer) endRecord(op operation, err error) error {
 	if op.open {
 		return err
@@ -359,8 +364,8 @@ func (w *writer) endRecord(op operation, err error) error {
 	return cmp.Or(w.resetForeignKeys(), err)
 }
 
-// setFormat prepares the writer for the rules of a record. Statements compile differently by them, so a
-// change clears the caches.
+// setFormat switches the writer to the record format of op, and starts capturing changes. A change of
+// format clears the caches, because the format affects how statements are compiled.
 func (w *writer) setFormat(op operation) {
 	if w.format != op.format {
 		w.format = op.format
@@ -375,10 +380,10 @@ func (w *writer) setFormat(op operation) {
 // captures reports whether the row changes of the current record are captured.
 func (w *writer) captures() bool { return w.format >= record.FormatCaptureRowChanges }
 
-// commit makes the changes of the entry visible. next must follow.
+// commit makes the changes of the entry visible. The caller must call w.next afterwards.
 func (w *writer) commit() error {
 	w.forgetOperations()
-	w.c.host.clearViolations() // each record has checked its own
+	w.c.host.clearViolations() // Each record has already checked its own foreign keys.
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}
@@ -410,9 +415,9 @@ func (w *writer) next() error {
 	return w.begin()
 }
 
-// reloadSchema makes the connection equal to that of a node that has just started, if the schema
-// has changed. The in-memory schema depends on the statements that built it, and so may the order
-// in which a statement finds rows.
+// reloadSchema resets the in-memory schema if it has changed, so that the connection behaves like the
+// connection of a freshly started node. The in-memory schema depends on the statements that built it, and
+// so may the order in which a statement finds rows.
 func (w *writer) reloadSchema() error {
 	if !w.schema {
 		return nil

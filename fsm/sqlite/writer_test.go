@@ -48,7 +48,7 @@ func TestRetainedMemory(t *testing.T) {
 	commit(t, w)
 	exec("INSERT INTO t VALUES ('first')")
 	before := w.c
-	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // as if the rest were in use
+	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // Pretend that most of the memory is in use.
 	exec("INSERT INTO t SELECT max(a, b) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
 	if w.c == before {
 		t.Error("the connection had memory enough")
@@ -62,14 +62,15 @@ func TestRetainedMemory(t *testing.T) {
 	}
 }
 
-// TestRepetitionWithRetainedMemory: a record rolls back the entry, and an earlier one no longer fits.
+// TestRepetitionWithRetainedMemory covers a record that rolls back its entry when too little memory is left
+// to repeat an earlier record.
 func TestRepetitionWithRetainedMemory(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(x NOT NULL)")
 	commit(t, w)
 	exec("INSERT INTO t SELECT length(max(a, b)) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
-	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // as if the rest were in use
+	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // Pretend that most of the memory is in use.
 	rollback := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT OR ROLLBACK INTO t VALUES (NULL)")}}}
 	if _, refusal, err := w.exec(operation{x: &rollback}); refusal == nil || err != nil {
 		t.Fatal(refusal, err)
@@ -132,7 +133,7 @@ func TestGrowthRefused(t *testing.T) {
 		"INSERT INTO t SELECT hex(zeroblob(1000)) FROM generate_series(1, 10000)",
 	} {
 		exec("INSERT INTO t VALUES ('first')")
-		w.usedAtStart -= maxGrowth/pageSize - 100 // as if the entry had already grown this much
+		w.usedAtStart -= maxGrowth/pageSize - 100 // Pretend that the entry has almost reached its growth limit.
 		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 		if _, f, err := w.exec(operation{x: &x, now: 1}); f == nil || f.Message != errGrowth.Message || err != nil {
 			t.Errorf("%s: %v, %v", sql, f, err)

@@ -151,7 +151,8 @@ func atan2(y, x float64) float64 {
 	return double{hi: start}.add(off).hi
 }
 
-// tiny is the bound below which a cubic term does not affect a result.
+// tiny is the magnitude of x below which the cubic term of a Taylor series is negligible, so that sinh(x)
+// and similar functions equal x.
 const tiny = 1e-8
 
 // logTo returns the logarithm of x to a base whose natural logarithm is given.
@@ -163,7 +164,7 @@ func (x double) logTo(base double) float64 {
 }
 
 func pow(x, y float64) float64 {
-	special := math.Pow(x, y) // special cases and the sign are the same everywhere
+	special := math.Pow(x, y) // The special cases and the sign of math.Pow are the same on every machine.
 	if x == 0 || y == 0 || x == 1 || math.IsInf(x, 0) || math.IsInf(y, 0) || math.IsNaN(special) {
 		return special
 	}

@@ -33,7 +33,7 @@ func TestMath(t *testing.T) {
 				continue
 			}
 			if x == 1e300 && (name == "sin" || name == "cos" || name == "tan") {
-				continue // the argument reduction is inexact there
+				continue // The argument reduction is inexact for such large values.
 			}
 			off := math.Abs(got-want) / math.Max(math.Abs(want), 1e-300)
 			if !(off < 1e-12) && !(math.Abs(got-want) < 1e-19) {

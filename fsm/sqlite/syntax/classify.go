@@ -6,17 +6,17 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Verb is what a statement asks of a connection.
+// Verb is the kind of a statement, such as a read, a write, or transaction control.
 type Verb uint8
 
-// The verbs.
+// These are the possible values of a Verb.
 const (
-	VerbWrite       Verb = iota // also everything that is not recognized
+	VerbWrite       Verb = iota // a write, or any unrecognized statement
 	VerbRead                    // a query, or a pragma that changes nothing
-	VerbExplain                 // a read as well
+	VerbExplain                 // EXPLAIN, which only reads
 	VerbPragma                  // sets user_version or application_id
 	VerbTune                    // VACUUM, or a pragma without an effect
-	VerbForeignKeys             // reads foreign_keys
+	VerbForeignKeys             // PRAGMA foreign_keys without a value
 	VerbSetForeignKeys
 	VerbDeferForeignKeys
 	VerbBegin
@@ -27,13 +27,15 @@ const (
 	VerbRollbackTo
 )
 
-// Class describes a statement for protocols whose clients expect a connection of their own.
+// Class describes a statement in enough detail for a protocol to emulate a dedicated SQLite connection for
+// each client.
 type Class struct {
 	Verb Verb
-	Mode record.SQLMode // of VerbBegin
-	On   bool           // the value of VerbSetForeignKeys
-	Name string         // of a savepoint, in lower case
-	// ReadsCounters is set if it calls last_insert_rowid(), changes() or total_changes() when it runs.
+	Mode record.SQLMode // the transaction mode, for VerbBegin
+	On   bool           // the new setting, for VerbSetForeignKeys
+	Name string         // the savepoint's name in lower case
+	// ReadsCounters is true if running the statement calls last_insert_rowid(), changes() or
+	// total_changes().
 	ReadsCounters bool
 }
 
@@ -42,7 +44,7 @@ type Class struct {
 func Classify(sql string) (Class, error) {
 	l := lexer{text: sql}
 	var c Class
-	var ended bool // by a semicolon
+	var ended bool // true once a semicolon has ended the statement
 	switch word := FirstWord(sql); word {
 	case "SELECT", "VALUES", "":
 		return Class{Verb: VerbRead, ReadsCounters: ReadsCounters(sql)}, nil
@@ -126,7 +128,7 @@ func (l *lexer) transaction() {
 	}
 }
 
-// name reads a name, if one follows, and returns it folded.
+// name consumes the next token if it is a name, and returns it unquoted and in lower case.
 func (l *lexer) name() (name string, ok bool) {
 	ahead := *l
 	kind, token := ahead.next()
@@ -137,7 +139,7 @@ func (l *lexer) name() (name string, ok bool) {
 	return FoldName(unescaped(token)), true
 }
 
-// isEndAfterName reports whether the text has at most a name and semicolons left.
+// isEndAfterName reports whether the remaining text consists only of an optional name and semicolons.
 func (l *lexer) isEndAfterName() bool {
 	l.name()
 	for l.accept(";") {
@@ -151,7 +153,7 @@ func (l *lexer) isEndAfterName() bool {
 func ParseSavepoint(sql []byte) (op record.SQLStepOp, name string) {
 	head := string(sql[:min(len(sql), maxHead)])
 	if word := FirstWord(head); word != "SAVEPOINT" && word != "RELEASE" && word != "ROLLBACK" {
-		return record.StepExec, "" // Classify would read all of a write
+		return record.StepExec, "" // Return early, because Classify would scan the whole text of a write.
 	}
 	c, err := Classify(head)
 	switch {
@@ -214,8 +216,8 @@ func classifyPragma(sql string) Class {
 	return Class{Verb: VerbRead}
 }
 
-// ParamNames returns the names of the parameters of a statement by position, with their
-// prefixes. That of a plain ? or an unused number is empty.
+// ParamNames returns the names of the parameters in sql by position, including their prefixes. The name is
+// empty for a plain ? and for an unused position.
 func ParamNames(sql string) (names []string) {
 	seen := map[string]bool{}
 	l := lexer{text: sql}
@@ -228,7 +230,8 @@ func ParamNames(sql string) (names []string) {
 			names = append(names, name)
 			seen[name] = true
 		default:
-			if n, err := strconv.Atoi(name[1:]); err == nil && n >= 1 && n <= maxParams { // SQLite refuses the others
+			// SQLite rejects numbers outside this range.
+			if n, err := strconv.Atoi(name[1:]); err == nil && n >= 1 && n <= maxParams {
 				names = append(names, make([]string, max(n-len(names), 0))...)
 				if names[n-1] == "" {
 					names[n-1] = name

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTransactionControl runs the cases that the drivers and the console pass too.
+// TestTransactionControl runs test cases that are shared with the drivers and the console.
 func TestTransactionControl(t *testing.T) {
 	type controlCase struct{ SQL, Verb, Mode, Name string }
 	var cases []controlCase

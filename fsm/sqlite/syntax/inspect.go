@@ -111,10 +111,11 @@ func CreatesIndex(sql string) bool {
 // StoreTable is the name of the table that the store keeps for itself.
 const StoreTable = "_kissvdb"
 
-// IsStoreTable reports whether a name is that of StoreTable.
+// IsStoreTable reports whether name equals StoreTable, ignoring case.
 func IsStoreTable(name string) bool { return strings.EqualFold(name, StoreTable) }
 
-// RunsQueries reports whether a statement can read tables when it runs, other than to change the schema.
+// RunsQueries reports whether sql is a query, a statement that changes rows, or CREATE TABLE AS. Only these
+// statements can evaluate a SELECT when they run.
 func RunsQueries(sql string) bool {
 	switch word := FirstWord(sql); word {
 	case "SELECT", "VALUES":

@@ -7,14 +7,14 @@ import "strings"
 type tokenKind uint8
 
 const (
-	tokenEnd          tokenKind = iota // of the text
+	tokenEnd          tokenKind = iota // the end of the text
 	tokenUnterminated                  // the text ends inside a quoted token
 	tokenWord                          // a keyword, a name without quotes, or a number
 	tokenName                          // a name in "", `` or []
 	tokenText                          // a string in ''
 	tokenParam                         // ?, ?1, :a, @a or $a
 	tokenSemicolon
-	tokenOther // a character
+	tokenOther // any other single character
 )
 
 // lexer splits a text into tokens by SQLite's rules, without space and comments.
@@ -93,7 +93,8 @@ func (l *lexer) scan(first byte) tokenKind {
 	return tokenWord
 }
 
-// quoted scans a quoted token, in which a doubled mark is an escaped one.
+// quoted scans a token that is enclosed in the quote character mark. Within the token, a doubled mark
+// stands for a literal mark.
 func (l *lexer) quoted(mark byte, kind tokenKind) tokenKind {
 	for l.at++; ; {
 		end := strings.IndexByte(l.text[l.at:], mark)
@@ -144,7 +145,7 @@ func (l *lexer) accept(tokens ...string) bool {
 	ahead := *l
 	for _, want := range tokens {
 		kind, token := ahead.next()
-		for kind == tokenSemicolon && l.at == 0 { // empty statements before the first one
+		for kind == tokenSemicolon && l.at == 0 { // Skip empty statements at the start of the text.
 			kind, token = ahead.next()
 		}
 		if FoldName(token) != FoldName(want) {
@@ -164,7 +165,7 @@ func (l *lexer) tableName() string {
 	return unescaped(name)
 }
 
-// unescaped returns a name without its quotes, and with single quotes where they were doubled.
+// unescaped removes the quotes around name, and collapses doubled quote characters within it.
 func unescaped(name string) string {
 	if len(name) > 1 && strings.ContainsRune("\"`'", rune(name[0])) {
 		return strings.ReplaceAll(Unquoted(name), name[:1]+name[:1], name[:1])

@@ -11,9 +11,9 @@ import (
 // maxParams is the highest parameter number.
 const maxParams = 32766
 
-// NamedParams returns the parameters of a statement by position, given their values by
-// name: a for :a, @a and $a, and 1 for ?1. Other values are ignored, because they may
-// belong to another statement.
+// NamedParams converts named parameter values to positional parameters for sql. In values, the key "a"
+// matches :a, @a and $a, and the key "1" matches ?1. Unused values are ignored, because they may belong to
+// another statement.
 func NamedParams(sql string, values map[string]record.SQLValue) ([]record.SQLValue, error) {
 	var params []record.SQLValue
 	seen := map[string]bool{}

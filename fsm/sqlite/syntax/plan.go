@@ -7,10 +7,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Plan sets the action of statements that SQLite does not run inside a transaction, such as
-// BEGIN and some pragmas. If there are any, the request becomes a script. Plan refuses
-// statements that make no sense within a single request.
-// If open is set, the request is part of a transaction, until whose end its pragmas hold.
+// Plan sets the Action of the statements in x that SQLite cannot run inside a transaction, such as BEGIN
+// and some pragmas. If there are any, x becomes a script. Plan refuses statements that make no sense within
+// a single request. If open is true, x is part of an open transaction, and its pragmas stay in effect until
+// that transaction ends.
 func Plan(x *record.SQLExec, open bool) error {
 	p := plan{multi: len(x.Statements) > 1, open: open}
 	for i := range x.Statements {
@@ -23,7 +23,7 @@ func Plan(x *record.SQLExec, open bool) error {
 		}
 	}
 	if p.inTx {
-		return refuse("BEGIN without COMMIT: the end is missing")
+		return refuse("BEGIN without COMMIT: the script may be truncated")
 	}
 	x.Script = x.Script || p.script
 	return nil
@@ -45,13 +45,13 @@ var ErrTxControl = refuse(`transactions are not controlled by statements: use /v
 const maxHead = 16 << 10
 
 var (
-	errLonePragma = refuse("the PRAGMA holds for one request: " +
-		"send it with the statements that it is for, as \"statements\" or as a script")
+	errLonePragma = refuse("the PRAGMA lasts for only one request: " +
+		"send it with the statements that it should affect, as \"statements\" or as a script")
 	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: " +
-		"only BEGIN and COMMIT may stand around its statements. " +
+		"only BEGIN and COMMIT may enclose its statements. " +
 		"A savepoint needs /v1/sql/begin, and a request of its own")
-	errNestedBegin = refuse("there is a BEGIN before, without its COMMIT")
-	errNoBegin     = refuse("there is no BEGIN before")
+	errNestedBegin = refuse("the previous BEGIN has no COMMIT")
+	errNoBegin     = refuse("there is no matching BEGIN")
 )
 
 // add sets the action of the next statement, or returns why it is refused.
@@ -93,18 +93,18 @@ func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	name, value := parsePragma(string(s.SQL))
-	lasts := p.multi || p.open // a later statement can profit from it
+	lasts := p.multi || p.open // The pragma can affect a later statement.
 	switch {
 	case name == "user_version" || name == "application_id":
 		p.script = p.script || value != "" || p.multi
 	case lasts && isIgnored(name, value):
 		return p.set(s, record.SQLSkip)
 	case value == "":
-		p.script = p.script || p.multi // its rows are part of the results
+		p.script = p.script || p.multi // Only a script can return the rows of a pragma.
 	case name == "foreign_keys" && isOn(value):
 		return p.set(s, record.SQLForeignKeysOn)
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):
-		return p.set(s, record.SQLSkip) // off is the state after each request
+		return p.set(s, record.SQLSkip) // Every request starts with these pragmas off.
 	case name == "foreign_keys" && lasts:
 		return p.set(s, record.SQLForeignKeysOff)
 	case name == "defer_foreign_keys" && lasts:

@@ -13,7 +13,8 @@ func parsePragma(sql string) (name, value string) {
 	return l.pragma()
 }
 
-// pragma reads what follows PRAGMA. The value is empty only if there is none: to SQLite, empty quotes are 0.
+// pragma parses the text after the keyword PRAGMA. value is empty only if the pragma has no value. An empty
+// quoted string is returned as "0", which is how SQLite interprets it.
 func (l *lexer) pragma() (name, value string) {
 	_, name = l.next()
 	_, mark := l.next()
@@ -31,7 +32,8 @@ func (l *lexer) pragma() (name, value string) {
 	return strings.ToLower(Unquoted(name)), strings.ToLower(value)
 }
 
-// SetsPragma reports whether any statement of a text gives a value to a pragma, also after EXPLAIN.
+// SetsPragma reports whether any statement in sql, including an EXPLAIN, assigns a value to the named
+// pragma.
 func SetsPragma(sql, name string) bool {
 	l := lexer{text: sql}
 	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
@@ -46,7 +48,8 @@ func SetsPragma(sql, name string) bool {
 	return false
 }
 
-// IsTuningPragma reports whether a setting only affects performance or durability. Each node has its own.
+// IsTuningPragma reports whether the named pragma affects only performance or durability. Such settings are
+// local to each node.
 func IsTuningPragma(name string) bool {
 	switch name {
 	case "analysis_limit", "auto_vacuum", "busy_timeout", "cache_size", "cache_spill", "checkpoint_fullfsync",
@@ -57,8 +60,9 @@ func IsTuningPragma(name string) bool {
 	return false
 }
 
-// isIgnored reports whether no result depends on a pragma: it tunes or maintains a file, or sets what
-// always holds. api/client/testdata/pragmas.json has the cases.
+// isIgnored reports whether a pragma can be skipped without changing any result, because it only tunes or
+// maintains the file, or sets a value that is always in effect. The cases are listed in
+// api/client/testdata/pragmas.json.
 func isIgnored(name, value string) bool {
 	switch name {
 	case "incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint":

@@ -65,7 +65,7 @@ func (l *lexer) statement() (string, tokenKind) {
 		case tokenUnterminated:
 			return l.text[start:], kind
 		case tokenWord:
-			// CREATE [TEMP] TRIGGER, also after EXPLAIN [QUERY PLAN].
+			// Recognize CREATE [TEMP] TRIGGER, optionally preceded by EXPLAIN [QUERY PLAN].
 			if words++; words <= 6 && strings.EqualFold(text, "TRIGGER") {
 				trigger = isCreate(l.text[start:end])
 			}

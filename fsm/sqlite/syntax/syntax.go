@@ -4,7 +4,7 @@
 //
 //	lex.go        tokens
 //	script.go     the statements of a script
-//	classify.go   what a statement asks of a connection
+//	classify.go   the kind of a statement
 //	inspect.go    the tables and functions that a statement names
 //	params.go     named parameters
 //	plan.go       transaction control and pragmas within one request

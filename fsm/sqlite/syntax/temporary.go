@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// InlineTemporary turns the temporary tables of several statements into normal ones, which these must
-// also drop. Some tools use one to change a table.
+// InlineTemporary rewrites CREATE TEMP TABLE to CREATE TABLE in a request with several statements. It
+// returns an error unless the same request also drops each such table. Some tools use a temporary table to
+// alter another table.
 func InlineTemporary(statements []record.SQLStatement) error {
 	if len(statements) < 2 {
 		return nil
@@ -27,7 +28,8 @@ func InlineTemporary(statements []record.SQLStatement) error {
 	return nil
 }
 
-// inlineTable removes TEMP from a CREATE TABLE. It adds the name to open, from which DROP TABLE removes it.
+// inlineTable removes the keyword TEMP if s creates a temporary table, and adds the table's name to open.
+// If s drops a table, it removes the name from open.
 func inlineTable(s *record.SQLStatement, open map[string]bool) {
 	l := lexer{text: string(s.SQL)}
 	_, verb := l.next()

@@ -14,7 +14,7 @@ import (
 // in the dump of a node's file, is skipped.
 type undump struct {
 	tables  []*virtualTable
-	rebuild []record.SQLStatement // appended to rebuild full-text indexes once all rows exist
+	rebuild []record.SQLStatement // statements that rebuild the full-text indexes at the end
 }
 
 // virtualTable is a virtual table in a dump.
@@ -95,8 +95,8 @@ func isShadowSuffix(name string) bool {
 	return false
 }
 
-// create handles a virtual table's row in the schema table. The last value is the
-// statement that creates it.
+// create rewrites s, which inserts a virtual table into the schema table, to the CREATE VIRTUAL TABLE
+// statement in the last inserted value.
 func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	var create string
 	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
@@ -111,10 +111,10 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	}
 	opening := strings.Join(words[:3], " ")
 	if !strings.EqualFold(opening, "CREATE VIRTUAL TABLE") || !strings.EqualFold(words[4], "USING") {
-		return refuse("the schema is not written by hand: create the table")
+		return refuse("the schema table cannot be written directly: create the table")
 	}
 	if _, module := args.next(); !strings.EqualFold(module, "fts5") {
-		return refuse("a table by %s is not taken from a dump: create it, and insert its rows", module)
+		return refuse("a table that uses %s cannot be loaded from a dump: create it, and insert its rows", module)
 	}
 	t := &virtualTable{name: Unquoted(words[3])}
 	columns, content, external := fullTextColumns(&args)
@@ -122,7 +122,7 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	case !external:
 		t.insert = "INSERT INTO " + words[3] + "(rowid, " + strings.Join(columns, ", ") + ")"
 	case content == "":
-		return refuse("the table keeps no content, so a dump has nothing to make its index of: " +
+		return refuse("the table keeps no content, so its index cannot be rebuilt from a dump: " +
 			"create it, and insert its rows")
 	default:
 		name := sqlite3.QuoteIdentifier(t.name)
@@ -137,7 +137,7 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 // fullTextColumns parses the arguments of a full-text table: its columns and its content
 // option.
 func fullTextColumns(l *lexer) (columns []string, content string, external bool) {
-	l.next() // the parenthesis
+	l.next() // Skip the opening parenthesis.
 	for {
 		_, name := l.next()
 		kind, word := l.next()

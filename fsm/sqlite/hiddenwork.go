@@ -8,19 +8,21 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// One step can search a lot: count(*) walks a table, a column behind a long value is reached through
-// all pages of that value, an operator compares or copies it, and a virtual table searches its index.
-// The quota of a request counts this work too, so that it moves to a lane. The limit of steps does not.
+// A single VM step can do a lot of work: count(*) walks a whole table, reading a column after a long value
+// visits all pages of that value, an operator compares or copies a long value, and a virtual table searches
+// its index. This file estimates such hidden work and charges it to the request's quota, so that an
+// expensive request moves to a lane. Except for commandSteps, the work does not count toward maxSteps.
 
-// formatSearchQuota is the format from which it does.
+// formatSearchQuota is the first record format in which the quota includes the work hidden in single VM
+// steps.
 const formatSearchQuota = 8
 
 const (
 	// stepsPerPage is the cost of reading a page that may not be cached.
 	stepsPerPage = 16
-	// writtenScanFactor multiplies the steps of a statement that reads a table that it writes. The pages
-	// of that table cannot be counted, because SQLite reads them like free pages. A scan takes at least
-	// three steps for each.
+	// writtenScanFactor multiplies the steps of a statement that reads and writes the same table. The page
+	// reads of that table cannot be counted, because they are indistinguishable from reads of free pages.
+	// The factor assumes that a scan takes at least three steps per page.
 	writtenScanFactor = stepsPerPage / 3
 )
 
@@ -36,20 +38,20 @@ const (
 	externalContent = 2  // FTS5_CONTENT_EXTERNAL
 )
 
-// searches is which searches the meter counts.
-type searches struct {
-	virtual      bool // of virtual tables
+// hiddenWork selects the kinds of work within a VM step that the meter counts.
+type hiddenWork struct {
+	virtual      bool // count searches of virtual tables
 	pages        bool
-	commands     bool   // of FTS5, for the limit of steps; see commandSteps
-	scansWritten bool   // see writtenScanFactor
-	program      uint32 // the compiled statement, whose operands count; 0 = they do not
+	commands     bool   // count FTS5 commands toward maxSteps; see commandSteps
+	scansWritten bool   // multiply steps by writtenScanFactor
+	program      uint32 // the address of the statement whose operands are counted, or 0
 }
 
-// searchesOf returns what the quota counts of a statement. Reads of pages are the same on all nodes,
-// because their B-trees have the same shape. That is not so for the schema table, which holds page
-// numbers, and for virtual tables, which have caches.
-func (w *writer) searchesOf(s *statement) (searches, error) {
-	counts := searches{virtual: true, commands: true}
+// hiddenWorkOf returns the kinds of hidden work to count for s. Page reads can usually be counted, because
+// the B-trees have the same shape on all nodes. The exceptions are the schema table, which contains page
+// numbers, and virtual tables, which have caches.
+func (w *writer) hiddenWorkOf(s *statement) (hiddenWork, error) {
+	counts := hiddenWork{virtual: true, commands: true}
 	if s.schema {
 		return counts, nil
 	}
@@ -63,14 +65,15 @@ func (w *writer) searchesOf(s *statement) (searches, error) {
 			counts.pages = false
 		}
 	}
-	for _, table := range w.log.mayWrite { // s.writes has shadow tables on some nodes
+	for _, table := range w.log.mayWrite { // Do not use s.writes, which includes shadow tables on some nodes only.
 		counts.scansWritten = counts.scansWritten || slices.Contains(s.readsFrom, table)
 	}
 	return counts, nil
 }
 
-// progressCost returns what the last progressSteps of the outermost statement count for its quota.
-// Operators cannot be observed, so each step is taken to move the longest value in a register.
+// progressCost returns the cost to charge to q for the last progressSteps steps of the outermost statement.
+// Individual operators cannot be observed, so it assumes that every step copies the longest value in any
+// register.
 func (h *host) progressCost(q *quota) int {
 	counts := &h.meter.counts
 	perStep := 1
@@ -89,8 +92,9 @@ func (s *statement) rewritesTable() bool {
 	return word == "REINDEX" || word == "ANALYZE" || len(s.alters) > 0
 }
 
-// searching returns a wrapper of an engine function that counts its search, or nil if it has none.
-func (h *host) searching(name string, entry any) any {
+// countingHiddenWork wraps the engine function entry so that its page reads or index searches are counted.
+// It returns nil if the function does neither.
+func (h *host) countingHiddenWork(name string, entry any) any {
 	switch call := entry.(type) {
 	case func(int32, int32, int32, int32) int32:
 		switch name {
@@ -125,15 +129,16 @@ func (h *host) searching(name string, entry any) any {
 	return nil
 }
 
-// searchTest takes the name of an xFilter. It returns a function that tells by the cursor, the plan,
-// its text and the number of its arguments whether the work is out of proportion to the returned rows.
+// searchTest returns a predicate for the xFilter method with the given name, or nil if that method is not
+// metered. The predicate receives the arguments of xFilter, and reports whether the call may do far more
+// work than the number of returned rows suggests.
 func (h *host) searchTest(name string) func(cursor, plan, text, n int32) bool {
 	switch name {
 	case "_fts5FilterMethod":
 		return func(cursor, _, text, _ int32) bool {
 			config := h.get32(h.get32(uint32(cursor)+cursorTable) + tableConfig)
 			if h.get32(config+configContent) == externalContent {
-				return true // it can be any view
+				return true // The external content may be an arbitrarily expensive view.
 			}
 			plan, _, _ := bytes.Cut(h.env.Memory.Buf[uint32(text):], []byte{0})
 			return text != 0 && bytes.ContainsAny(plan, "MLG") // MATCH, LIKE, GLOB
@@ -146,8 +151,9 @@ func (h *host) searchTest(name string) func(cursor, plan, text, n int32) bool {
 	return nil
 }
 
-// isIndexCommand takes the arguments of xUpdate, and reports whether they are a command of FTS5 other
-// than 'delete', the only one of its length. The command is the last but one.
+// isIndexCommand reports whether the n arguments of an xUpdate call contain an FTS5 command other than
+// 'delete'. The command is the second-to-last argument. Comparing lengths suffices, because no other
+// command has the length of 'delete'.
 func (h *host) isIndexCommand(n, args int32) bool {
 	if n < 2 {
 		return false
@@ -160,7 +166,8 @@ func (h *host) isIndexCommand(n, args int32) bool {
 // so that a large index can be maintained, but a request cannot repeat it without end.
 const commandSteps = maxSteps / 200
 
-// mayCommand takes the arguments of an xUpdate that is a command, and counts it.
+// mayCommand charges commandSteps if the arguments of an xUpdate call contain an FTS5 command that
+// processes the whole index. It reports whether the statement may continue.
 func (h *host) mayCommand(n, args int32) bool {
 	if !h.meter.counts.commands {
 		return true
@@ -175,20 +182,21 @@ func (h *host) mayCommand(n, args int32) bool {
 	return true
 }
 
-// maySearch reports whether a virtual table may do work that nothing measures. If not, the quota is
-// used up.
+// maySearch reports whether a virtual table may start a search whose cost cannot be measured. If the
+// request has a quota, such a search exhausts it, so that the request moves to a lane.
 func (h *host) maySearch() bool {
 	if !h.meter.counts.virtual {
 		return true
 	}
-	h.meter.searched += quickSteps + 1
+	h.meter.hiddenSteps += quickSteps + 1
 	return h.spend(0)
 }
 
-// spendPage counts a read, unless it is of a temporary table or of an inner statement.
+// spendPage charges for one page read, unless the page belongs to a temporary table or is read by a nested
+// statement.
 func (h *host) spendPage(pager uint32) {
 	if h.inOutermostStatement() && pager == h.follow(dbDatabases, databaseTree, treeShared, sharedPager) {
-		h.meter.searched += stepsPerPage
+		h.meter.hiddenSteps += stepsPerPage
 		h.spend(0)
 	}
 }
