@@ -10,15 +10,15 @@ import (
 
 // Stats describes the transactions on this node.
 type Stats struct {
-	Open    int  // transactions of clients
-	Waiting int  // requests that wait for the lock
-	Bytes   int  // of the waiting requests, and of the statements of the one that holds the lock
-	Drafts  int  // steps of the holder that only this node has
-	Busy    bool // the lane has steps to run
-	NoRoom  bool // the lane has stopped because the disk is full
+	Open    int  // the number of open client transactions
+	Waiting int  // the number of requests that wait for the write lock
+	Bytes   int  // the size of the waiting requests and of the lock holder's statements
+	Drafts  int  // the number of the lock holder's steps that are not in the log yet
+	Busy    bool // true if the SQL lane has steps left to run
+	NoRoom  bool // true if the SQL lane has stopped because the disk is full
 }
 
-// Stats returns the current state.
+// Stats returns the current statistics.
 func (tb *Table) Stats() Stats {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -32,21 +32,22 @@ func (tb *Table) Stats() Stats {
 	return stats
 }
 
-// Agenda is what the leader has to propose.
+// Agenda lists the records that the leader has to propose in order to expire transactions, finish slow
+// requests, and keep the lock queue moving.
 type Agenda struct {
-	Due  bool  // Advance must be proposed
-	Next int64 // when something else is due, in the store's time; math.MaxInt64 = never
+	Due  bool  // true if Advance must be proposed now
+	Next int64 // the store's time of the next deadline, or math.MaxInt64 if there is none
 
 	Advance record.SQLAdvance
-	// Slow is the progress of a slow request, or nil. When its steps have run, SlowEnd completes it,
-	// unless there is an Abort.
+	// Slow is the progress of the slow request that holds the write lock, or nil. Once its steps have run,
+	// the leader proposes SlowEnd to complete it. If Abort is set, the leader proposes Abort instead.
 	Slow    *sqlite.Progress
 	SlowEnd record.SQLEnd
 	Abort   *record.SQLAbort
 }
 
-// Agenda returns what is due at now. No timeout began before leaderSince. Both are in the store's
-// time.
+// Agenda returns what the leader has to propose at the time now. Idle timeouts are counted from leaderSince
+// at the earliest. Both arguments are in the store's time.
 func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -77,7 +78,8 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 
 var errLaneFailed = fault.New(fault.Overloaded, "the leader has failed while it ran the statement")
 
-// abortFor returns the record that refuses a slow request whose lane has not finished within the limits, or nil.
+// abortFor returns the record that aborts the slow request t if its lane has exceeded a limit or has
+// failed. Otherwise it returns nil.
 func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
 	switch {
 	case p.Excess != nil:
@@ -88,13 +90,14 @@ func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
 	return nil
 }
 
-// Idle reports whether nothing can be due until Changed receives a value.
+// Idle reports whether there are no transactions and no waiting requests. The Agenda then stays empty until
+// Changed signals.
 func (tb *Table) Idle() bool {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	return len(tb.open) == 0 && tb.holder == nil && tb.deadline == 0
 }
 
-// Changed receives a value when something may be due earlier than the last Agenda said. Only one
+// Changed returns a channel that receives a value when the last Agenda may be out of date. Only one
 // goroutine may receive from it.
 func (tb *Table) Changed() <-chan struct{} { return tb.changed }

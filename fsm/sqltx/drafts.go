@@ -10,20 +10,24 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Nothing comes between the steps of the lock's holder, so their results are fixed before they are in
-// the log. A node may therefore run a step as a draft, and send it to the log with a later one. If that
-// node fails, the client sends its drafts again. See docs/decisions/0045-drafts.md.
+// No other write can come between the steps of the transaction that holds the write lock, so their results
+// are determined before they reach the log. A node may therefore run and answer a step at once, and send it
+// to the log together with a later step. Such a step is called a draft. If the node fails, the client sends
+// its drafts again. See docs/decisions/0045-drafts.md.
 
-// Limits of the drafts of a transaction. The step after them goes through the log, and takes them along.
+// These constants limit the drafts of a transaction. Once a limit is reached, the next step goes through
+// the log and carries the pending drafts with it.
 const (
 	maxDrafts     = 512
 	maxDraftBytes = 256 << 10
-	// maxDraftWork limits what the other nodes may have to run while they apply the commit.
+	// maxDraftWork limits the total running time of the drafts, because the other nodes may have to run
+	// them all while applying the commit.
 	maxDraftWork = sqlite.LongStep / 2
-	// maxDraftWindowMS limits the time after the last step in the log. Drafts do not restart the timeout,
-	// so it is extended by this window.
+	// maxDraftWindowMS is the longest time after a logged step during which drafts are allowed. Drafts do
+	// not restart the idle timeout, so the timeout is extended by this window.
 	maxDraftWindowMS = 1000
-	// legacyDraftWindowMS is the most by which a leader of version 0.4 extends the timeout.
+	// legacyDraftWindowMS is the longest draft window that a leader running version 0.4 adds to the idle
+	// timeout.
 	legacyDraftWindowMS = 100
 )
 
@@ -34,28 +38,30 @@ var (
 		"the transaction is rolled back: it has run statements other than those that Kiss-Step names")
 )
 
-// drafts is the steps that the lane of this node has beyond those in the log. Table.mu guards it.
+// drafts holds the steps that this node has passed to its SQL lane, but that are not in the log yet.
+// Table.mu guards it.
 type drafts struct {
 	steps []record.SQLDraft
-	head  head          // after the last one
-	took  time.Duration // of the lane before the first one
+	head  head          // the state of the transaction after the last draft
+	took  time.Duration // the lane's total running time before the first draft
 }
 
-// draftWindowMS returns how long after its last step in the log a transaction may go on without one.
-// The window opens when the leader proposes that step, so it includes the round trip that commits it.
+// draftWindowMS returns how long after its last logged step t may keep running drafts. The window opens
+// when the leader proposes that step, so it includes the round trip that commits the step.
 func (t *transaction) draftWindowMS() int64 {
-	if t.format == 0 { // A node of version 0.4 may lead.
+	if t.format == 0 { // The leader may still run version 0.4.
 		return min(t.timeoutMS/16, legacyDraftWindowMS)
 	}
 	return min(t.timeoutMS/8, maxDraftWindowMS)
 }
 
-// inDraftWindow reports whether t holds the lock and its window is open. It is called with Table.mu held.
+// inDraftWindow reports whether t holds the write lock and its draft window is still open at the time now.
+// It is called with Table.mu held.
 func (t *transaction) inDraftWindow(now int64) bool {
 	return t.lane != nil && now-t.active < t.draftWindowMS()
 }
 
-// tip returns the head after all steps in the lane.
+// tip returns the state of t after its latest step, including drafts.
 func (t *transaction) tip() *head {
 	if len(t.drafts.steps) > 0 {
 		return &t.drafts.head
@@ -63,13 +69,15 @@ func (t *transaction) tip() *head {
 	return &t.head
 }
 
-// continuesAt reports whether this node may answer a request that follows a position without the log.
-// It is called with Table.mu held.
+// continuesAt reports whether this node may answer a request without writing to the log. The draft window
+// must be open, and after, the last position that the client has seen, must be the latest position of t. It
+// is called with Table.mu held.
 func (t *transaction) continuesAt(after record.SQLPosition, now int64) bool {
 	return t.inDraftWindow(now) && t.tip().SQLPosition == after
 }
 
-// draft adds a step to the lane only, unless it must go through the log. It is called with Table.mu held.
+// draft passes a step to this node's SQL lane without logging it, and returns the step's position. ok is
+// false if the step has to go through the log instead. It is called with Table.mu held.
 func (t *transaction) draft(
 	op record.SQLStepOp, data []byte, now int64, limits record.SQLLimits,
 ) (_ record.SQLPosition, ok bool) {
@@ -78,9 +86,10 @@ func (t *transaction) draft(
 		d.took = took
 	}
 	full := len(d.steps) == maxDrafts || tip.bytes-t.bytes+len(data) > maxDraftBytes || took-d.took > maxDraftWork
-	// Once the commit is announced, apply must not have to undo a draft.
+	// A StepCheck announces the commit. No drafts may follow it, because apply would have to undo them.
 	committing := len(t.steps) > 0 && t.steps[len(t.steps)-1].Op == record.StepCheck
-	// A draft gets the limits of the request that takes it to the log, so only the begin can lift them.
+	// In the log, a draft inherits the limits of the later request that carries it. A step that lifts its
+	// limits can therefore be a draft only if the whole transaction was begun with lifted limits.
 	ownLimits := limits.Lifted() && !t.limits.Lifted()
 	if full || committing || ownLimits || !tip.hasRoom(data) {
 		return record.SQLPosition{}, false
@@ -100,7 +109,8 @@ func (t *transaction) livesAt(time int64) bool {
 	return t.began <= time && time-t.began <= t.lifetimeMS()
 }
 
-// add appends a step of the log to the holder of the lock. It is called with mu held.
+// add appends the logged step l to t, which holds the write lock. If l matches the oldest draft, it
+// confirms that draft, and if it differs, all drafts are discarded. It is called with mu held.
 func (tb *Table) add(t *transaction, l link) error {
 	t.append(l)
 	switch d := t.drafts; {
@@ -114,14 +124,16 @@ func (tb *Table) add(t *transaction, l link) error {
 	return nil
 }
 
-// discardDrafts returns the lane to the steps in the log. It is called with mu held.
+// discardDrafts drops the drafts of t, and restarts its lane with only the logged steps. It is called with
+// mu held.
 func (tb *Table) discardDrafts(t *transaction) (err error) {
 	t.drafts.steps = nil
 	t.lane, err = tb.db.ReopenLane(t.steps)
 	return err
 }
 
-// endDrafting prepares the commit of the holder: afterwards its lane has exactly the steps in the log.
+// endDrafting prepares t, which holds the write lock, for its commit. Afterwards its lane contains exactly
+// the logged steps.
 func (tb *Table) endDrafting(t *transaction) error {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -132,8 +144,9 @@ func (tb *Table) endDrafting(t *transaction) error {
 	return tb.discardDrafts(t)
 }
 
-// adopt stages the drafts that a request of the holder brings along, as far as they continue its history.
-// Others are in the log already, or were answered to nobody. An error is fatal.
+// adopt appends the drafts that r carries to the history of t, which holds the write lock. It ignores
+// drafts that do not continue that history: either they are already in the log, or no client has received
+// their results. An error is fatal.
 func (tb *Table) adopt(t *transaction, r *request) error {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -153,9 +166,9 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 	return nil
 }
 
-// resume compares the history of the holder with the one that the client of a request has seen. If decided
-// is set, res is the result of the request: a refusal, or the number of a step that it repeats. An error is
-// fatal.
+// resume adopts the drafts of r, and then checks that the history of t matches the position that the client
+// has last seen. If decided is true, r must not run, and res is its result: either a refusal or, if r is a
+// retry, the number of the original step. An error is fatal.
 func (tb *Table) resume(
 	c *record.Change, index uint64, t *transaction, r *request,
 ) (res record.Result, decided bool, err error) {
@@ -186,12 +199,13 @@ func (tb *Table) resume(
 	return res, true, tb.rollback(t)
 }
 
-// extendsHistory reports whether the client of a request must have seen all earlier steps.
+// extendsHistory reports whether r is a write, a savepoint statement or a commit. The client must have seen
+// all earlier steps before it sends such a request.
 func (r *request) extendsHistory() bool {
 	return r.step.Op <= record.StepRollbackTo || r.step.Op == record.StepCommit
 }
 
-// repeats reports whether a request asks for a step.
+// repeats reports whether r is a retry of step s.
 func (r *request) repeats(s *sqlite.Step) bool {
 	return r.step.Op == s.Op && (s.Op != record.StepExec || bytes.Equal(r.step.Data, s.Exec))
 }

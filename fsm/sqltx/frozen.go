@@ -10,12 +10,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// The snapshot blocks; the first byte of each is its kind. A transaction is followed by its steps,
-// and a slow request also by its request. The waiting requests come last.
+// These are the kinds of snapshot blocks. The first byte of a block is its kind. Each transaction block is
+// followed by blocks with its steps and, for a slow request, by a request block. The waiting requests come last.
 //
 //	transaction: id, owner, mode, timeout, began, active, activity, readAt, outdated, lockedAt,
 //	             number of savepoints, their names, format unless it is 0
-//	steps:       of each: op, depth, format, time, record
+//	steps:       for each step: op, depth, format, time, record
 //	request:     deadline, number of waiters, the waiters, record
 //
 // From record.FormatSQLLimits on, a transaction ends with its limits and its extended lifetime, and a step ends with
@@ -23,20 +23,21 @@ import (
 const (
 	blockTransaction = 64
 	blockSteps       = 65
-	blockSlow        = 66 // a request
-	blockWaiting     = 67 // a request
+	blockSlow        = 66 // the slow request that holds the write lock
+	blockWaiting     = 67 // a request that waits for the write lock
 
-	// blockBytes is the size from which a block of steps is full.
+	// blockBytes is the size at which a new block of steps is started.
 	blockBytes = 256 << 10
 )
 
 // Frozen is an immutable copy of the replicated state.
 type Frozen struct {
-	transactions []transaction // by id
+	transactions []transaction // sorted by id
 	waiting      []request
 }
 
-// Freeze returns a copy that shares the statements. It must be called between entries.
+// Freeze returns a copy of the transactions and the queue, without copying the bytes of their statements.
+// It must be called between entries.
 func (s *Scheduler) Freeze() *Frozen {
 	z := &Frozen{}
 	for _, t := range s.Table.open {
@@ -58,7 +59,8 @@ func (r *request) frozen() *request {
 	return &request{Request: r.Request, waiters: slices.Clone(r.waiters), deadline: r.deadline}
 }
 
-// Encode passes the blocks to emit, which must not retain them. There are none if nothing is open.
+// Encode passes the snapshot blocks to emit, which must not retain them. It emits nothing if there are no
+// transactions and no waiting requests.
 func (z *Frozen) Encode(emit func(block []byte) error) error {
 	for i := range z.transactions {
 		if err := z.transactions[i].encode(emit); err != nil {
@@ -119,14 +121,15 @@ func (r *request) append(dst []byte) []byte {
 	return record.AppendBytes(dst, r.Body)
 }
 
-// Restore reads the blocks of a snapshot. The zero Restore has nothing open.
+// Restore collects the transactions and waiting requests from the blocks of a snapshot. The zero value is
+// an empty state.
 type Restore struct {
 	transactions []*transaction
 	holder       *transaction
 	queue        queue
 }
 
-// Owns reports whether a block is one of this package.
+// Owns reports whether a snapshot block belongs to this package.
 func Owns(block []byte) bool {
 	return len(block) > 0 && block[0] >= blockTransaction && block[0] <= blockWaiting
 }
@@ -157,7 +160,7 @@ func (x *Restore) Add(block []byte) error {
 		}
 		return err
 	}
-	return corrupt("a block of the SQL transactions")
+	return corrupt("unexpected block among the SQL transactions")
 }
 
 func (x *Restore) addTransaction(r *record.Reader) error {
@@ -221,14 +224,15 @@ func readRequest(r *record.Reader) (*request, error) {
 	return req, nil
 }
 
-// Install replaces the state. The database must have been restored, which closes the old lane.
-// format is the format that the log had reached at the snapshot.
+// Install replaces the transactions and the queue with the contents of x. The database must have been
+// restored first, which closes the old lane. format is the record format that the log had reached at the
+// snapshot.
 func (s *Scheduler) Install(x *Restore, format uint64) error {
 	tb, waiters := s.Table, map[uint64]bool{}
 	s.Close()
 	requests := slices.Clone(x.queue.waiting)
 	tb.mu.Lock()
-	tb.holder, tb.news, s.queue = nil, true, x.queue
+	tb.holder, tb.agendaChanged, s.queue = nil, true, x.queue
 	for _, t := range x.transactions {
 		if t.request == nil {
 			tb.open[t.id] = t

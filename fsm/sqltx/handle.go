@@ -23,23 +23,23 @@ type Handle struct {
 	id    uint64
 	owner []byte
 
-	DraftLimits record.SQLLimits // the limits of the step that Draft runs
+	DraftLimits record.SQLLimits // the limits for steps that are run by Draft
 }
 
-// Handle returns the view of a transaction for an owner. It is safe for concurrent use.
+// Handle returns a handle for the transaction with the given id and owner. It is safe for concurrent use.
 func (s *Scheduler) Handle(id uint64, owner []byte) Handle { return Handle{s: s, id: id, owner: owner} }
 
-// access is how this node reads for a transaction.
+// access describes where this node runs the queries of a transaction.
 type access struct {
 	timeout time.Duration
 	lane    *sqlite.Lane // set if the transaction holds the lock
-	// outdated is set if it reads an earlier version of the database. That is pin, which the caller
-	// must release. Otherwise it reads the current version.
+	// outdated is true if the transaction reads an earlier version of the database instead of the current
+	// version. pin then holds the earlier version, and the caller must release it.
 	outdated bool
 	pin      *sqlite.Pin
 }
 
-// access reports whether the transaction is open, and how to read for it.
+// access returns where the transaction's queries must run, and reports whether the transaction is open.
 func (h Handle) access() (a access, open bool) {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -52,7 +52,7 @@ func (h Handle) access() (a access, open bool) {
 	return access{timeout: timeout, lane: t.lane, outdated: t.outdated, pin: t.pin.Retain()}, true
 }
 
-// peek is access without a pin.
+// peek is like access, but returns no pin, so the caller has nothing to release.
 func (h Handle) peek() (a access, open bool) {
 	a, open = h.access()
 	a.pin.Release()
@@ -66,8 +66,8 @@ func (h Handle) Timeout() (timeout time.Duration, open bool) {
 	return a.timeout, open
 }
 
-// HasFullTimeout reports whether the transaction holds the lock and may be idle for its whole timeout from now
-// on, without another record. now is the store's time.
+// HasFullTimeout reports whether the transaction holds the write lock and still has its entire idle timeout
+// left, so that no record is needed to keep it alive. now is the store's time.
 func (h Handle) HasFullTimeout(now int64) bool {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -76,7 +76,8 @@ func (h Handle) HasFullTimeout(now int64) bool {
 	return t != nil && t.inDraftWindow(now)
 }
 
-// Progress returns how far this node has run the steps; the zero value without the write lock.
+// Progress returns how far this node has run the transaction's steps. It returns the zero value if the
+// transaction does not hold the write lock.
 func (h Handle) Progress() sqlite.Progress {
 	if a, _ := h.peek(); a.lane != nil {
 		return a.lane.Progress()
@@ -84,7 +85,8 @@ func (h Handle) Progress() sqlite.Progress {
 	return sqlite.Progress{}
 }
 
-// Wait waits until this node has run all steps. ok is false if ctx, or the transaction, has ended.
+// Wait blocks until this node has run all steps of the transaction. ok is false if ctx is done first, or if
+// the transaction has ended or does not hold the write lock.
 func (h Handle) Wait(ctx context.Context) (_ sqlite.Progress, ok bool) {
 	a, _ := h.peek()
 	if a.lane == nil || a.lane.Wait(ctx) != nil {
@@ -93,8 +95,8 @@ func (h Handle) Wait(ctx context.Context) (_ sqlite.Progress, ok bool) {
 	return a.lane.Progress(), true
 }
 
-// Done returns record.SQLProgress.Done for a commit. withDrafts is set if the commit takes the drafts of this node
-// along.
+// Done returns the value for record.SQLProgress.Done, by which a commit attests which steps this node has
+// run. withDrafts is true if the commit also carries this node's drafts.
 func (h Handle) Done(withDrafts bool) record.Optional {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -118,12 +120,12 @@ func (h Handle) Done(withDrafts bool) record.Optional {
 
 // Answer is the result of a step that has statements.
 type Answer struct {
-	Result   record.Result      // its Fault is the refusal of the statements
+	Result   record.Result      // Result.Fault is set if the statements were refused
 	Position record.SQLPosition // zero if the transaction does not hold the lock
-	Drafts   int                // how many steps up to this one may be missing in the log
+	Drafts   int                // the number of steps, including this step, that may not be logged yet
 	Ended    bool               // the step has rolled the transaction back
-	// Exceeded is set if a limit has ended the transaction on this node. Other nodes may still commit it, so the
-	// refusal holds only once a rollback is in the log.
+	// Exceeded is true if the transaction has exceeded a cost limit on this node. Other nodes may still
+	// commit it, so the refusal is final only once a rollback is in the log.
 	Exceeded bool
 }
 
@@ -142,10 +144,10 @@ func newAnswer(o sqlite.Outcome, at record.SQLPosition, offset uint64) Answer {
 	return a
 }
 
-// Result waits until this node has run a step of the log. step is the result of its record. The error
-// is a *fault.Error.
+// Result waits until this node has run a logged step, and returns the answer. step is the result that apply
+// has returned for the step's record. The error is a *fault.Error.
 func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error) {
-	if step.Count == 0 { // a savepoint before the first write
+	if step.Count == 0 { // A savepoint before the first write has nothing to run.
 		return Answer{Result: record.Result{Offset: step.Offset, SQL: make([]record.SQLResult, 1)}}, nil
 	}
 	for {
@@ -157,15 +159,17 @@ func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error)
 		if err == nil {
 			return newAnswer(o, at, step.Offset), nil
 		}
-		if !errors.Is(err, sqlite.ErrLaneClosed) || ctx.Err() != nil { // else there may be another lane
+		// Retry only if the lane was closed, because a new lane may have replaced it.
+		if !errors.Is(err, sqlite.ErrLaneClosed) || ctx.Err() != nil {
 			return Answer{}, errNotRun
 		}
 	}
 }
 
-// laneOf returns the lane that runs a step of the log, and the position of that.
+// laneOf returns the SQL lane that runs the given logged step, and the step's position in the transaction.
 func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPosition, err error) {
-	var applied bool // until then, the lane may have a draft in its place
+	// Until this node has applied the step, its lane may hold a different draft with the same number.
+	var applied bool
 	h.s.machine.View(func(index uint64) { applied = index >= step.Index })
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -180,8 +184,9 @@ func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPositi
 	}
 }
 
-// Draft runs a step that follows a position without the log. op and data are those of a record.SQLStep,
-// and now is the store's time. Unless ok is set, the caller must send the step to the log, with Drafts.
+// Draft runs a step on this node without logging it. after is the last position that the client has seen,
+// op and data are the fields of a record.SQLStep, and now is the store's time. If ok is false, the caller
+// must propose the step to the log, together with the result of Drafts.
 func (h Handle) Draft(
 	ctx context.Context, after record.SQLPosition, op record.SQLStepOp, data []byte, now int64,
 ) (a Answer, ok bool) {
@@ -194,7 +199,8 @@ func (h Handle) Draft(
 	if !ok {
 		return a, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, sqlite.LongStep) // the other nodes should start on a slow one
+	// Give up on a slow step, so that it goes to the log and the other nodes start running it too.
+	ctx, cancel := context.WithTimeout(ctx, sqlite.LongStep)
 	defer cancel()
 	o, err := lane.Outcome(ctx, at.Step)
 	if err != nil {
@@ -205,8 +211,8 @@ func (h Handle) Draft(
 	return a, true
 }
 
-// continueAt calls f, with the table locked, if a request that follows a position needs no record. It
-// returns the lane in that case, and otherwise nil.
+// continueAt checks whether a request that follows the position after can be answered without a log record.
+// If so, it calls f with the table locked and returns the transaction's lane. Otherwise it returns nil.
 func (h Handle) continueAt(after record.SQLPosition, now int64, f func(*transaction)) *sqlite.Lane {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -230,10 +236,11 @@ func (h Handle) Drafts() []record.SQLDraft {
 	return nil
 }
 
-// QueryFunc runs a query. Its errors are those of sqlite.Reader.Query.
+// QueryFunc runs a query. It returns the same errors as sqlite.Reader.Query.
 type QueryFunc func(context.Context, *sqlite.Query) (record.SQLResult, error)
 
-// Unannounced returns how to run a query that follows a position without a record, or nil if it needs one.
+// Unannounced returns a function that runs a query without first announcing it in the log, or nil if a log
+// record is required. after is the last position that the client has seen, and now is the store's time.
 func (h Handle) Unannounced(after record.SQLPosition, now int64) QueryFunc {
 	if lane := h.continueAt(after, now, func(*transaction) {}); lane != nil {
 		return inLane(lane)
@@ -245,13 +252,13 @@ func inLane(lane *sqlite.Lane) QueryFunc {
 	return func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) {
 		res, err := lane.Query(ctx, q)
 		if errors.Is(err, sqlite.ErrLaneClosed) {
-			err = errBehind // a retry finds out whether the transaction has ended
+			err = errBehind // A retry will find out whether the transaction has ended.
 		}
 		return res, err
 	}
 }
 
-// Announced returns how to run a query that the entry at index has announced.
+// Announced returns a function that runs a query which was announced by the log entry at index.
 func (h Handle) Announced(index uint64) QueryFunc {
 	return func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) { return h.query(ctx, index, q) }
 }

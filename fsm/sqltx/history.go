@@ -8,12 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Limits of a transaction's steps. They are part of the meaning of the log.
+// These constants limit the steps of a transaction. Changing them changes the results of existing log
+// entries.
 const (
 	MaxSteps      = 100_000
-	maxBytes      = 64 << 20 // of the statements and parameters
-	maxSavepoints = 256      // nested ones
-	maxNameBytes  = 256      // of a savepoint
+	maxBytes      = 64 << 20 // the total size of the statements and their parameters
+	maxSavepoints = 256      // the nesting depth of savepoints
+	maxNameBytes  = 256      // the length of a savepoint's name
 )
 
 var errSavepoint = fault.New(fault.InvalidArgument,
@@ -27,19 +28,20 @@ type head struct {
 	record.SQLPosition
 	id         uint64
 	savepoints []string
-	bytes      int // of the steps so far
+	bytes      int // the total size of the steps so far
 }
 
-// link is a step and the head after it.
+// link pairs a step with the state of the transaction after that step.
 type link struct {
 	step sqlite.Step
 	head head
 }
 
-// hasRoom reports whether a step with this data may follow.
+// hasRoom reports whether another step with the given data fits within MaxSteps and maxBytes.
 func (h *head) hasRoom(data []byte) bool { return h.Step < MaxSteps && h.bytes+len(data) <= maxBytes }
 
-// next returns the step that would follow. data is that of a record.SQLStep, and is retained.
+// next builds the step that follows h, without changing h. data is the Data field of a record.SQLStep, and
+// is retained.
 func (h *head) next(op record.SQLStepOp, data []byte, format uint64, time int64) (l link, refused *fault.Error) {
 	step, savepoints := sqlite.Step{Op: op, Format: format, Time: time}, h.savepoints
 	switch op {
@@ -53,7 +55,7 @@ func (h *head) next(op record.SQLStepOp, data []byte, format uint64, time int64)
 	return l, refused
 }
 
-// link gives a step its seed and its position.
+// link assigns step its random seed, and computes the state of the transaction after it.
 func (h *head) link(step sqlite.Step) link {
 	step.Seed = sqlite.Seed(h.id, h.Step)
 	inputs := []byte{byte(step.Op)}
@@ -66,7 +68,8 @@ func (h *head) link(step sqlite.Step) link {
 	return link{step, after}
 }
 
-// changeSavepoints returns the stack of savepoints after a statement, and the depth of the named one.
+// changeSavepoints applies op to stack. It returns the new stack and the depth of the savepoint with the
+// given name.
 func changeSavepoints(
 	stack []string, op record.SQLStepOp, name string,
 ) (after []string, depth uint64, refused *fault.Error) {
@@ -88,11 +91,11 @@ func changeSavepoints(
 	return nil, 0, sqlite.ErrNoSavepoint(name)
 }
 
-// history is the steps of a transaction that are in the log.
+// history holds the steps of a transaction that are in the log.
 type history struct {
 	head
 	steps  []sqlite.Step
-	chains []uint64 // of each
+	chains []uint64 // the chain hash after each step
 }
 
 func newHistory(id uint64) history { return history{head: head{SQLPosition: Start(id), id: id}} }
@@ -106,7 +109,8 @@ func (h *history) append(l link) {
 // restoreStep appends a step without changing the savepoints.
 func (h *history) restoreStep(step sqlite.Step) { h.append(h.link(step)) }
 
-// keepSavepointsOnly replaces the history of a transaction that has not written by its open savepoints.
+// keepSavepointsOnly resets the history to one step for each open savepoint. It is used for transactions
+// that have not written yet.
 func (h *history) keepSavepointsOnly(savepoints []string) {
 	*h = newHistory(h.id)
 	h.savepoints = savepoints
@@ -115,7 +119,8 @@ func (h *history) keepSavepointsOnly(savepoints []string) {
 	}
 }
 
-// position returns the position of a step that the history has.
+// position returns the position after the step with the given number, which must be in the history. Step 0
+// is the start.
 func (h *history) position(step uint64) record.SQLPosition {
 	if step == 0 {
 		return Start(h.id)

@@ -18,24 +18,27 @@ const (
 	auditEntries    = 1 << 16
 )
 
-// A Guess is a decision between quick and slow that the leader may have made the other way. See sqlite.Reading.
+// A Guess records that a replay has classified a request as quick or slow, although the original leader may
+// have decided the opposite. See sqlite.Reading.
 type Guess struct {
 	Index  uint64 // the entry in which the request ran
 	Offset uint64 // the offset before that entry
 	Waiter uint64 // identifies the request
 	Slow   bool
-	// Cold is set for the first run of a statement in this replay or under this leader. The connection of only one
-	// of the two may then have had operands of an earlier run.
+	// Cold is true if the statement ran for the first time in this replay or in this leader's term. The
+	// replay and the leader may then have measured different costs, because only one of their connections
+	// may have held operands left over from an earlier execution.
 	Cold bool
 
-	statement uint64 // a hash of its SQL without the parameters
+	statement uint64 // a hash of the request's SQL text, without the parameters
 }
 
-// UnknownTransaction is the error for a record that names a slow request or a transaction which the leader has
-// begun, and the replay has not.
+// UnknownTransaction is the error for a record that refers to a slow request or transaction that the
+// original leader began but the replay did not.
 type UnknownTransaction struct {
-	Index uint64 // the entry in which the leader began it
-	End   bool   // the record only ends it, so the replay loses no statement by ignoring the record
+	Index uint64 // the log index at which the leader began the transaction
+	// End is true if the record only ends the transaction, so that ignoring the record loses no statement.
+	End bool
 }
 
 // Error implements error.
@@ -43,28 +46,35 @@ func (e *UnknownTransaction) Error() string {
 	return fmt.Sprintf("the cluster began a slow SQL request or a transaction in entry %d, and the replay did not", e.Index)
 }
 
-// An Audit lists the guesses of a replay, and compares its transactions with the ids in the log. It is used by the
-// applying goroutine. A Scheduler without an Audit follows its meter and ignores unknown ids.
+// An Audit detects when the replay of an old log diverges from the original cluster. It collects each
+// Guess, and compares the transaction ids that the replay issues with the ids in the log. It is used by the
+// applying goroutine. A Scheduler without an Audit trusts its own measurements and ignores unknown ids.
 type Audit struct {
-	// Excused is the last entry whose unknown slow requests are tolerated.
+	// Excused is a log index. Records that end an unknown slow request are tolerated if that request began
+	// at or before this index.
 	Excused uint64
 
-	Requests   uint64 // how many requests the meter has decided
-	LastRandom uint64 // the last entry in which one of them drew random numbers
-	// LastRiskMS is the time of the last request that may have had an effect only in the cluster: a step of a
-	// transaction, or a request that the replay has refused or found slow. It stays 0 until mayDiffer is set.
+	Requests   uint64 // the number of requests that were classified as quick or slow
+	LastRandom uint64 // the last log index at which such a request drew random numbers
+	// LastRiskMS is the time of the last request that may have taken effect in the original cluster but not
+	// in the replay: a step of a transaction, or a request that the replay has refused or found slow. It
+	// stays 0 until mayDiffer is set.
 	LastRiskMS int64
-	mayDiffer  bool // the replay has guessed, or a transaction may have had a stale temporary view
+	// mayDiffer is true once the replay may have diverged: it has made a Guess, or a transaction may have
+	// used a temporary view with stale columns.
+	mayDiffer bool
 
-	overrides map[uint64]sqlite.Override // by waiter
+	overrides map[uint64]sqlite.Override // the forced decisions, keyed by waiter
 	guesses   []Guess
-	warm      map[uint64]bool // by Guess.statement
+	warm      map[uint64]bool // the hashes of the statements that have run in this term
 
-	// unused maps the first id that a recent entry has not issued to its index. When it is full, it becomes older.
+	// unused maps the first transaction id that each recent entry did not issue to the index of that entry.
+	// When the map is full, it moves to the field older, and a new map is started.
 	unused, older map[uint64]uint64
 }
 
-// NewAudit returns an Audit that overrides the meter for the requests with the given waiters.
+// NewAudit returns an Audit that forces certain requests to count as quick or slow. overrides is keyed by
+// the requests' waiter numbers.
 func NewAudit(overrides map[uint64]sqlite.Override) *Audit {
 	return &Audit{overrides: overrides, warm: map[uint64]bool{}, unused: map[uint64]uint64{}}
 }
@@ -83,7 +93,7 @@ func (a *Audit) override(r *request) sqlite.Override {
 	return a.overrides[r.waiters[0]]
 }
 
-// noteReading is called after a metered request.
+// noteReading records that r was classified as quick or slow, and adds a Guess if the reading is uncertain.
 func (a *Audit) noteReading(c *record.Change, index uint64, r *request, reading sqlite.Reading) {
 	if a == nil {
 		return
@@ -116,7 +126,7 @@ func (a *Audit) noteReading(c *record.Change, index uint64, r *request, reading 
 	a.guesses = append(a.guesses, g)
 }
 
-// textHash returns Guess.statement for a request that has run, and so can be decoded.
+// textHash returns a hash of the SQL text of r. It ignores decoding errors, because r has already run.
 func (r *request) textHash() (hash uint64) {
 	records, _ := r.statements()
 	for _, rec := range records {
@@ -128,7 +138,8 @@ func (r *request) textHash() (hash uint64) {
 	return hash
 }
 
-// noteUnused is called after an entry, with the id that one more transaction would have got.
+// noteUnused records id, the next transaction id that the entry at index would have issued. It is called
+// after that entry.
 func (a *Audit) noteUnused(index, id uint64) {
 	if len(a.unused) == auditEntries {
 		a.older, a.unused = a.unused, map[uint64]uint64{}
@@ -142,7 +153,8 @@ func (a *Audit) noteRisk(c *record.Change) {
 	}
 }
 
-// unknownSince returns the entry in which only the leader has issued an id, or 0.
+// unknownSince returns the index of the entry in which the leader must have issued id although the replay
+// did not, or 0 if no such entry is known.
 func (a *Audit) unknownSince(id uint64) uint64 {
 	if a == nil {
 		return 0
@@ -152,7 +164,8 @@ func (a *Audit) unknownSince(id uint64) uint64 {
 
 var mentionsView = regexp.MustCompile(`(?i)\bVIEW\b`)
 
-// checkStep returns an *UnknownTransaction for a step of a transaction that only the leader has begun.
+// checkStep returns an *UnknownTransaction if r is a step of a transaction that the leader began but the
+// replay did not.
 func (a *Audit) checkStep(c *record.Change, r *request) error {
 	if index := a.unknownSince(r.step.Transaction); index != 0 {
 		return &UnknownTransaction{Index: index}
@@ -172,7 +185,8 @@ func (a *Audit) checkEnd(id uint64) error {
 	return nil
 }
 
-// MeteredSince returns the entry in which the meter gave the lock to the slow request that holds it, or 0.
+// MeteredSince returns the log index at which the current slow request took the write lock, if this node's
+// own measurement, rather than a schedule, classified it as slow. Otherwise it returns 0.
 func (tb *Table) MeteredSince() (index uint64) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// lifetimeMS returns how long after its begin a client's transaction ends.
+// lifetimeMS returns the maximum lifetime of a client's transaction, counted from its begin.
 func (t *transaction) lifetimeMS() int64 {
 	switch {
 	case t.limits.Lifted():
@@ -19,15 +19,17 @@ func (t *transaction) lifetimeMS() int64 {
 	return max(maxLifetimeMS, t.extendedMS)
 }
 
-// extend lets the transaction last until the timeout of the current request. It is called with Table.mu held.
+// extend lengthens the lifetime of t to cover the timeout of a request with lifted limits. It is called
+// with Table.mu held.
 func (t *transaction) extend(now int64, limits record.SQLLimits) {
 	if limits.Lifted() && t.format >= record.FormatSQLLimits {
 		t.extendedMS = max(t.extendedMS, now+limits.TimeoutMS-t.began)
 	}
 }
 
-// Limits returns the limits for a request of the transaction at the store's time now. If the transaction was begun
-// with a timeout, the request gets at most the rest of that time.
+// Limits returns the effective limits for a request within the transaction, given the request's own limits
+// and the store's time now. If the transaction was begun with a timeout, the request gets at most the
+// remainder of that time.
 func (h Handle) Limits(own record.SQLLimits, now int64) record.SQLLimits {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -43,8 +45,8 @@ func (h Handle) Limits(own record.SQLLimits, now int64) record.SQLLimits {
 	return own
 }
 
-// stepLimits returns the limits of a step whose request has the given limits. The node that has made the request may
-// not have known the begin yet.
+// stepLimits returns the limits for a step, given the limits of its request. A missing timeout defaults to
+// the transaction's timeout, because the proposing node may not have applied the begin yet.
 func (t *transaction) stepLimits(request record.SQLLimits) record.SQLLimits {
 	if t.format < record.FormatSQLLimits {
 		return record.SQLLimits{}
@@ -55,14 +57,15 @@ func (t *transaction) stepLimits(request record.SQLLimits) record.SQLLimits {
 	return request
 }
 
-// NewAbort returns the record that ends the holder of the lock with a refusal.
+// NewAbort returns a record that aborts the slow request or transaction with the given id, with refusal as
+// the reason.
 func NewAbort(id uint64, refusal *fault.Error) *record.SQLAbort {
 	res := record.Result{Kind: record.KindSQLExec, Fault: refusal}
 	return &record.SQLAbort{Transaction: id, Refusal: res.Append(nil)}
 }
 
-// watchTimeout adds the timeout of a slow request that is still running to the agenda. The store's time goes on
-// under the next leader, so a failover does not restart the timeout.
+// watchTimeout adds the deadline of the running slow request t to the agenda, or an abort if the deadline
+// has passed. The deadline is in the store's time, so a failover does not restart it.
 func (t *transaction) watchTimeout(a *Agenda, now int64) {
 	first := &t.steps[0]
 	switch end := first.Time + first.Limits.TimeoutMS; {
@@ -77,8 +80,8 @@ func (t *transaction) watchTimeout(a *Agenda, now int64) {
 // Holder describes the slow request or the transaction that has the write lock. It is zero if the lock is free.
 type Holder struct {
 	ID      uint64
-	Running time.Duration // the age of the statement that is not finished yet; 0 = there is none
-	NoRoom  *fault.Error  // set if this node's disk has no room for it
+	Running time.Duration // the age of the oldest unfinished statement, or 0 if there is none
+	NoRoom  *fault.Error  // set if this node's disk is too full to run the statement
 }
 
 // Holder returns the holder of the lock at the store's time now.
@@ -95,7 +98,7 @@ func (tb *Table) Holder(now int64) (h Holder) {
 		h.NoRoom = p.Excess.Result.Fault
 	}
 	if t.request != nil {
-		p.Done = 0 // it runs until the log completes it
+		p.Done = 0 // A slow request counts as running until a log record completes it.
 	}
 	if p.Done < len(t.steps) && t.steps[p.Done].Time != 0 {
 		h.Running = time.Duration(max(now-t.steps[p.Done].Time, 0)) * time.Millisecond

@@ -7,22 +7,23 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Limits of the queue. They are part of the meaning of the log.
+// These constants limit the queue for the write lock. Changing them changes the results of existing log
+// entries.
 const (
 	maxWaiting      = 8192
 	maxWaitingBytes = 64 << 20
-	maxWaiters      = 16 // of one request
+	maxWaiters      = 16 // the number of waiters per request; each retry adds a waiter
 )
 
-// request is a request with SQL.
+// request is a parsed request that contains SQL, with its scheduling state.
 type request struct {
 	record.Request
-	waiters  []uint64 // the nodes that wait for its result, oldest first
-	deadline int64    // until when it may wait for the lock, in the store's time
+	waiters  []uint64 // the numbers under which nodes expect the result, oldest first
+	deadline int64    // the store's time at which the request stops waiting for the lock
 
-	writes bool           // it needs the lock, unless its transaction has it
-	execs  bool           // it runs SQL outside a transaction
-	step   record.SQLStep // zero unless it is one
+	writes bool           // true if the request needs the write lock
+	execs  bool           // true if the request runs SQL outside a client's transaction
+	step   record.SQLStep // zero unless the request is a step of a transaction
 }
 
 func newRequest(parts record.Request) (*request, error) {
@@ -51,15 +52,15 @@ func parseRequest(body []byte) (*request, error) {
 	return newRequest(parts)
 }
 
-// clone returns a copy that does not refer to the entry of r.
+// clone returns a copy of r that shares no memory with the log entry.
 func (r *request) clone() *request {
-	c, _ := parseRequest(bytes.Clone(r.Body)) // it was parsed before
+	c, _ := parseRequest(bytes.Clone(r.Body)) // The body was parsed before, so this cannot fail.
 	c.waiters, c.deadline = slices.Clone(r.waiters), r.deadline
 	return c
 }
 
-// retries reports whether r, which has an idempotency key, is another attempt at a request. A client may give each
-// attempt another timeout.
+// retries reports whether r, which has an idempotency key, is a retry of first. The two attempts may have
+// different timeouts.
 func (r *request) retries(first *request) bool {
 	if r.SQLLimits == first.SQLLimits {
 		return bytes.Equal(r.Body, first.Body)
@@ -67,14 +68,14 @@ func (r *request) retries(first *request) bool {
 	return bytes.Equal(r.Key, first.Key) && bytes.Equal(r.Principal, first.Principal) && bytes.Equal(r.Keyed, first.Keyed)
 }
 
-// withFormat returns the request with at least the given format.
+// withFormat returns a copy of the request whose record format is raised to at least format.
 func (r *request) withFormat(format uint64) *record.Request {
 	raised := r.Request
 	raised.Format = max(r.Format, format)
 	return &raised
 }
 
-// statements returns the SQL records of a request that execs.
+// statements returns the encoded SQL records in r. r.execs must be true.
 func (r *request) statements() ([][]byte, error) {
 	if record.KindOf(r.Operation) != record.KindTx {
 		return [][]byte{r.Operation}, nil
@@ -116,7 +117,7 @@ func (q *queue) remove(r *request) {
 	}
 }
 
-// withdraw removes a waiter, and its request if it has no other.
+// withdraw removes waiter from its queued request, and removes the request if no waiter is left.
 func (q *queue) withdraw(waiter uint64) {
 	r := q.find(func(r *request) bool { return slices.Contains(r.waiters, waiter) })
 	if r == nil {
@@ -140,7 +141,7 @@ func (q *queue) expire(now int64) (expired []*request) {
 	return expired
 }
 
-// earliestDeadline returns 0 if no request waits.
+// earliestDeadline returns the earliest deadline of any waiting request, or 0 if the queue is empty.
 func (q *queue) earliestDeadline() (deadline int64) {
 	for _, r := range q.waiting {
 		if deadline == 0 || r.deadline < deadline {

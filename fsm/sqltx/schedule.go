@@ -7,22 +7,24 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// SQL outside a transaction runs only when the schedule of an entry gives it a turn. The leader writes that
-// schedule after a rehearsal. See docs/decisions/0047-schedules.md.
+// SQL outside a transaction runs only when it has a turn, that is, when it is next in the schedule of a log
+// entry. The leader writes that schedule after a rehearsal, in which it runs the SQL and rolls it back. See
+// docs/decisions/0047-schedules.md.
 
-// turnGraceMS is how long after its deadline a request may still wait for a turn while nobody holds the lock. The
-// deadline limits the wait for other transactions, and may be as short as zero.
+// turnGraceMS is how long past its deadline a request may wait to be scheduled while the write lock is
+// free. The deadline is only meant to limit the wait for other transactions, and may allow no wait at all.
 const turnGraceMS = 500
 
-// turns is the part of the current entry's schedule that is still valid.
+// turns holds the remaining part of the current entry's schedule.
 type turns struct {
-	required bool   // the log has reached record.FormatScheduled
-	after    uint64 // the index of the entry after which the leader rehearsed
+	required bool   // true once the log has reached record.FormatScheduled
+	after    uint64 // the index of the leader's last applied entry when it made the schedule
 	left     record.Schedule
 }
 
-// Rehearse returns the schedule for an entry that follows the last applied entry. e has its stamp and its records,
-// and now is the store's time at e. Rehearse changes no data, and must be called between entries.
+// Rehearse runs the pending SQL on trial, and returns the schedule for e, the entry that will follow the
+// last applied entry. The stamp and the records of e must be set, and now is the store's time at e.
+// Rehearse changes no data, and must be called between entries.
 func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (schedule record.Schedule, err error) {
 	if s.Table.holder != nil || s.db.Replaying() {
 		return nil, nil
@@ -33,7 +35,9 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 			continue
 		}
 		statements, malformed := r.statements()
-		if !r.execs || malformed != nil { // a transaction is about to take the lock, or apply is about to fail
+		// Nothing more can be scheduled: a transaction is about to take the lock, or apply is about to
+		// fail.
+		if !r.execs || malformed != nil {
 			break
 		}
 		if rehearsal == nil {
@@ -60,8 +64,9 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 	return schedule, rehearsal.End()
 }
 
-// A Forecast guesses whether another model than SQL will refuse an operation. Later guesses assume that the
-// operation has taken effect, unless undo is called. A wrong guess delays the following requests by one entry.
+// A Forecast predicts whether the non-SQL part of operation will be refused. Later predictions assume that
+// the operation has taken effect, unless undo is called. A wrong prediction only delays the following
+// requests by one entry.
 type Forecast func(operation []byte) (doomed bool, undo func())
 
 // candidates returns the waiting requests, and then the requests with SQL among records.
@@ -77,7 +82,7 @@ func (s *Scheduler) candidates(records [][]byte) iter.Seq[*request] {
 				continue
 			}
 			r, err := parseRequest(rec)
-			if err != nil { // apply reports the error
+			if err != nil { // Apply reports the error later.
 				return
 			}
 			r.waiters = []uint64{r.Waiter}
@@ -88,11 +93,13 @@ func (s *Scheduler) candidates(records [][]byte) iter.Seq[*request] {
 	}
 }
 
-// scheduledFormat returns the format by which a request runs in its turn. A request that was on its way while the
-// last member was upgraded gets the same rules as the later requests.
+// scheduledFormat returns the record format under which r runs when it is scheduled. The format is at least
+// record.FormatScheduled, so that a request that was in flight during the last node's upgrade follows the
+// same rules as later requests.
 func (r *request) scheduledFormat() uint64 { return max(r.Format, record.FormatScheduled) }
 
-// seed returns the seed of the random numbers of a request that is rehearsed after the entry at index.
+// seed returns the random seed for r. index is the leader's last applied entry at the time of the
+// rehearsal.
 func (r *request) seed(index uint64) uint64 { return sqlite.Seed(index, r.waiters[0]) }
 
 // BeginEntry is called before the requests of an entry. format is the format of the log so far.
@@ -100,11 +107,11 @@ func (s *Scheduler) BeginEntry(e *record.Entry, format uint64) {
 	s.turns = turns{required: format >= record.FormatScheduled, after: e.Stamp.Index, left: e.Schedule}
 }
 
-// HasSchedule reports whether the current entry has turns left.
+// HasSchedule reports whether the current entry's schedule still lists requests to run.
 func (s *Scheduler) HasSchedule() bool { return len(s.turns.left) > 0 }
 
-// DropSchedule ends the schedule of the current entry, because the database may not be in the state that the
-// leader has rehearsed on. The remaining requests wait for the next entry.
+// DropSchedule discards the rest of the current entry's schedule. It is called when the database may differ
+// from the state for which the leader made the schedule. The remaining requests wait for the next entry.
 func (s *Scheduler) DropSchedule() { s.turns.left = nil }
 
 // hasTurn reports whether the schedule lets a request run next.

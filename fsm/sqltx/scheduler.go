@@ -8,10 +8,10 @@
 //	legacyaudit.go  comparing a restore of such a log with the leader's decisions
 //	queue.go        the requests that wait
 //	table.go        the transactions
-//	history.go      the steps of one
+//	history.go      the steps of a transaction
 //	drafts.go       steps that a node runs before they are in the log
-//	handle.go       the results and queries of a transaction, for the node that was asked
-//	limits.go       the timeouts that requests name
+//	handle.go       the results and queries of a transaction, on the node that serves its client
+//	limits.go       the timeouts that clients set
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request
 //	frozen.go       snapshots
@@ -26,8 +26,11 @@ import (
 )
 
 var (
-	// ErrLocked refuses a request with SQL that is not record.Queued, and so cannot wait.
-	ErrLocked    = fault.New(fault.Overloaded, "another request is writing to the SQL database")
+	// ErrLocked refuses a request that finds the write lock taken and cannot wait for it, because the
+	// request is not wrapped in a record.Queued.
+	ErrLocked = fault.New(fault.Overloaded, "another request is writing to the SQL database")
+	// IsUnsettled and IsLockTimeout recognize errUnsettled and errWaitTimeout by their messages, which
+	// therefore must not change.
 	errUnsettled = fault.New(fault.Overloaded,
 		"the commit has arrived while a statement of the transaction was running")
 	errQueueFull   = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
@@ -38,8 +41,8 @@ var (
 	}
 )
 
-// IsUnsettled reports whether a commit was refused because its node had not run all steps within
-// the limits. The transaction is still open.
+// IsUnsettled reports whether a commit was refused because the proposing node had not yet run all steps of
+// the transaction within the limits. The transaction is still open.
 func IsUnsettled(res *record.Result) bool {
 	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errUnsettled.Message
 }
@@ -49,14 +52,14 @@ func IsLockTimeout(res *record.Result) bool {
 	return res.Fault != nil && res.Fault.Message == errWaitTimeout.Message
 }
 
-// Machine is the state machine around a Scheduler.
+// Machine is the interface through which a Scheduler calls back into the state machine.
 type Machine interface {
-	// Run stages a request, whose SQL goes to sql. An error is fatal.
+	// Run stages r, and executes its SQL with the given Runner. An error is fatal.
 	Run(index uint64, r *record.Request, sql sqlite.Runner) (record.Result, error)
 	// Answered reports whether Run would only return the stored result of an idempotency key.
 	Answered(*record.Idempotent) bool
-	// View calls f with the index of the last visible entry. No other becomes visible until f returns.
-	// It is safe for concurrent use.
+	// View calls f with the index of the last visible entry. No further entry becomes visible until f
+	// returns. It is safe for concurrent use.
 	View(f func(index uint64))
 }
 
@@ -81,8 +84,10 @@ func New(machine Machine, db *sqlite.Store) *Scheduler {
 // Locked reports whether SQL outside a transaction must wait.
 func (s *Scheduler) Locked() bool { return s.Table.holder != nil || s.db.EntryIsFull() }
 
-// FollowFormat calls sqlite.Store.FollowFormat with the format of the log, unless the holder of the lock began before
-// record.FormatScheduled. Other nodes may already run such a transaction in a plain file, so it gets one on every node.
+// FollowFormat passes format, the record format of the log, to sqlite.Store.FollowFormat, which chooses the
+// kind of a new database file. If the lock holder began before record.FormatScheduled, it passes an older
+// format instead: other nodes may already be running that transaction in a non-shrinking file, and all
+// nodes must use the same kind.
 func (s *Scheduler) FollowFormat(format uint64) error {
 	if t := s.Table.holder; t != nil && t.format == 0 {
 		format = min(format, sqlite.FormatShrinkingFile-1)
@@ -90,7 +95,8 @@ func (s *Scheduler) FollowFormat(format uint64) error {
 	return s.db.FollowFormat(format)
 }
 
-// Submit stages a request that has a waiter. Unless it is complete, the result has record.KindQueued.
+// Submit stages a request that has a waiter. If the request has to wait for the write lock or runs in the
+// background, the result has the kind record.KindQueued, and Waiters delivers the final result later.
 func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request) (record.Result, error) {
 	r, err := newRequest(parts)
 	if err != nil {
@@ -132,7 +138,8 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 	return pending, nil
 }
 
-// holderOf returns the transaction of a step if it holds the lock, or nil.
+// holderOf returns the transaction that r is a step of, if that transaction holds the write lock. Otherwise
+// it returns nil.
 func (s *Scheduler) holderOf(r *request) *transaction {
 	if t := s.Table.find(r.step.Transaction, r.step.Owner); t == s.Table.holder {
 		return t
@@ -140,12 +147,12 @@ func (s *Scheduler) holderOf(r *request) *transaction {
 	return nil
 }
 
-// answered reports whether the idempotency key of a request has a result.
+// answered reports whether a result is already stored under the idempotency key of r.
 func (s *Scheduler) answered(r *request) bool {
 	return r.Key != nil && s.machine.Answered(r.Idempotent())
 }
 
-// needsLock reports whether a request has to wait while another one holds the lock.
+// needsLock reports whether r has to acquire the write lock before it can run.
 func (s *Scheduler) needsLock(c *record.Change, index uint64, r *request) bool {
 	if !r.writes || r.step.Transaction != 0 && !s.Table.wouldLock(c, index, r.step.Transaction, r.step.Owner) {
 		return false
@@ -153,7 +160,8 @@ func (s *Scheduler) needsLock(c *record.Change, index uint64, r *request) bool {
 	return !s.answered(r)
 }
 
-// original returns the incomplete request that r repeats with the same idempotency key, or nil.
+// original returns the queued or running request of which r is a retry with the same idempotency key, or
+// nil.
 func (s *Scheduler) original(r *request) *request {
 	if r.Key == nil {
 		return nil
@@ -164,7 +172,8 @@ func (s *Scheduler) original(r *request) *request {
 	return s.queue.find(r.retries)
 }
 
-// run stages a request. One that is too slow takes the lock instead, and runs in the background.
+// run stages r. If r is too slow to run within apply, it takes the write lock and runs in the background
+// instead, and complete is false.
 func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	if !r.execs {
 		res, err = s.machine.Run(index, &r.Request, s.db.Runner())
@@ -193,11 +202,11 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 	return record.Result{Kind: record.KindSQLAdvance, Offset: c.Offset}, err
 }
 
-// complete stages a slow request with the results that its SQL had in the background. Its other
-// operations, and its idempotency key, are decided here.
+// complete stages the slow request t, using the results that its SQL has produced in the background. The
+// request's non-SQL operations and its idempotency key take effect only now.
 func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) error {
 	if t.lockedAt == index {
-		return nil // its lane has not started
+		return nil // The request took the lock in this entry, so its lane has not started yet.
 	}
 	var res record.Result
 	var err error
@@ -210,9 +219,9 @@ func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) err
 	return errors.Join(err, failed)
 }
 
-// Resume refuses the requests that have waited too long, and stages those whose turn has come. It
-// is called at the end of each entry. It calls more before each request, and stops if that returns
-// false.
+// Resume refuses the queued requests that have waited too long, and stages the requests that can now run.
+// It is called at the end of each entry. Before each request it calls the function more, and stops if the
+// result is false.
 func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) error {
 	if len(s.queue.waiting) == 0 {
 		return nil
@@ -260,13 +269,14 @@ func (s *Scheduler) Flush(c *record.Change, index uint64) {
 	}
 }
 
-// Publish is called when the entry is visible.
+// Publish updates the Agenda and delivers results to their waiters. It is called once the entry is visible
+// to readers.
 func (s *Scheduler) Publish() {
 	s.Table.publish(&s.queue)
 	s.Waiters.publish()
 }
 
-// Close releases the versions of the database that transactions read.
+// Close removes all open transactions, which releases the database versions that they have pinned.
 func (s *Scheduler) Close() {
 	for _, t := range s.Table.open {
 		s.Table.remove(t)

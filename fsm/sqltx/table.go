@@ -11,17 +11,18 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Limits of transactions. They are part of the meaning of the log.
+// These constants limit transactions. Changing them changes the results of existing log entries.
 const (
 	maxOpen       = 4096
 	maxLifetimeMS = int64(5 * time.Minute / time.Millisecond)
 )
 
-// formatLockedMessage is the format from which a conflict is reported in SQLite's words.
+// formatLockedMessage is the first record format in which a write conflict is reported with SQLite's
+// message "database is locked".
 const formatLockedMessage = 8
 
 var (
-	// ErrEnded refuses a transaction that is not open, or is that of another owner.
+	// ErrEnded refuses a request for a transaction that is not open or belongs to another owner.
 	ErrEnded = fault.New(fault.TransactionEnded,
 		"the transaction is not open: it is committed, rolled back, or has timed out")
 	errTooMany  = fault.New(fault.Overloaded, "%d SQL transactions are open already", maxOpen)
@@ -35,47 +36,52 @@ var (
 	}
 )
 
-// transaction is a transaction of a client, or a slow request.
+// transaction is either a client's transaction or a slow request. A slow request is a single request whose
+// SQL takes too long for apply, and therefore holds the write lock and runs in the background.
 type transaction struct {
-	owner     []byte
-	mode      record.SQLMode
-	format    uint64 // the format of all its steps; 0 if it began before record.FormatScheduled
+	owner []byte
+	mode  record.SQLMode
+	// format is the record format of all steps, or 0 if the transaction began before
+	// record.FormatScheduled.
+	format    uint64
 	timeoutMS int64
-	began     int64  // in the store's time
-	active    int64  // time of its last step
-	activity  uint64 // number of its steps, including queries
+	began     int64  // the store's time at which the transaction began
+	active    int64  // the store's time of the last step
+	activity  uint64 // the number of steps so far, including queries
 
-	limits     record.SQLLimits // the limits of its begin
-	extendedMS int64            // the lifetime that the timeouts of its statements need
+	limits     record.SQLLimits // the limits with which the transaction was begun
+	extendedMS int64            // the lifetime needed to cover the statements' timeouts
 
-	readAt   uint64 // it reads the database as it was after this entry; 0 = it has not read
-	outdated bool   // the database has changed since
-	lockedAt uint64 // the entry in which it took the lock; 0 = it has not
+	readAt   uint64 // the log index as of which the transaction reads, or 0 before its first read
+	outdated bool   // true if the database has changed since readAt
+	lockedAt uint64 // the log index at which the transaction took the write lock, or 0
 
 	history
-	request *request // nil = it is that of a client
+	request *request // the slow request, or nil for a client's transaction
 
-	// Not replicated.
-	lane   *sqlite.Lane // while it holds the lock
-	drafts *drafts      // while it holds the lock
-	pin    *sqlite.Pin  // while it is outdated; nil = this node has lost that version
+	// The fields below are local to this node and are not replicated.
+	lane   *sqlite.Lane // set while the transaction holds the write lock
+	drafts *drafts      // set while the transaction holds the write lock
+	// pin is the database version that an outdated transaction reads. It is nil if this node has lost that
+	// version.
+	pin *sqlite.Pin
 }
 
 // Table holds the open transactions. Begin and Step must be called by the applying goroutine. Its
 // other exported methods are safe for concurrent use.
 type Table struct {
-	db      *sqlite.Store
-	changed chan struct{} // see Changed
-	begun   uint64        // number of transactions that the current entry has begun
-	news    bool          // the current entry has changed the Agenda
+	db            *sqlite.Store
+	changed       chan struct{} // see Changed
+	begun         uint64        // number of transactions that the current entry has begun
+	agendaChanged bool          // true if the current entry has changed the Agenda
 
-	// mu guards changes of the following fields and of the transactions. Except for drafts, only the
-	// applying goroutine makes them, so it may read without mu.
+	// mu guards the fields below and the contents of the transactions. Only the applying goroutine modifies
+	// them, so it may read them without mu. The exception is drafts, which other goroutines modify too.
 	mu           sync.Mutex
-	open         map[uint64]*transaction // of clients
-	holder       *transaction            // has the lock; nil = none
-	deadline     int64                   // the earliest one in the queue; 0 = it is empty
-	waiting      int                     // its length
+	open         map[uint64]*transaction // the open client transactions, keyed by id
+	holder       *transaction            // the holder of the write lock, or nil
+	deadline     int64                   // the earliest deadline in the lock queue, or 0 if it is empty
+	waiting      int                     // the length of the lock queue
 	waitingBytes int
 }
 
@@ -83,17 +89,17 @@ func newTable(db *sqlite.Store) *Table {
 	return &Table{db: db, changed: make(chan struct{}, 1), open: map[uint64]*transaction{}}
 }
 
-// nextID returns the id of the next transaction, which is not 0. The time sets it apart from the ids of a cluster
-// that was restored from the same backup.
+// nextID returns the id that the next transaction will get, which is never 0. The id depends on the time,
+// so that clusters restored from the same backup issue different ids.
 func (tb *Table) nextID(c *record.Change, index uint64) uint64 {
 	return sqlite.Seed(sqlite.Seed(index, tb.begun+1), uint64(c.Time)) | 1<<63
 }
 
-// newID issues nextID.
+// newID allocates the next transaction id.
 func (tb *Table) newID(c *record.Change, index uint64) uint64 {
 	id := tb.nextID(c, index)
 	tb.begun++
-	tb.news = true
+	tb.agendaChanged = true
 	return id
 }
 
@@ -141,13 +147,13 @@ func (tb *Table) beginSlow(c *record.Change, index uint64, r *request, format ui
 	return err
 }
 
-// lock is called with mu held.
+// lock gives t the write lock and opens its SQL lane. It is called with mu held.
 func (tb *Table) lock(t *transaction, index uint64) {
 	tb.holder, t.lockedAt, t.readAt = t, index, 0
 	t.lane, t.drafts = tb.db.OpenLane(t.steps, t.request != nil), &drafts{}
 }
 
-// find returns an open transaction of an owner, or nil.
+// find returns the open transaction with the given id and owner, or nil.
 func (tb *Table) find(id uint64, owner []byte) *transaction {
 	if t := tb.open[id]; t != nil && bytes.Equal(t.owner, owner) {
 		return t
@@ -163,7 +169,8 @@ func (tb *Table) slowRequest(id uint64) *transaction {
 	return nil
 }
 
-// wouldLock reports whether a write of a transaction would take the lock.
+// wouldLock reports whether a write by the transaction with the given id and owner would have to acquire
+// the write lock.
 func (tb *Table) wouldLock(c *record.Change, index, id uint64, owner []byte) bool {
 	t := tb.find(id, owner)
 	if t == nil || t.mode != record.SQLDeferred || t == tb.holder {
@@ -173,8 +180,8 @@ func (tb *Table) wouldLock(c *record.Change, index, id uint64, owner []byte) boo
 	return !t.outdated
 }
 
-// Step stages a record.SQLStep. An error is fatal. If the lane has the result, Count is the number
-// of the step.
+// Step stages a record.SQLStep. If the step is passed to the SQL lane, res.Count is the step number under
+// which the lane reports its outcome. An error is fatal.
 func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Result, err error) {
 	step, err := record.DecodeSQLStep(rec)
 	if err != nil {
@@ -235,7 +242,8 @@ func (tb *Table) proceed(
 	return next.head.Step, nil, tb.add(t, next)
 }
 
-// fixedFormat returns transaction.format for a transaction that a request of the given format begins.
+// fixedFormat returns the value of transaction.format for a new transaction, given the record format of the
+// request that begins it.
 func fixedFormat(request uint64) uint64 {
 	if request < record.FormatScheduled {
 		return 0
@@ -243,9 +251,9 @@ func fixedFormat(request uint64) uint64 {
 	return request
 }
 
-// isSettled reports whether a request may be applied to the holder of the lock. A commit must come from a node
-// that has run exactly the steps in the log within the limits, because all other nodes then finish those steps
-// whatever they cost.
+// isSettled reports whether r may be applied to t, which holds the write lock. A commit is accepted only
+// from a node that has run exactly the logged steps without exceeding a limit, because it obliges all other
+// nodes to finish those steps at any cost.
 func (t *transaction) isSettled(r *request) bool {
 	done := r.Progress.Done
 	if t.format == 0 {
@@ -254,8 +262,9 @@ func (t *transaction) isSettled(r *request) bool {
 	return r.step.Op != record.StepCommit || t.Step == 0 || done == record.Some(t.Chain)
 }
 
-// stepFormat returns the format of a step whose request has the given format. An upgrade does not raise it,
-// because a draft must have the same format when it reaches the log.
+// stepFormat returns the record format for a step of t, given the format of the step's request. A cluster
+// upgrade does not raise the format of an open transaction, because a draft must be logged with the format
+// under which it ran.
 func (t *transaction) stepFormat(request uint64) uint64 {
 	if t.format != 0 {
 		return t.format
@@ -263,10 +272,11 @@ func (t *transaction) stepFormat(request uint64) uint64 {
 	return min(request, record.FormatDrafts)
 }
 
-// touch restarts the timeout. It is called with Table.mu held.
+// touch restarts the idle timeout of t. It is called with Table.mu held.
 func (t *transaction) touch(now int64) { t.active, t.activity = now, t.activity+1 }
 
-// upgrade takes the lock for a write. It is called with mu held.
+// upgrade acquires the write lock for t, or returns the reason why t cannot write. It is called with mu
+// held.
 func (tb *Table) upgrade(c *record.Change, index uint64, t *transaction) *fault.Error {
 	switch {
 	case t == tb.holder:
@@ -286,7 +296,7 @@ func (tb *Table) upgrade(c *record.Change, index uint64, t *transaction) *fault.
 
 func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused *fault.Error, err error) {
 	if t.lockedAt == index {
-		return errTooEarly, nil // its lane has not started
+		return errTooEarly, nil // The transaction took the lock in this entry, so its lane has not started yet.
 	}
 	defer tb.remove(t)
 	if t != tb.holder {
@@ -317,8 +327,8 @@ func (tb *Table) remove(t *transaction) {
 	t.pin.Release()
 }
 
-// noteWrites marks the readers as outdated if the entry has changed the database so far. They keep
-// its committed version.
+// noteWrites checks whether the current entry has changed the database. If so, it marks the transactions
+// that have already read as outdated, and pins the last committed version for them.
 func (tb *Table) noteWrites(c *record.Change, index uint64) {
 	isSQL := func(e record.Event) bool { return e.Type == record.SQLExecuted }
 	if len(tb.open) == 0 || !slices.ContainsFunc(c.Events, isSQL) {
@@ -342,12 +352,14 @@ func (tb *Table) noteWrites(c *record.Change, index uint64) {
 	}
 }
 
-// publish ends an entry.
+// publish is called at the end of each entry. It copies the statistics of q, and signals Changed if the
+// Agenda may have changed.
 func (tb *Table) publish(q *queue) {
 	deadline := q.earliestDeadline()
-	news := tb.news || deadline != tb.deadline || q.bytes != tb.waitingBytes || deadline != 0 && tb.holder == nil
-	tb.begun, tb.news = 0, false
-	if !news {
+	agendaChanged := tb.agendaChanged || deadline != tb.deadline || q.bytes != tb.waitingBytes ||
+		deadline != 0 && tb.holder == nil
+	tb.begun, tb.agendaChanged = 0, false
+	if !agendaChanged {
 		return
 	}
 	tb.mu.Lock()

@@ -6,10 +6,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Waiters delivers the results of requests that were not complete after their own entry. A waiter is the
-// number under which a node expects one. Every node computes all results, and keeps those of its waiters.
+// Waiters delivers the results of requests that could not be completed at once. A waiter is the number
+// under which the proposing node expects such a result. Every node computes all results, but delivers only
+// the results that it is expecting.
 type Waiters struct {
-	staged []delivery // of the current entry
+	staged []delivery // results to deliver once the current entry is visible
 
 	mu       sync.Mutex
 	expected map[uint64]chan []byte
@@ -22,9 +23,9 @@ type delivery struct {
 
 func newWaiters() *Waiters { return &Waiters{expected: map[uint64]chan []byte{}} }
 
-// Expect must be called before a record.Queued is proposed, and forget afterwards. The channel
-// receives the encoded result when it is visible, or is closed if a snapshot has replaced the entry
-// with that result. It is safe for concurrent use.
+// Expect registers waiter. The caller must call it before proposing the record.Queued, and must call forget
+// when it stops waiting. The channel receives the encoded result once that is visible. It is closed instead
+// if this node skips the entry with the result by installing a snapshot. Expect is safe for concurrent use.
 func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	to := make(chan []byte, 1)
 	ws.mu.Lock()
@@ -37,7 +38,8 @@ func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	}
 }
 
-// stage notes the result of a request. All waiters but the first are those of retries.
+// stage queues res for delivery to waiters. Every waiter after the first belongs to a retry, so its result
+// is marked as replayed.
 func (ws *Waiters) stage(c *record.Change, waiters []uint64, res record.Result) {
 	c.AddResult(&res)
 	ws.mu.Lock()
@@ -58,7 +60,7 @@ func (ws *Waiters) publish() {
 	ws.staged = nil
 }
 
-// keepOnly closes the channels of all other waiters.
+// keepOnly unregisters every waiter that is not in waiters, and closes its channel.
 func (ws *Waiters) keepOnly(waiters map[uint64]bool) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
