@@ -14,21 +14,23 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The work that apply spends on searching, in the units of filter.MaxWork. Results depend on it.
+// These constants limit the work that apply may spend on searching, in the units of filter.MaxWork.
+// Changing them changes the results of existing log entries.
 const (
-	unplannedWork = 8_000_000  // for a request without a plan
-	plannedWork   = 24_000_000 // for one with a plan
-	entryWork     = 32_000_000 // for all requests of an entry,
-	leastWork     = 100_000    // of which each has this much, though
+	unplannedWork = 8_000_000  // the budget of a request without a plan
+	plannedWork   = 24_000_000 // the budget of a request with a plan
+	entryWork     = 32_000_000 // the budget that all requests of an entry share
+	leastWork     = 100_000    // the minimum budget of a request, even when entryWork is used up
 
-	// What a transaction has written earns its later operations more.
+	// Each write of a transaction increases the budget of its later operations by these amounts.
 	workPerWrite       = 2000
 	workPerWrittenByte = 4
 
-	// workPerChange is for passing over a change of the journal, or of the entry.
+	// workPerChange is the cost of reading one change from the journal or from the current entry.
 	workPerChange = 100
 )
 
+// needsPlan is the message by which NeedsPlan recognizes the refusal, so it must not change.
 const needsPlan = "the items that the filter searches change too fast: try again"
 
 // NeedsPlan reports whether apply has refused a request because it needs a plan, or a newer one.
@@ -37,16 +39,16 @@ func NeedsPlan(err error) bool {
 	return ok && f.Code == fault.Overloaded && f.Message == needsPlan
 }
 
-// Why a search in apply ends without a result.
+// These errors abort a search that runs within apply.
 var (
 	errBudget = errors.New("the work exceeds the budget")
 	errStale  = errors.New("the plan is outdated")
 )
 
-// budget is the meter of apply.
+// budget implements meter for searches that run within apply.
 type budget struct {
 	limit, spent int64
-	examined     uint64 // items
+	examined     uint64 // the number of items compared with a filter
 }
 
 func (b *budget) match(f *filter.Filter, id, value string) (bool, error) {
@@ -57,7 +59,8 @@ func (b *budget) match(f *filter.Filter, id, value string) (bool, error) {
 
 func (b *budget) spend(work int64) error {
 	if b.spent += work; b.spent > b.limit {
-		b.spent = b.limit // by how much it is exceeded depends on the order of the items
+		// Discard the overshoot, because it depends on the order in which the items were visited.
+		b.spent = b.limit
 		return errBudget
 	}
 	return nil
@@ -67,18 +70,20 @@ func (b *budget) spend(work int64) error {
 type Executor struct {
 	journal journal
 	buffer  []byte
-	spent   int64 // by the earlier requests of the entry
+	spent   int64 // the work done by earlier requests of the current entry
 
-	// Of the current request.
+	// The fields below describe the current request.
 	budget  budget
-	plan    *record.Plan // nil = it has none
-	step    int          // the number of the operation
-	events  int          // of the entry, before the operation
-	changed changes      // the items that may differ from what the plan assumed; nil = unknown
-	crowded bool         // other requests have used up work, or have changed those items
+	plan    *record.Plan // nil if the request has no plan
+	step    int          // the index of the current operation
+	events  int          // the number of events in the entry before that operation
+	changed changes      // the items that may differ from what the plan assumed; nil if unknown
+	// contended is true if other requests have reduced the budget, or have written to a searched collection
+	// since the plan was made.
+	contended bool
 }
 
-// Begin is called before each request, once c has its format. An error is fatal.
+// Begin prepares x for the next request. c.Format must already be set. An error is fatal.
 func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
 	x.spent += x.budget.spent
 	x.plan, x.step, x.events, x.changed = nil, 0, len(c.Events), nil
@@ -94,7 +99,7 @@ func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
 		allowed = plannedWork
 	}
 	x.budget = budget{limit: min(allowed, max(entryWork-x.spent, leastWork))}
-	x.crowded = x.budget.limit < allowed
+	x.contended = x.budget.limit < allowed
 	if x.plan != nil && x.plan.Offset >= x.journal.from && x.plan.Time <= c.Time {
 		x.collectChanges(c)
 	}
@@ -104,7 +109,7 @@ func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
 // collectChanges finds the items that other requests have written since the plan was made.
 func (x *Executor) collectChanges(c *record.Change) {
 	if x.budget.limit <= leastWork {
-		return // reading the journal might cost more
+		return // Reading the journal might cost more than the whole budget.
 	}
 	changed := changes{}
 	for _, step := range x.plan.Steps {
@@ -117,11 +122,11 @@ func (x *Executor) collectChanges(c *record.Change) {
 	}
 	x.changed = changed
 	for _, ids := range changed {
-		x.crowded = x.crowded || len(ids) > 0
+		x.contended = x.contended || len(ids) > 0
 	}
 }
 
-// Next is called after each operation of a transaction that has succeeded.
+// Next advances to the next operation of a transaction. It is called after each successful operation.
 func (x *Executor) Next(c *record.Change) {
 	if c.Format < record.FormatPlans {
 		return
@@ -136,8 +141,8 @@ func (x *Executor) Next(c *record.Change) {
 	x.step, x.events = x.step+1, len(c.Events)
 }
 
-// noteUnforeseen notes the items that an operation has written although its step did not foresee it,
-// and the reverse.
+// noteUnforeseen adds to x.changed the items that the plan has mispredicted: items that appear in events
+// although step did not predict a write, and predicted writes that did not happen.
 func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) {
 	var written []string
 	for i := range events {
@@ -148,14 +153,15 @@ func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) 
 			x.changed.add(model, collection, id)
 		}
 	}
-	// A write of an expired item has two events.
+	// Writing to an expired item emits two events, so remove duplicate ids.
 	x.changed[step.Collection].addDifference(slices.Compact(written), step.IDs[:step.Writes])
 }
 
-// Commit is called after the last request of an entry. format is the newest in the log so far.
+// Commit adds the writes of an entry to the journal, after the entry's last request. format is the newest
+// record format in the log so far.
 func (x *Executor) Commit(c *record.Change, format uint64) {
 	x.spent, x.budget, x.plan, x.changed = 0, budget{}, nil, nil
-	if format < record.FormatPlans { // older members keep no journal, so snapshots may lack it
+	if format < record.FormatPlans { // Older releases keep no journal, so their snapshots lack it.
 		x.journal.from = c.Offset
 		return
 	}
@@ -166,7 +172,8 @@ func (x *Executor) Commit(c *record.Change, format uint64) {
 	}
 }
 
-// Apply stages an update or a delete by filter. An error is fatal: a newer version wrote it.
+// Apply stages op, an update or a delete by filter. An error means that a newer version wrote op, and is
+// fatal.
 func (x *Executor) Apply(c *record.Change, keys *state.Store, vectors *vector.Store, op []byte) (record.Result, error) {
 	q, err := decodeQuery(op, c.Format, c.Time)
 	if err != nil {
@@ -192,7 +199,7 @@ func (x *Executor) Apply(c *record.Change, keys *state.Store, vectors *vector.St
 	return keys.DeleteMatching(c, &q.delete, found.ids), nil
 }
 
-// find returns the matches that decide a query.
+// find returns as many matches as are needed to determine the result of the query in s.
 func (x *Executor) find(c *record.Change, s *search) (found matches, err error) {
 	switch id, _ := s.Filter.ID(); {
 	case s.need == 0, s.update.Upsert && id == "":
@@ -234,9 +241,9 @@ func (x *Executor) follow(s *search) (matches, error) {
 	return found, err
 }
 
-// refusal returns the refusal for an error of a search.
+// refusal converts the error that has aborted a search to the fault with which the request is refused.
 func (x *Executor) refusal(err error) *fault.Error {
-	if errors.Is(err, errBudget) && x.plan != nil && !x.crowded {
+	if errors.Is(err, errBudget) && x.plan != nil && !x.contended {
 		return fault.New(fault.InvalidArgument, "the filters exceed the limit of %d million steps of work "+
 			"on the items that earlier operations of the transaction write: split it", plannedWork/1_000_000)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// keys is a store of keys with the entry that is being applied to it.
+// keys is a key-value store together with the change that is being applied to it.
 type keys struct {
 	*state.Store
 	record.Change
@@ -22,7 +22,7 @@ type keys struct {
 	executor Executor
 }
 
-// run applies an update or a delete by the rules of a format.
+// run applies r, an update or a delete by filter, with the given record format.
 func (k *keys) run(r record.Record, format uint64) record.Result {
 	k.t.Helper()
 	k.Format = format
@@ -36,7 +36,7 @@ func (k *keys) run(r record.Record, format uint64) record.Result {
 	return res
 }
 
-// index applies operations to the index of an update, if it can have one.
+// index applies ops to the index that would serve the update r, if an index can serve it.
 func (k *keys) index(r *record.DocUpdate, ops ...record.IndexOp) {
 	u, err := filter.ParseUpdate(r, record.Format, 0)
 	if err != nil {
@@ -49,8 +49,8 @@ func (k *keys) index(r *record.DocUpdate, ops ...record.IndexOp) {
 	}
 }
 
-// TestUpdateEqualsScan compares what updates select with a sorted scan of a map, among staged and
-// undone changes, expiry, and indexes that are built and dropped at any time.
+// TestUpdateEqualsScan compares the documents that updates select with a sorted scan of a map. Meanwhile
+// changes are staged and undone, documents expire, and indexes are built and dropped.
 func TestUpdateEqualsScan(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(28, 1))
@@ -66,7 +66,7 @@ func TestUpdateEqualsScan(t *testing.T) {
 		data      string
 		expiresAt uint64
 	}
-	documents := map[string]document{} // by key
+	documents := map[string]document{} // keyed by the document's key in the store
 	follow := func(events []record.Event) {
 		for _, e := range events {
 			switch old := documents[string(e.Key)]; e.Type {
@@ -152,8 +152,8 @@ func TestUpdateEqualsScan(t *testing.T) {
 	}
 }
 
-// TestClaimExaminesFew: the cost of a claim depends neither on the jobs that wait, nor on those
-// that are done or not due.
+// TestClaimExaminesFew checks that the cost of claiming a job does not depend on how many jobs are waiting,
+// done, or not yet due.
 func TestClaimExaminesFew(t *testing.T) {
 	t.Parallel()
 	s := &keys{Store: state.New(), Change: record.Change{Time: 1000}, t: t}
@@ -173,7 +173,8 @@ func TestClaimExaminesFew(t *testing.T) {
 	}
 }
 
-// TestEveryEventIsJournaled: an event counts as a write, unless its type is known to remove the item.
+// TestEveryEventIsJournaled checks that the journal treats every event as a write, unless its type is known
+// to remove the item.
 func TestEveryEventIsJournaled(t *testing.T) {
 	t.Parallel()
 	name, id := []byte("c"), []byte("1")

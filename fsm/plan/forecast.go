@@ -7,11 +7,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// maxForecastBytes limits the values that a forecast holds.
+// maxForecastBytes limits the total size of the values in a forecast.
 const maxForecastBytes = 16 << 20
 
-// forecast is the stores as the operations of a transaction will leave them, one after another. It
-// need not foresee every write: apply examines the items of the others itself.
+// forecast predicts the contents of the stores after each operation of a transaction. It need not predict
+// every write, because apply re-examines any item that is written unexpectedly.
 type forecast struct {
 	snapshot *Snapshot
 	overlays map[record.Ref]*overlay
@@ -22,11 +22,11 @@ func newForecast(s *Snapshot) *forecast {
 	return &forecast{snapshot: s, overlays: map[record.Ref]*overlay{}}
 }
 
-// overlay is a collection with the foreseen writes. Only Get shows them.
+// overlay layers predicted writes over a collection. Get reflects these writes, but All does not.
 type overlay struct {
 	Items
 	written idSet
-	values  map[string]string // of those that are not deleted
+	values  map[string]string // the new values of the written items; deleted items are absent
 }
 
 // Get implements Items.
@@ -38,8 +38,8 @@ func (o *overlay) Get(id string) (value string, ok bool) {
 	return value, ok
 }
 
-// of returns a collection.
-func (f *forecast) of(collection record.Ref) *overlay {
+// overlayFor returns the overlay of collection, and creates it on first use.
+func (f *forecast) overlayFor(collection record.Ref) *overlay {
 	o := f.overlays[collection]
 	if o == nil {
 		o = &overlay{Items: f.snapshot.Items(collection), written: idSet{}, values: map[string]string{}}
@@ -48,7 +48,7 @@ func (f *forecast) of(collection record.Ref) *overlay {
 	return o
 }
 
-// put foresees the write of an item, unless the forecast is full.
+// put records the predicted value of the item with the given id. It returns false if the forecast is full.
 func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
 	if f.bytes += len(value); f.bytes > maxForecastBytes {
 		return false
@@ -57,7 +57,8 @@ func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
 	return true
 }
 
-// apply foresees the writes of a step that later steps depend on, and returns its part of the plan.
+// apply returns the plan step for st. If any step in later searches the same collection, apply also records
+// the predicted writes of st.
 func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	if batch, ok := st.op.(*record.VectorPutAll); ok {
 		return f.applyToBatch(batch, later)
@@ -72,7 +73,7 @@ func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	if len(readers) == 0 || slices.ContainsFunc(readers, readsTime) {
 		return planned
 	}
-	o := f.of(q.Collection)
+	o := f.overlayFor(q.Collection)
 	for _, id := range planned.IDs[:min(len(planned.IDs), q.writes)] {
 		if q.Update == nil {
 			o.written[id] = true
@@ -88,14 +89,14 @@ func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	return planned
 }
 
-// applyToItem is apply for an operation that names its item.
+// applyToItem implements apply for an operation that addresses a single item by its id.
 func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
 	item, value, isPatch := writeOf(op)
 	collection := record.Ref{Model: item.Model, Collection: item.Collection}
 	if item.ID == "" || len(queriesOf(later, collection)) == 0 {
 		return record.PlanStep{}
 	}
-	o, planned := f.of(collection), record.PlanStep{Collection: collection, IDs: []string{item.ID}}
+	o, planned := f.overlayFor(collection), record.PlanStep{Collection: collection, IDs: []string{item.ID}}
 	if isPatch {
 		old, _ := o.Get(item.ID)
 		value = filter.Merge(nil, old, string(value))
@@ -106,8 +107,8 @@ func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
 	return planned
 }
 
-// applyToBatch is apply for a batch of points. It foresees either all of the points or none, because
-// a later item may overwrite an earlier item.
+// applyToBatch implements apply for a batch of vector points. It predicts either all of the writes or none,
+// because a later item may overwrite an earlier item.
 func (f *forecast) applyToBatch(batch *record.VectorPutAll, later []step) record.PlanStep {
 	collection := record.Ref{Model: record.Vectors, Collection: string(batch.Collection)}
 	if len(queriesOf(later, collection)) == 0 {
@@ -120,7 +121,7 @@ func (f *forecast) applyToBatch(batch *record.VectorPutAll, later []step) record
 	if bytes > maxForecastBytes {
 		return record.PlanStep{Collection: collection}
 	}
-	o, ids := f.of(collection), make([]string, len(batch.Items))
+	o, ids := f.overlayFor(collection), make([]string, len(batch.Items))
 	for i := range batch.Items {
 		ids[i] = string(batch.Items[i].ID)
 		f.put(o, ids[i], batch.Items[i].Meta)
@@ -130,8 +131,8 @@ func (f *forecast) applyToBatch(batch *record.VectorPutAll, later []step) record
 	return record.PlanStep{Collection: collection, IDs: ids, Writes: len(ids)}
 }
 
-// writeOf returns the item of a put or a patch of a document, or of a put of a point, and what is
-// written. For other operations, the id is empty.
+// writeOf returns the item and the value that op writes, if op puts or patches a document or puts a vector
+// point. For other operations, item.ID is empty.
 func writeOf(op record.Record) (item record.Ref, value []byte, isPatch bool) {
 	var key []byte
 	switch p := op.(type) {
@@ -146,7 +147,7 @@ func writeOf(op record.Record) (item record.Ref, value []byte, isPatch bool) {
 	return item, value, isPatch
 }
 
-// queriesOf returns the queries of steps that search a collection.
+// queriesOf returns the queries in steps that search the given collection.
 func queriesOf(steps []step, collection record.Ref) (queries []*Query) {
 	for i := range steps {
 		if q := steps[i].query; q != nil && q.Collection == collection {

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// The snapshot blocks; the first byte of each is its kind.
+// These are the kinds of snapshot blocks. A block starts with its kind, followed by these fields:
 //
 //	journal: from, then for each page: offset, time, items
 //	index:   time of its last use, and a record.DocIndex that builds or enables it
@@ -18,13 +18,15 @@ const (
 	blockIndex   = 81
 )
 
-// Frozen is the replicated state that searches in apply depend on, at one entry.
+// Frozen is an immutable copy of the replicated state that searches in apply depend on: the journal and the
+// index definitions.
 type Frozen struct {
-	journal *journal // nil = the log has no record of record.FormatPlans yet
+	journal *journal // nil until the log has reached record.FormatPlans
 	indexes []state.Index
 }
 
-// Freeze returns the state of x, and which indexes keys has. format is the newest in the log so far.
+// Freeze returns a copy of the journal of x and of the index definitions in keys. format is the newest
+// record format in the log so far.
 func (x *Executor) Freeze(keys *state.Store, format uint64) *Frozen {
 	if format < record.FormatPlans {
 		return &Frozen{}
@@ -61,12 +63,12 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	return nil
 }
 
-// Owns reports whether a block of a snapshot is one of a Frozen.
+// Owns reports whether a snapshot block was written by Frozen.Encode.
 func Owns(block []byte) bool {
 	return len(block) > 0 && (block[0] == blockJournal || block[0] == blockIndex)
 }
 
-// Add decodes a block that z Owns.
+// Add decodes block into z. Owns must have returned true for block.
 func (z *Frozen) Add(block []byte) error {
 	r := record.NewReader(block[1:])
 	if block[0] == blockJournal {
@@ -91,7 +93,8 @@ func (z *Frozen) Add(block []byte) error {
 	return r.Done("index")
 }
 
-// Restore returns the Executor of a snapshot at an offset, and starts to build its indexes in keys.
+// Restore returns the Executor for a snapshot that was taken at offset, and starts rebuilding the
+// snapshot's indexes in keys.
 func (z *Frozen) Restore(keys *state.Store, offset uint64) Executor {
 	for i := range z.indexes {
 		keys.RestoreIndex(&z.indexes[i])

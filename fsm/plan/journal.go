@@ -6,7 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// The journal keeps the changes of this many ms, in at most this many bytes. Results depend on both.
+// The journal keeps the changes of the last journalAge milliseconds, up to a size of journalBytes. Changing
+// either limit changes the results of existing log entries.
 const (
 	journalAge   = 10_000
 	journalBytes = 2 << 20
@@ -14,22 +15,23 @@ const (
 	pageOverhead = 64
 )
 
-// journal names the documents and points that were written lately. The event log cannot serve for
-// that, because each node decides how much of it to keep.
+// journal lists the ids of recently written documents and vector points. The event log cannot be used
+// instead, because each node decides for itself how many events to retain.
 type journal struct {
-	from  uint64 // it has all writes after this offset
+	from  uint64 // the journal contains all writes after this offset
 	pages []page // oldest first
 	bytes int
 }
 
-// page has the writes of one entry. It is immutable.
+// page lists the items that one log entry has written. It is immutable.
 type page struct {
-	offset uint64 // after the entry
+	offset uint64 // the store's offset after the entry
 	time   int64
-	items  []byte // of each: model, collection, id
+	items  []byte // the encoded model, collection and id of each item
 }
 
-// add adds a page, unless it is empty, and drops those that exceed a limit at its time.
+// add appends p unless it is empty. It then evicts the oldest pages until the journal is within its size
+// limit and, as of p.time, its age limit.
 func (j *journal) add(p page) {
 	if len(p.items) > 0 {
 		j.pages = append(j.pages, p)
@@ -43,7 +45,8 @@ func (j *journal) add(p page) {
 	}
 }
 
-// collect adds the writes after an offset to changed, and returns how many it has read.
+// collect adds to changed the items that were written after the given offset. It returns the number of
+// journal items that it has read.
 func (j *journal) collect(changed changes, after uint64) (read int) {
 	for i := len(j.pages) - 1; i >= 0 && j.pages[i].offset > after; i-- {
 		read += collectItems(changed, j.pages[i].items)
@@ -58,8 +61,9 @@ func collectItems(changed changes, items []byte) (read int) {
 	return read
 }
 
-// appendItems appends the items of a page for events. It leaves out removals, because a search
-// notices that an item is gone. Any other event, whatever its type, only causes a closer look.
+// appendItems appends the items that events refer to, in the encoding of page.items. It omits deletions,
+// because a search notices by itself that an item is gone. Including any other event is harmless: the item
+// is merely examined again.
 func appendItems(dst []byte, events []record.Event) []byte {
 	for i := range events {
 		e := &events[i]

@@ -11,25 +11,27 @@ import (
 )
 
 const (
-	// A plan has more matches than its queries need, because other requests may take some first.
-	// They share planSpare, each has at least minSpare, and both double with each attempt.
+	// A plan includes spare matches, because other requests may change some of the matching items before
+	// the plan is applied. The queries of a request share planSpare spare matches, but each query gets at
+	// least minSpare. The number doubles with every retry.
 	planSpare = 512
 	minSpare  = 8
-	// maxPlanBytes limits the ids of a plan. A record may be somewhat larger.
+	// maxPlanBytes limits the total size of the ids in a plan. It is somewhat below the size limit of a
+	// record.
 	maxPlanBytes = 30 << 20
-	// maxRevisions is how often a plan is brought up to date before it is proposed, and
-	// fewEvents is the lag at which it is close enough.
+	// Before a plan is proposed, it is brought up to date at most maxRevisions times, until it is no more
+	// than fewEvents events behind the store.
 	maxRevisions = 4
 	fewEvents    = 64
 )
 
-// Snapshot is the stores at one offset. Points may also show later changes.
+// Snapshot is a view of the stores at Offset. Vector collections may also reflect later changes.
 type Snapshot struct {
 	Offset uint64
 	Items  func(collection record.Ref) Items
 }
 
-// Source is the state machine, as a Planner reads it.
+// Source is the interface through which a Planner reads the state machine.
 type Source interface {
 	Snapshot() Snapshot
 	Offset() uint64
@@ -43,19 +45,19 @@ type Planner struct {
 	queries []*Query
 	inTx    bool
 
-	plan  record.Plan // the newest; its steps are empty before the first
-	spare int         // matches of each query
+	plan  record.Plan // the latest plan; Steps is nil until a plan has been made
+	spare int         // the number of spare matches to find for each query
 }
 
 // step is an operation of the request.
 type step struct {
 	op    record.Record
-	query *Query // nil = it does not search
+	query *Query // nil if the operation does not search
 	found matches
 }
 
-// New returns the Planner for a request: one operation, or those of a transaction. It is nil unless one
-// of them is a Query that searches.
+// New returns a Planner for the operations of a request, or nil if none of them needs a search. inTx is
+// true if the operations form a transaction.
 func New(operations []record.Record, inTx bool) *Planner {
 	if !slices.ContainsFunc(operations, searches) {
 		return nil
@@ -104,8 +106,9 @@ func (p *Planner) inOperation(err error, index int) error {
 // Queries returns the searches of the request.
 func (p *Planner) Queries() []*Query { return p.queries }
 
-// Plan searches the stores without blocking apply. A further call searches only what has changed,
-// as far as it can. The error is that of ctx, or a *fault.Error that refuses the request.
+// Plan searches the stores without blocking apply. Where possible, a repeated call examines only the items
+// that have changed since the previous call. The error is either ctx.Err() or a *fault.Error that refuses
+// the request.
 func (p *Planner) Plan(ctx context.Context, source Source) (*record.Plan, error) {
 	if p.spare == 0 {
 		p.spare = max(planSpare/len(p.queries), minSpare)
@@ -127,8 +130,8 @@ func (p *Planner) Plan(ctx context.Context, source Source) (*record.Plan, error)
 	return &plan, nil
 }
 
-// revise replaces the plan by one for the current state. It does what apply would do with the old
-// one, and scans where that would not suffice.
+// revise brings the plan up to date. Like apply, it re-examines the items that have changed since the
+// previous plan, but it falls back on a scan if that leaves too few matches.
 func (p *Planner) revise(ctx context.Context, source Source) error {
 	now := source.Snapshot()
 	changed, err := p.changesUpTo(ctx, source.Events(), now.Offset)
@@ -140,7 +143,7 @@ func (p *Planner) revise(ctx context.Context, source Source) error {
 	for i := range p.steps {
 		st := &p.steps[i]
 		if st.query != nil {
-			if err := p.search(ctx, st, future.of(st.query.Collection), changed); err != nil {
+			if err := p.search(ctx, st, future.overlayFor(st.query.Collection), changed); err != nil {
 				return p.inOperation(err, i)
 			}
 		}
@@ -160,7 +163,7 @@ func (p *Planner) revise(ctx context.Context, source Source) error {
 	return nil
 }
 
-// noteRevision notes the items that only one of two versions of a step writes.
+// noteRevision adds to changed the items that either old or revised writes, but not both.
 func noteRevision(changed changes, old, revised *record.PlanStep) {
 	if ids := changed[revised.Collection]; ids != nil {
 		ids.addDifference(old.IDs[:old.Writes], revised.IDs[:revised.Writes])
@@ -184,8 +187,8 @@ func (p *Planner) search(ctx context.Context, st *step, items *overlay, changed 
 	return err
 }
 
-// changesUpTo returns the items that were changed between the newest plan and an offset; nil if there
-// is no plan, or the events are gone.
+// changesUpTo returns the items that have changed between the latest plan and offset. It returns nil if
+// there is no plan yet, or if the event log no longer has those events.
 func (p *Planner) changesUpTo(ctx context.Context, log *event.Log, offset uint64) (changes, error) {
 	if p.plan.Steps == nil {
 		return nil, nil
@@ -206,7 +209,8 @@ func (p *Planner) changesUpTo(ctx context.Context, log *event.Log, offset uint64
 	return changed, nil
 }
 
-// requestMeter is the meter of a search beside apply. It limits only the work on each item.
+// requestMeter implements meter for searches that run outside apply. It limits the work per item, but not
+// the total.
 type requestMeter struct{ ctx context.Context }
 
 func (m requestMeter) match(f *filter.Filter, id, value string) (bool, error) {

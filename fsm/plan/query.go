@@ -1,13 +1,15 @@
-// Package plan finds what updates and deletes by filter match, so that apply costs what it changes
-// and not what is searched. See docs/decisions/0042-update-by-filter.md.
+// Package plan finds the items that an update or a delete by filter matches, so that the time spent in
+// apply depends on the number of changed items and not on the size of the collection.
+// See docs/decisions/0042-update-by-filter.md.
 //
 // Apply searches only within a small budget of work. A request that exceeds it is refused, and the
-// node that proposed it searches beside apply and sends the matches along as a record.Plan. Apply
-// then examines only the items that have changed since. The result is that of a scan in apply.
+// node that proposed it searches outside apply and proposes it again with the matches, as a record.Plan.
+// Apply then examines only the items that have changed since. The result is the same as if apply had
+// scanned the collection.
 //
 //	query.go     the search of an operation, and the items that it runs on
-//	search.go    finding its first matches, and revising them after changes
-//	planner.go   making a plan, beside apply
+//	search.go    finding the first matches, and revising them after changes
+//	planner.go   making a plan outside apply
 //	forecast.go  the writes of a transaction, as its later operations will see them
 //	executor.go  apply's side: the budget, and following a plan
 //	journal.go   which items have changed lately
@@ -23,20 +25,21 @@ import (
 type Query struct {
 	record.Record
 
-	Collection record.Ref // without an id
+	Collection record.Ref // the collection to search; ID is empty
 	Where      []byte     // the text of Filter
 	Filter     *filter.Filter
-	Update     *filter.Update // nil = it is a delete
+	Update     *filter.Update // nil for a delete
 
-	sort   *filter.Sort // nil = by id
-	writes int          // how many of the matches are written at most
-	need   int          // how many matches decide the result
+	sort   *filter.Sort // nil to sort by id
+	writes int          // the maximum number of matches to update or delete
+	need   int          // the number of matches needed to determine the result
 
 	update record.DocUpdate
 	delete record.DocDelete
 }
 
-// decodeQuery parses an encoded update or delete by the rules of a format, with now for $now.
+// decodeQuery parses op, an encoded update or delete, according to the given record format. It substitutes
+// now for $now.
 func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
 	if record.KindOf(op) == record.KindDocUpdate {
 		u, err := record.DecodeDocUpdate(op)
@@ -55,8 +58,9 @@ func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
 	return deleteQuery(record.Documents, d, format)
 }
 
-// Parse returns the query of an operation that is to be proposed; nil if it is not an update or a delete by
-// filter. A Query is its own. The error is a *fault.Error; in apply, it would stop all nodes.
+// Parse validates op before it is proposed, and returns its Query, or nil if op is not an update or a
+// delete by filter. If op is already a Query, it is returned unchanged. The error is a *fault.Error. An
+// invalid operation must not be proposed, because the same error in apply would stop all nodes.
 func Parse(op record.Record) (*Query, error) {
 	switch op := op.(type) {
 	case *Query:
@@ -71,7 +75,7 @@ func Parse(op record.Record) (*Query, error) {
 	return nil, nil
 }
 
-// WithFilter is Parse for the same operation with another filter.
+// WithFilter returns a copy of q whose filter is replaced by where. It returns the same errors as Parse.
 func (q *Query) WithFilter(where []byte) (*Query, error) {
 	if q.Update != nil {
 		u := q.update
@@ -95,7 +99,7 @@ func updateQuery(u record.DocUpdate, format uint64, now int64) (q *Query, err er
 
 func deleteQuery(model record.Model, d record.DocDelete, format uint64) (q *Query, err error) {
 	q = &Query{Where: d.Filter, delete: d, writes: d.Limit()}
-	q.need = q.writes + 1 // the result tells whether there are more
+	q.need = q.writes + 1 // The extra match shows whether more items remain to be deleted.
 	q.Collection = record.Ref{Model: model, Collection: string(d.Collection)}
 	if q.Filter, err = filter.ParseStored(d.Filter, format < record.FormatWords); err != nil {
 		return nil, err
@@ -115,8 +119,8 @@ func (q *Query) Scans() bool {
 	return !byID && !takesFirst
 }
 
-// Items is the documents or the points of a collection that have not expired. Those of documents are
-// in the order of their ids.
+// Items gives access to the unexpired documents or vector points of a collection. All yields documents in
+// id order.
 type Items interface {
 	// Get returns a document, or the metadata of a point.
 	Get(id string) (value string, ok bool)
@@ -126,7 +130,7 @@ type Items interface {
 // idSet is a set of ids.
 type idSet map[string]bool
 
-// addDifference adds the ids that are in only one of two lists. Only the first list may repeat an id.
+// addDifference adds the ids that are in either a or b, but not in both. b must not contain duplicates.
 func (s idSet) addDifference(a, b []string) {
 	inA := make(idSet, len(a))
 	for _, id := range a {
@@ -146,7 +150,7 @@ func (s idSet) addDifference(a, b []string) {
 // changes has the ids of changed items, for the collections that a request searches.
 type changes map[record.Ref]idSet
 
-// add notes an item, if its collection is searched.
+// add records that an item has changed. It ignores collections that the request does not search.
 func (c changes) add(model record.Model, collection, id []byte) {
 	if ids := c[record.Ref{Model: model, Collection: string(collection)}]; ids != nil {
 		ids[string(id)] = true

@@ -26,16 +26,16 @@ type search struct {
 	meter meter
 }
 
-// matches is the first matches of a query, in its order.
+// matches holds the ids of the first matches of a query, in the query's sort order.
 type matches struct {
 	ids      []string
-	complete bool // there are no others
+	complete bool // true if ids contains every match
 }
 
-// suffice reports whether the matches have the first n, or all.
+// suffice reports whether m contains at least n matches, or all matches that exist.
 func (m matches) suffice(n int) bool { return m.complete || len(m.ids) >= n }
 
-// hit is a match with its position.
+// hit is a matching item with its position in the sort order.
 type hit struct {
 	id    string
 	place filter.Place
@@ -61,7 +61,8 @@ func (s *search) scan(n int, except idSet) (matches, error) {
 	return matches{appendIDs(nil, hits), complete}, err
 }
 
-// lookUp returns those of some items that exist, in any order.
+// lookUp iterates over the items with the given ids in no particular order, and skips ids that do not
+// exist.
 func (s *search) lookUp(ids idSet) iter.Seq2[string, string] {
 	return func(yield func(id, value string) bool) {
 		for id := range ids {
@@ -72,7 +73,7 @@ func (s *search) lookUp(ids idSet) iter.Seq2[string, string] {
 	}
 }
 
-// take returns the first n matches among candidates that are in the order of the query.
+// take returns the first n matches among candidates, which must already be in the query's sort order.
 func (s *search) take(candidates iter.Seq2[string, string], n int) (found matches, err error) {
 	for id, value := range candidates {
 		ok, err := s.meter.match(s.Filter, id, value)
@@ -90,8 +91,8 @@ func (s *search) take(candidates iter.Seq2[string, string], n int) (found matche
 	return found, nil
 }
 
-// rank returns the first n matches among candidates in any order. Its work does not depend on that
-// order.
+// rank filters and sorts candidates, and returns the first n matches. The candidates may come in any order,
+// and the work charged to the meter does not depend on that order.
 func (s *search) rank(candidates iter.Seq2[string, string], n int) (hits []hit, complete bool, err error) {
 	complete = true
 	trim := func() {
@@ -123,8 +124,9 @@ func (s *search) rank(candidates iter.Seq2[string, string], n int) (hits []hit, 
 	return hits, complete, nil
 }
 
-// revise returns the first n matches, or as many as are certain, from those of an earlier state.
-// changed has all items that were written since, except perhaps those that were removed.
+// revise brings old, the matches found in an earlier state, up to date. It returns the first n matches, or
+// fewer if the rest cannot be determined without a scan. changed must contain every item that was written
+// since that state, but may omit deleted items.
 func (s *search) revise(old matches, changed idSet, n int) (found matches, err error) {
 	candidates := changed
 	if id, ok := s.Filter.ID(); ok && len(changed) > 0 {
@@ -154,7 +156,7 @@ func (s *search) revise(old matches, changed idSet, n int) (found matches, err e
 		}
 		found.ids = append(found.ids, id)
 	}
-	if old.complete { // otherwise an unchanged item that old lacks may come next
+	if old.complete { // If old is incomplete, an unlisted item might sort before the remaining fresh matches.
 		found.ids = appendIDs(found.ids, fresh)
 	}
 	found.complete = old.complete && complete && len(found.ids) <= n
