@@ -30,8 +30,9 @@ func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return f.ApplyFirst(math.MaxInt, index, term, entry)
 }
 
-// ApplyFirst is Apply for the first n requests of an entry: its records, and then the SQL writes
-// that have waited for it. It is for a restore to an offset within the entry.
+// ApplyFirst is like Apply, but stops after the first n requests. The requests of an entry are its records,
+// followed by the queued SQL writes that run in it. ApplyFirst lets a restore stop at an offset in the
+// middle of an entry.
 func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -39,15 +40,15 @@ func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, err
 		return nil, f.failed
 	}
 	results, err := f.applyOrFail(n, index, term, entry)
-	if failed := f.spill.Err(); failed != nil { // no fault of the entry
+	if failed := f.spill.Err(); failed != nil { // The spill file is at fault, not the entry.
 		f.failed = failed
 		return nil, failed
 	}
 	return results, err
 }
 
-// RequestOffsets returns the offset before each request of the last entry. It must be called by the
-// applying goroutine.
+// RequestOffsets returns, for each request of the last applied entry, the store's offset just before that
+// request ran. It must be called by the applying goroutine.
 func (f *FSM) RequestOffsets() []uint64 { return f.requestOffsets }
 
 func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
@@ -110,7 +111,8 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	f.sql.Publish() // answers the requests that have waited, so nothing may fail after it
+	// Publish sends the results of queued SQL requests, so nothing may fail after it.
+	f.sql.Publish()
 	return results.encoded, nil
 }
 
@@ -120,7 +122,7 @@ func (f *FSM) beginChange(e *record.Entry) {
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
 }
 
-// flush writes what the entry has staged.
+// flush writes the vectors, SQL results and events that the entry at index has staged.
 func (f *FSM) flush(index uint64) error {
 	f.sql.Flush(&f.change, index)
 	if err := f.view.Vectors.Flush(); err != nil {
@@ -137,7 +139,8 @@ func (f *FSM) flush(index uint64) error {
 func (f *FSM) startChecksum(index uint64) error {
 	z, err := f.freeze(index, false)
 	if errors.Is(err, sqlite.ErrReplaying) || errors.Is(err, errSpilled) {
-		f.checksums.skip(index) // the log is being replayed: the earlier run computed it
+		// The log is being replayed, so this checksum was computed when the entry was first applied.
+		f.checksums.skip(index)
 		return nil
 	}
 	if err == nil {
@@ -171,9 +174,9 @@ func (f *FSM) startStores() error {
 	return nil
 }
 
-// publish makes the staged changes and their events visible, and wakes waiting readers. closing is set
-// if the entry has done nothing but confirm the entries before it.
-func (f *FSM) publish(index uint64, closing bool) error {
+// publish makes the staged changes and their events visible, and wakes waiting readers. stampOnly is true
+// if the entry is a no-op whose only purpose is to carry the stamp that verifies the earlier entries.
+func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.mu.Lock()
 	err := f.view.SQL.Commit(index)
 	if err == nil {
@@ -195,7 +198,7 @@ func (f *FSM) publish(index uint64, closing bool) error {
 	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()
-	f.view.Unstamped = !closing
+	f.view.Unstamped = !stampOnly
 	if f.format >= record.FormatStamps {
 		f.agreement.extend(index, &f.change, f.events.Chain())
 	}
@@ -214,10 +217,10 @@ func (f *FSM) notify() {
 	f.deadline.set(next, ok)
 }
 
-// results collects encoded results. Small ones share a single allocation.
+// results collects the encoded results of an entry. Small results share a single allocation.
 type results struct {
 	encoded [][]byte
-	free    []byte // the unused capacity behind the last one
+	free    []byte // unused capacity after the last result
 }
 
 func newResults(n int) *results {

@@ -51,15 +51,15 @@ func (l *loader) apply(b testing.TB, f *fsm.FSM, e []byte) {
 	}
 }
 
-// fill writes keys one to n in a scattered order.
+// fill writes n keys in a scattered order.
 func (l *loader) fill(b testing.TB, f *fsm.FSM, n int) {
 	for first := 0; first < n; first += entryPuts {
 		l.apply(b, f, l.entry(func(i int) int { return (first + i) * 7919 % n }))
 	}
 }
 
-// BenchmarkApply is the cost of one put in an entry of 128 of 256 bytes, over
-// 10,000 keys and over a million, with the events on disk and without a disk.
+// BenchmarkApply measures one put of 256 bytes in an entry of 128 puts. It runs with 10,000 and with a
+// million keys, and with the event log on disk and in memory.
 func BenchmarkApply(b *testing.B) {
 	for _, disk := range []bool{false, true} {
 		for _, keys := range []int{10_000, manyKeys} {
@@ -116,8 +116,7 @@ func BenchmarkMillion(b *testing.B) {
 		before := heap()
 		f, l := open(b, benchConfig(b.TempDir())), newLoader()
 		l.fill(b, f, manyKeys)
-		// Of the heap, a ring of 4096 events and their rendered form are the
-		// event log's.
+		// The heap also includes the event log's ring buffer, with 4096 events and their rendered form.
 		b.ReportMetric(float64(heap()-before)/manyKeys, "heap-B/key")
 
 		began := time.Now()
@@ -167,8 +166,8 @@ func heap() uint64 {
 
 func ms(began time.Time) float64 { return float64(time.Since(began).Microseconds()) / 1000 }
 
-// BenchmarkSnapshotFreeze is how long Snapshot holds up the applying
-// goroutine, over a million keys.
+// BenchmarkSnapshotFreeze measures how long Snapshot blocks the applying goroutine in a store with a
+// million keys.
 func BenchmarkSnapshotFreeze(b *testing.B) {
 	f, l := opened(b, benchConfig("")), newLoader()
 	l.fill(b, f, manyKeys)
@@ -181,8 +180,8 @@ func BenchmarkSnapshotFreeze(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyTx applies entries of one write each: a plain put, and
-// transactions with an operation for so many models.
+// BenchmarkApplyTx applies entries with one write each: either a plain put, or a transaction that spans a
+// varying number of data models.
 func BenchmarkApplyTx(b *testing.B) {
 	value := fmt.Appendf(nil, `"%0256d"`, 1)
 	operations := []appender{

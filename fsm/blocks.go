@@ -39,12 +39,12 @@ func corrupt(format string, args ...any) error {
 // blockWriter writes blocks to w.
 type blockWriter struct {
 	w   io.Writer
-	enc *zstd.Encoder // nil = it does not compress
+	enc *zstd.Encoder // nil if blocks are written uncompressed
 	sum uint64
 	buf []byte
 
-	size    int64 // of everything written
-	content int64 // of the blocks before they were compressed
+	size    int64 // total bytes written to w
+	content int64 // total size of the blocks before compression
 }
 
 // ratio returns the compression ratio so far, or fallback if nothing was written.
@@ -109,7 +109,8 @@ type blockReader struct {
 	packed  bytes.Buffer
 	block   []byte
 
-	size, content atomic.Int64 // of all blocks, compressed and not
+	// size and content are the total compressed and uncompressed sizes of the blocks decoded so far.
+	size, content atomic.Int64
 }
 
 // newBlockReader returns a blockReader. It must be closed.
@@ -119,7 +120,7 @@ func newBlockReader(r io.Reader) (*blockReader, error) {
 		return nil, corruptIfEOF(err)
 	}
 	if binary.LittleEndian.Uint32(head[:]) != snapshotMagic {
-		return nil, corrupt("no such file format")
+		return nil, corrupt("unknown file format")
 	}
 	if head[4] == 0 || head[4] > newestVersion {
 		return nil, fmt.Errorf("snapshot of version %d: a newer version wrote it", head[4])
@@ -155,14 +156,14 @@ func (b *blockReader) read(packed *bytes.Buffer) error {
 	if size > maxBlock {
 		return corrupt("block of %d bytes", size)
 	}
-	// The buffer grows with the data that arrives; the length may be wrong.
+	// The length is not verified yet, so grow the buffer as data arrives instead of allocating it up front.
 	packed.Reset()
 	if _, err := io.CopyN(packed, b.r, size); err != nil {
 		return corruptIfEOF(err)
 	}
 	b.sum = record.Chain(b.sum, packed.Bytes())
 	if b.sum != binary.LittleEndian.Uint64(head[4:]) {
-		return corrupt("checksum")
+		return corrupt("checksum mismatch")
 	}
 	if size == 0 {
 		return io.EOF
@@ -191,12 +192,12 @@ type decodeJob struct {
 	block  []byte
 	items  []*state.Item
 	err    error
-	done   chan struct{} // receives a value at the end
+	done   chan struct{} // receives a value when decoding has finished
 }
 
-// each passes the remaining blocks to fn in order, with the items of the state in them.
-// fn must not retain a block. Other goroutines read and decode ahead; they have ended
-// when each returns.
+// each calls fn for each remaining block in order, passing the key-value items decoded from that block, if
+// any. fn must not retain the block. Background goroutines read and decode ahead, and exit before each
+// returns.
 func (b *blockReader) each(fn func(block []byte, items []*state.Item) error) error {
 	free, queue := make(chan *decodeJob, decoders+1), make(chan *decodeJob, decoders+1)
 	for range cap(free) {
@@ -235,7 +236,7 @@ func (b *blockReader) each(fn func(block []byte, items []*state.Item) error) err
 	return failed
 }
 
-// finish decodes a block that was read.
+// finish decompresses the block in d, decodes its items, and signals d.done.
 func (b *blockReader) finish(d *decodeJob) {
 	if d.block, d.err = b.decode(&d.packed, d.block); d.err == nil {
 		d.items, d.err = state.DecodeItems(d.block)
@@ -246,7 +247,7 @@ func (b *blockReader) finish(d *decodeJob) {
 // corruptIfEOF converts an unexpected end of the stream to ErrCorrupt.
 func corruptIfEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("it ends too early")
+		return corrupt("the data ends too early")
 	}
 	return err
 }

@@ -2,7 +2,7 @@ package fsm
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// setBounds stages a record.Bounds.
+// setBounds stages a record.Bounds, which limits the number of idempotency keys and tombstones.
 func setBounds(f *FSM, c *record.Change, b *record.Bounds) record.Result {
 	f.idempotency.SetBounds(b)
 	moreKeys := f.idempotency.Trim(c.Time)
@@ -10,8 +10,8 @@ func setBounds(f *FSM, c *record.Change, b *record.Bounds) record.Result {
 	return record.Result{Kind: record.KindBounds, Offset: c.Offset, More: moreKeys || moreTombstones}
 }
 
-// publishTables updates what the view says about the tables that are not data. It is called with mu
-// held.
+// publishTables copies the statistics and limits of the idempotency table, and the tombstone limit, to the
+// view. It is called with mu held.
 func (f *FSM) publishTables() {
 	f.view.Idempotency = f.idempotency.Stats()
 	f.view.Bounds.Keys, f.view.Bounds.Answers = f.idempotency.Bounds()

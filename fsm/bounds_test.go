@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestBoundsOfTombstones lowers them in steps. A restored node goes on like the original, and no
-// revision repeats.
+// TestBoundsOfTombstones lowers the tombstone limit in steps. A restored node must behave like the
+// original, and no revision may be reused.
 func TestBoundsOfTombstones(t *testing.T) {
 	t.Parallel()
 	f, index := opened(t, inMemory()), uint64(0)

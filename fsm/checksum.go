@@ -54,20 +54,24 @@ func (f *FSM) ChecksumTime() time.Duration {
 // checksums hashes frozen states on its own goroutine, because that takes longer the
 // more data there is.
 type checksums struct {
-	wg     sync.WaitGroup
-	log    *slog.Logger
-	wake   chan struct{} // capacity 1: something is pending
+	wg  sync.WaitGroup
+	log *slog.Logger
+	// wake signals that a job is pending. Its capacity is 1.
+	wake   chan struct{}
 	cancel context.CancelFunc
 
-	requested record.ChecksumVersion // by the current entry; only the applying goroutine uses it
+	// requested is the checksum version that the current entry asks for. Only the applying goroutine uses
+	// it.
+	requested record.ChecksumVersion
 
-	mu      sync.Mutex     // guards what follows
-	done    []Checksum     // by index
-	pending []*checksumJob // by index
-	current *checksumJob   // being hashed
-	newest  uint64         // the highest index that was requested
+	mu      sync.Mutex     // guards the fields below
+	done    []Checksum     // finished checksums, sorted by log index
+	pending []*checksumJob // waiting jobs, sorted by log index
+	current *checksumJob   // the job that is being hashed, or nil
+	newest  uint64         // the highest log index with a checksum request
 	took    time.Duration
-	failed  error // why the last one could not be computed; cleared when next returns it
+	// failed is the error of the last job. The method next clears it after returning it.
+	failed  error
 	changed chan struct{}
 	closed  bool
 }
@@ -85,7 +89,7 @@ func newChecksums(log *slog.Logger) *checksums {
 	return c
 }
 
-// request stages a record.Checksum. start or skip must follow after its entry.
+// request stages a record.Checksum. Once the entry has been applied, the caller must call start or skip.
 func (c *checksums) request(change *record.Change, index uint64, rec []byte) (record.Result, error) {
 	r, err := record.DecodeChecksum(rec)
 	c.requested = max(c.requested, r.Version)
@@ -173,8 +177,8 @@ func (c *checksums) finish(z *checksumJob, hash string, err error, took time.Dur
 	c.notify()
 }
 
-// add stores a checksum, unless there is one of the same index: the node's own result
-// has priority over that of a snapshot. It is called with mu held.
+// add stores sum, unless a checksum with the same index exists. A checksum from a snapshot therefore never
+// overwrites a checksum that this node has computed. It is called with mu held.
 func (c *checksums) add(sum Checksum) {
 	i, found := c.find(sum.Index)
 	if found {
@@ -261,8 +265,8 @@ func (c *checksums) next(ctx context.Context, after uint64) (Checksum, error) {
 	}
 }
 
-// lookup returns the checksum of index, a channel to wait on, or the reason why there
-// will be none.
+// lookup returns the checksum at index if it is ready. Otherwise it returns a channel to wait on, or an
+// error if the checksum will never be available.
 func (c *checksums) lookup(index uint64) (Checksum, <-chan struct{}, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -275,8 +279,8 @@ func (c *checksums) lookup(index uint64) (Checksum, <-chan struct{}, error) {
 	expected := c.current != nil && c.current.index == index ||
 		slices.ContainsFunc(c.pending, func(z *checksumJob) bool { return z.index == index })
 	if !expected && index <= c.newest {
-		return Checksum{}, nil, fault.New(fault.NotFound, "the checksum of index %d is not kept, the newest is of %d",
-			index, c.newest)
+		return Checksum{}, nil, fault.New(fault.NotFound,
+			"the checksum at index %d is not available; the newest is at index %d", index, c.newest)
 	}
 	return Checksum{}, c.changed, nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestChecksumCovers: everything that is replicated changes the hash.
+// TestChecksumCovers checks that every kind of replicated data affects the hash.
 func TestChecksumCovers(t *testing.T) {
 	t.Parallel()
 	ttl := put("a", "1")
@@ -45,7 +45,8 @@ func TestChecksumCovers(t *testing.T) {
 	}
 }
 
-// TestChecksumIsOfTheWholeEntry: it covers all of its entry, and no later one.
+// TestChecksumIsOfTheWholeEntry checks that a checksum covers all records of its own entry, and nothing
+// from later entries.
 func TestChecksumIsOfTheWholeEntry(t *testing.T) {
 	t.Parallel()
 	a, b := opened(t, inMemory()), opened(t, inMemory())
@@ -62,8 +63,8 @@ func TestChecksumIsOfTheWholeEntry(t *testing.T) {
 	}
 }
 
-// TestChecksumsKept: the newest 16 are kept, also across a snapshot. Waiting for an older
-// one fails; waiting for a future one blocks.
+// TestChecksumsKept checks that the newest 16 checksums are kept, even across a snapshot. Waiting for an
+// older checksum fails, and waiting for a future checksum blocks.
 func TestChecksumsKept(t *testing.T) {
 	t.Parallel()
 	f := opened(t, inMemory())
@@ -95,7 +96,7 @@ func TestChecksumsKept(t *testing.T) {
 	}
 }
 
-// TestCloseEndsChecksums closes while hashes wait to be computed.
+// TestCloseEndsChecksums closes the FSM while checksums are still queued.
 func TestCloseEndsChecksums(t *testing.T) {
 	t.Parallel()
 	f := open(t, inMemory())

@@ -12,19 +12,20 @@ const (
 	// slew limits the rate at which the leader's clock approaches the time of day: it
 	// runs at most 1/slew faster or slower than the monotonic clock.
 	slew = 10
-	// A follower's clock falls back by at most 1/followSlew of the time between two entries
-	// of one leader. That covers the leader's slew, and the drift between their clocks.
+	// followSlew limits how far an entry can set a follower's clock back: by at most 1/followSlew of the
+	// time since the same leader's previous entry. This allows for the leader's slew and for drift between
+	// the two clocks.
 	followSlew = slew - 2
-	// If the time of day is ahead by more than farAhead, it may be wrong, and approaching
-	// it makes keys expire too early. Then farSlew applies instead, unless all clocks
-	// agree. Smaller differences result from changes of the leader.
+	// A wall clock that is more than farAhead ahead of the store's time may be wrong, and catching up with
+	// it would expire keys too early. The leader then uses farSlew instead of slew, unless the clocks of
+	// all voters agree. Smaller differences are a normal result of leader changes.
 	farAhead = 10 * time.Second
 	farSlew  = 1000
-	// stepAhead is how far estimates must be ahead of the store's time before it steps
-	// forward to them.
+	// stepAhead is how far the voters' estimate must be ahead of the store's clock before the leader jumps
+	// forward to that estimate.
 	stepAhead = 2 * time.Second
-	// settleTime is how long after a start the machine's clock may still be corrected,
-	// and the estimates with it.
+	// settleTime is the period after startup during which the machine's wall clock may still be corrected.
+	// Estimates based on the wall clock remain provisional until it has passed.
 	settleTime = 10 * time.Minute
 	// maxSavedAge is how much older than the newest entry a saved reading may be.
 	maxSavedAge = time.Minute
@@ -32,9 +33,9 @@ const (
 
 // Reading is a member's view of the time at one moment. All times are Unix microseconds.
 type Reading struct {
-	Wall  int64 // the time of day of its machine
-	Store int64 // the store's time; 0 = unknown
-	After int64 // the store's time from which Store was computed
+	Wall  int64 // the wall-clock time of the member's machine
+	Store int64 // the store's time, or 0 if it is unknown
+	After int64 // the earlier store time from which Store was extrapolated
 	// Sure reports whether Store was computed with monotonic clocks only, which cannot be
 	// set. Otherwise it is an estimate from the time of day.
 	Sure bool
@@ -43,22 +44,23 @@ type Reading struct {
 // Clocks are the sources of the store's clock. All fields are optional. The functions
 // are called from any goroutine and must not call the FSM.
 type Clocks struct {
-	// Wall returns the time of day; nil = time.Now.
+	// Wall returns the time of day. The default is time.Now.
 	Wall func() time.Time
-	// Steady is a monotonic clock that includes the time in suspend; nil = the time since
-	// the FSM was opened.
+	// Steady is a monotonic clock that keeps running while the machine is suspended. The default is the
+	// time since the FSM was opened.
 	Steady func() time.Duration
-	// Others returns the current readings of the other voters; nil = there are none.
+	// Others returns the current readings of the other voters. If it is nil, there are no other voters.
 	Others func() []Reading
-	// Agreed reports whether all voters have the same time of day; nil = they do not.
-	// Clocks are hardly ever wrong in the same way. But if all machines sleep, as on a
-	// laptop, they are all ahead of the store's time.
+	// Agreed reports whether the wall clocks of all voters agree. Such clocks can be trusted even when they
+	// are far ahead of the store's time, as they are after a laptop that hosts all nodes has slept, because
+	// several clocks are hardly ever wrong in the same way. If Agreed is nil, the clocks are assumed to
+	// disagree.
 	Agreed func() bool
-	// CaughtUp reports whether this node has applied everything that was committed when
-	// it started; nil = always.
+	// CaughtUp reports whether this node has applied everything that was committed when it started. If it
+	// is nil, the node always counts as caught up.
 	CaughtUp func() bool
-	// Saved is the reading from this node's last run: advanced to now if it is sure,
-	// otherwise as it was saved; zero = none.
+	// Saved is the reading that this node saved before it last stopped, or the zero value if there is none.
+	// If Saved.Sure is true, the caller must have advanced the reading to the present.
 	Saved Reading
 }
 
@@ -82,26 +84,27 @@ func (c Clocks) withDefaults() Clocks {
 	return c
 }
 
-// clock is the store's clock. The store's time advances only with applied entries. The
-// leader uses clock to timestamp them, and every node to estimate the current time of
-// the store.
+// clock is the store's clock. The store's time advances only with applied entries. The leader uses clock to
+// timestamp entries, and every node uses it to estimate the store's current time.
 //
-// A follower takes the store's time at the leader's entries and adds the monotonic time
-// since then. A new leader continues from the voters' readings. So no more time passes between
-// two timestamps than has really passed, regardless of the wall clocks. Only if no
-// reading is sure, because all machines were off, does the leader use their wall clocks.
+// A follower takes the timestamp of the leader's latest entry and adds the monotonic time elapsed since
+// then. A new leader continues from the voters' readings. Setting a wall clock therefore cannot make the
+// store's time jump. The leader falls back on the voters' wall clocks only if no reading is marked Sure,
+// which happens when all machines were off.
 type clock struct {
 	Clocks
 	started time.Duration
 
-	mu     sync.Mutex // guards what follows
-	term   uint64     // the term in which this node leads; 0 = it is a follower
-	read   int64      // the newest reading, in Unix us
+	mu     sync.Mutex // guards the fields below
+	term   uint64     // the term in which this node leads, or 0 on a follower
+	read   int64      // the latest clock reading, in Unix microseconds
 	readAt time.Duration
-	sure   bool   // read is not an estimate
-	credit int64  // us that have passed since the last slew
-	floor  int64  // the newest timestamp or applied time, in Unix ms; 0 = none yet
-	source uint64 // the term of the newest applied entry; 0 = unknown
+	sure   bool  // false while the reading is only an estimate
+	credit int64 // microseconds elapsed since the last slew adjustment
+	// floor is the latest timestamp issued or applied, in Unix ms. It is 0 in a new store.
+	floor int64
+	// source is the term of the latest applied entry, or 0 if that term is unknown.
+	source uint64
 }
 
 func newClock(clocks Clocks) *clock {
@@ -110,12 +113,13 @@ func newClock(clocks Clocks) *clock {
 	return c
 }
 
-// maxLag limits how long a renewal may wait and still count, because the later writes in its entry
-// get the same time.
+// maxLag limits how far an entry is backdated so that a TTL renewal that has waited in a queue still
+// precedes the expiry. The limit is needed because the later writes in that entry are backdated too.
 const maxLag = 5 * time.Second
 
-// stampWaiting returns the timestamp for an entry of the leader of term, in Unix ms, and how far
-// it lags behind the clock. It lags by waited, up to maxLag, if the clock has reached due.
+// stampWaiting returns the timestamp, in Unix ms, for an entry that this node writes as the leader of term,
+// and how far that timestamp lags behind the clock. If the clock has reached due, the time of the next
+// expiry, the timestamp is backdated by waited, which is capped at maxLag.
 func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, lag int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,13 +132,13 @@ func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, 
 		c.floor = now
 	} else {
 		waited = min(waited, maxLag)
-		waited += waited / slew // the clock may have run faster
+		waited += waited / slew // Slewing may have made the clock run fast during the wait.
 		c.floor = max(clampTime((c.read-waited.Microseconds())/1000), c.floor)
 	}
 	return c.floor, now - c.floor
 }
 
-// now returns the time in Unix ms, without changing the clock.
+// now returns the store's current time in Unix ms, without issuing a timestamp.
 func (c *clock) now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,13 +153,13 @@ func (c *clock) now() int64 {
 	return c.ms()
 }
 
-// applied records that an entry of the leader of term was applied, and the store's time
-// after it.
+// applied updates the clock after an entry has been applied. term is the entry's term, and ms is the
+// store's time after the entry.
 func (c *clock) applied(term uint64, ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term > c.term {
-		c.term = 0 // another node leads and sets the time
+		c.term = 0 // Another node is now the leader and sets the time.
 	}
 	c.advance()
 	switch {
@@ -165,8 +169,8 @@ func (c *clock) applied(term uint64, ms int64) {
 			c.setReading(ms * 1000)
 		}
 	case term == c.source:
-		// The entry may be old, as after an outage. Its leader's clock has not lost more
-		// since the previous entry than slewing allows.
+		// The entry may arrive late, for example after an outage, so do not simply adopt its time. Set the
+		// clock back only by as much as the leader can have slewed since its previous entry.
 		c.setReading(max(ms*1000, c.read-max(ms-c.floor, 0)*1000/followSlew))
 	default:
 		c.setReading(ms * 1000)
@@ -175,7 +179,7 @@ func (c *clock) applied(term uint64, ms int64) {
 	first := c.floor == 0
 	c.floor = max(c.floor, ms)
 	if first && c.CaughtUp() {
-		c.sure = true // the store is new
+		c.sure = true // The store is new, so its first timestamp is correct by definition.
 	}
 	c.confirm()
 }
@@ -196,7 +200,7 @@ func (c *clock) reading() Reading {
 		c.advance()
 	}
 	if c.floor != 0 && c.term == 0 && c.CaughtUp() {
-		c.adopt() // entries may have arrived late
+		c.adopt() // Entries that arrived late may have left this clock behind.
 	}
 	return c.ownReading()
 }
@@ -214,16 +218,16 @@ func (c *clock) lead(term uint64) {
 	c.adopt()
 }
 
-// confirm replaces an estimate if another voter is sure.
+// confirm consults the other voters if this node's reading is still an estimate.
 func (c *clock) confirm() {
 	if !c.sure && c.floor != 0 && c.CaughtUp() {
 		c.adopt()
 	}
 }
 
-// adopt advances the reading to that of the voters. Only the leader uses their estimates,
-// and it may revise them for a while: the clocks of machines that have just started may
-// still be corrected, especially if they show a time in the past.
+// adopt moves the clock forward to the time that the voters report. If the voters only have estimates, only
+// the leader adopts them. The result then stays provisional for a while, because the wall clock of a
+// machine that has just booted may still be corrected, especially if it shows a time in the past.
 func (c *clock) adopt() {
 	known, sure := c.votersTime()
 	ahead := time.Duration(known-c.read) * time.Microsecond
@@ -233,10 +237,9 @@ func (c *clock) adopt() {
 	c.sure = sure || ahead > -stepAhead && c.Steady()-c.started > settleTime
 }
 
-// votersTime returns the store's time according to the voters, in Unix us. Of those
-// that are sure, the latest is right: a monotonic clock may have stood still, like that
-// of a paused virtual machine, but never runs ahead. Of estimates, it returns the lower
-// median.
+// votersTime returns the store's time according to the voters, in Unix microseconds. If any readings are
+// marked Sure, it returns the latest of them: a monotonic clock can stand still, as in a paused virtual
+// machine, but it never runs ahead. Otherwise it returns the lower median of the estimates.
 func (c *clock) votersTime() (us int64, sure bool) {
 	since := c.floor * 1000
 	if !c.sure {
@@ -259,9 +262,8 @@ func (c *clock) votersTime() (us int64, sure bool) {
 	return us, sure
 }
 
-// ownReading returns this node's own contribution. It assumes that the difference
-// between its wall clock and the store's time has not changed since the reading was
-// saved.
+// ownReading returns this node's Reading. If it has to estimate, it assumes that the difference between the
+// wall clock and the store's time has not changed since c.Saved was recorded.
 func (c *clock) ownReading() Reading {
 	r := Reading{Wall: c.Wall().UnixMicro(), After: c.Saved.After}
 	switch {
@@ -275,8 +277,8 @@ func (c *clock) ownReading() Reading {
 	return r
 }
 
-// medianWall returns the median of the voters' wall clocks, in Unix us, so that a
-// single wrong clock has no effect.
+// medianWall returns the median of the voters' wall clocks, in Unix microseconds, so that a single wrong
+// clock has no effect.
 func (c *clock) medianWall() int64 {
 	walls := []int64{c.Wall().UnixMicro()}
 	for _, r := range c.Others() {
@@ -317,7 +319,8 @@ func (c *clock) slew() {
 	c.read += min(max(off, -limit), limit)
 }
 
-// ms returns the reading within the limits of a timestamp.
+// ms returns the current reading in Unix ms, clamped to the range of valid timestamps and never below
+// c.floor.
 func (c *clock) ms() int64 { return max(clampTime(c.read/1000), c.floor) }
 
 func clampTime(ms int64) int64 { return min(max(ms, 1), record.MaxTime) }

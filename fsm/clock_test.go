@@ -8,11 +8,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// machine is a node's two clocks, which the test advances.
+// machine simulates a node's wall clock and monotonic clock, which the test advances.
 type machine struct {
 	wall   time.Time
 	mono   time.Duration
-	others []Reading // what the other voters say
+	others []Reading // the readings of the other voters
 	clock  *clock
 }
 
@@ -22,7 +22,7 @@ func newMachine(wallMS int64) *machine {
 	return m
 }
 
-// open starts the node, again or for the first time.
+// open starts or restarts the node's clock from the saved reading.
 func (m *machine) open(saved Reading) {
 	m.clock = newClock(Clocks{
 		Wall:   func() time.Time { return m.wall },
@@ -74,8 +74,8 @@ func TestClockStartsAtTheTimeOfDay(t *testing.T) {
 	}
 }
 
-// TestClockRunsAtTheMonotonicRate: stamps far denser than a slew's granularity
-// lose nothing, at any rate.
+// TestClockRunsAtTheMonotonicRate checks that the clock loses no time to rounding, however often it issues
+// timestamps.
 func TestClockRunsAtTheMonotonicRate(t *testing.T) {
 	t.Parallel()
 	for _, step := range []time.Duration{700 * time.Nanosecond, 3 * time.Microsecond, 90 * time.Microsecond, 7 * time.Millisecond} {
@@ -85,15 +85,15 @@ func TestClockRunsAtTheMonotonicRate(t *testing.T) {
 	}
 }
 
-// TestClockSlews: an offset from the time of day is corrected at a tenth of the elapsed
-// time, or at a thousandth if keys would expire much too early; never by a step.
+// TestClockSlews checks that the clock approaches the time of day gradually and never jumps. It corrects by
+// a tenth of the elapsed time, or by a thousandth if keys would otherwise expire much too early.
 func TestClockSlews(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
 		off  int64 // how far the time of day jumps while leading
 		pass time.Duration
-		want int64 // since the start, ms
+		want int64 // the expected store time in ms since the start
 	}{
 		{"ahead", 3600_000, 100 * time.Second, 100_100},
 		{"behind", -3600_000, 100 * time.Second, 90_000},
@@ -109,7 +109,8 @@ func TestClockSlews(t *testing.T) {
 	}
 }
 
-// TestClockMedian: one clock that is an hour off, ours included, moves nothing.
+// TestClockMedian checks that a single wall clock that is an hour off, even the leader's own, does not
+// affect the store's time.
 func TestClockMedian(t *testing.T) {
 	t.Parallel()
 	const hour = 3600_000
@@ -165,8 +166,8 @@ func TestClockOverLeaderChanges(t *testing.T) {
 	}
 }
 
-// TestClockContinuesFromTheEstimate: a new leader whose wall clock is slow continues from
-// the old leader's time, plus the time elapsed since.
+// TestClockContinuesFromTheEstimate checks that a new leader with a slow wall clock continues from the old
+// leader's time plus the time elapsed since.
 func TestClockContinuesFromTheEstimate(t *testing.T) {
 	t.Parallel()
 	m := newMachine(day - 3600_000)
@@ -177,8 +178,8 @@ func TestClockContinuesFromTheEstimate(t *testing.T) {
 	near(t, "slewing back", m.lead(t, 2, 10*time.Second, time.Millisecond), day+4000+9000, 2)
 }
 
-// TestClockStepsForward: if no reading is sure, the clock steps, but only forward, by
-// more than two seconds, and in the first minutes.
+// TestClockStepsForward checks when the clock may jump if all readings are estimates: only forward, only by
+// more than two seconds, and only in the first minutes after startup.
 func TestClockStepsForward(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -204,8 +205,8 @@ func TestClockStepsForward(t *testing.T) {
 	}
 }
 
-// TestClockNeverBelowApplied: entries of an earlier leader that are applied
-// only after the term began raise the clock, which then runs on from there.
+// TestClockNeverBelowApplied checks that a new leader's clock jumps forward when it applies an earlier
+// leader's entry with a later time, and continues from that time.
 func TestClockNeverBelowApplied(t *testing.T) {
 	t.Parallel()
 	m := newMachine(day)
@@ -214,7 +215,7 @@ func TestClockNeverBelowApplied(t *testing.T) {
 	near(t, "now", m.clock.now(), day+60_000, 0)
 	near(t, "stamp", m.clock.stamp(5), day+60_000, 0)
 	near(t, "running on", m.lead(t, 5, 10*time.Second, time.Millisecond), day+69_000, 2)
-	m.clock.applied(6, day+70_000) // deposed
+	m.clock.applied(6, day+70_000) // An entry from a later term deposes this leader.
 	m.pass(time.Second)
 	near(t, "following", m.clock.now(), day+71_000, 0)
 	if ms := m.clock.stamp(7); ms < day+71_000 {
@@ -222,21 +223,21 @@ func TestClockNeverBelowApplied(t *testing.T) {
 	}
 }
 
-// TestClockOwnEntriesDoNotHoldItBack: applying what it stamped a while ago
-// does not set a leader's clock back.
+// TestClockOwnEntriesDoNotHoldItBack checks that a leader's clock is not set back when the leader applies
+// an entry that it timestamped a while ago.
 func TestClockOwnEntriesDoNotHoldItBack(t *testing.T) {
 	t.Parallel()
 	m := newMachine(day)
 	for range 1000 {
 		ms := m.clock.stamp(1)
-		m.pass(5 * time.Millisecond) // until it is committed
+		m.pass(5 * time.Millisecond) // The entry takes this long to commit.
 		m.clock.applied(1, ms)
 	}
 	near(t, "now", m.clock.now(), day+5000, 1)
 }
 
-// TestClockAfterLateEntry: the last entry of a failed leader is applied only after the outage.
-// The next leader still counts the outage.
+// TestClockAfterLateEntry applies the last entry of a failed leader only after an outage. The next leader's
+// time must still include the duration of the outage.
 func TestClockAfterLateEntry(t *testing.T) {
 	t.Parallel()
 	m := newMachine(day)
@@ -246,8 +247,8 @@ func TestClockAfterLateEntry(t *testing.T) {
 	near(t, "first stamp", m.clock.stamp(2), day+3600_000, 10)
 }
 
-// TestClockFollowsTheLeaderBack: a follower is not ahead of a leader that slews back, nor of
-// a new one that has lost time.
+// TestClockFollowsTheLeaderBack checks that a follower's clock does not stay ahead of a leader that slows
+// its clock down, or of a new leader whose clock is behind.
 func TestClockFollowsTheLeaderBack(t *testing.T) {
 	t.Parallel()
 	leader, follower := newMachine(day), newMachine(day)
@@ -269,11 +270,12 @@ func (c *clock) stamp(term uint64) int64 {
 	return ms
 }
 
-// TestLagIsLimited: after an outage, an entry has both writes that have waited long and recent ones.
+// TestLagIsLimited checks that an entry is not backdated by much more than maxLag. After an outage, an
+// entry contains recent writes as well as writes that have waited for long.
 func TestLagIsLimited(t *testing.T) {
 	c := newClock(Clocks{})
 	c.stampWaiting(1, 0, 0)
-	c.floor -= time.Hour.Milliseconds() // the time of the last entry
+	c.floor -= time.Hour.Milliseconds() // Pretend that the last entry is an hour old.
 	if _, lag := c.stampWaiting(1, time.Minute, 0); lag < maxLag.Milliseconds() || lag > 2*maxLag.Milliseconds() {
 		t.Errorf("the entry lags by %d ms", lag)
 	}

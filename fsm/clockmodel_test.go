@@ -8,42 +8,42 @@ import (
 	"time"
 )
 
-// world is a cluster of clocks and the true time. Entries reach all running nodes, which
-// exchange their readings every few seconds.
+// world simulates the clocks of a cluster, and knows the true time. Entries reach all running nodes, and
+// the nodes exchange their readings every few seconds.
 type world struct {
 	t       *testing.T
-	now     time.Duration // true time since day
+	now     time.Duration // the true time since the start of the simulation
 	members []*member
 	leader  *member
 	term    uint64
 	log     []stamped
 }
 
-// stamped is an entry: the true time when it was stamped, and the stamp.
+// stamped is a log entry with its timestamp and the true time at which it was written.
 type stamped struct {
 	term uint64
 	at   time.Duration
 	ms   int64
 }
 
-// off is how far the store's time was ahead of the true one.
+// off returns how far the entry's timestamp was ahead of the true time.
 func (s stamped) off() time.Duration {
 	return time.Duration(s.ms-day)*time.Millisecond - s.at
 }
 
 type member struct {
 	w       *world
-	skew    time.Duration // of the time of day
-	booted  time.Duration // when the steady clock began, plus all that it stood still
+	skew    time.Duration // the error of the wall clock
+	booted  time.Duration // the true time of the last boot, plus any time spent paused
 	up      bool
 	caught  bool
 	applied int
 	clock   *clock
 
 	saved     Reading
-	savedAt   time.Duration // by the steady clock
+	savedAt   time.Duration // the monotonic time at which the reading was saved
 	boots     int
-	savedBoot int // boots when it was saved
+	savedBoot int // the value of boots when the reading was saved
 
 	heard map[*member]Reading
 	at    map[*member]time.Duration
@@ -51,9 +51,10 @@ type member struct {
 
 func (m *member) steady() time.Duration { return m.w.now - m.booted }
 
-// others returns the received readings as replication does.
+// others returns the readings received from other members, advanced to the present as package replication
+// does.
 func (m *member) others() []Reading {
-	readings := make([]Reading, 0, len(m.heard)+1) // the clock appends its own
+	readings := make([]Reading, 0, len(m.heard)+1) // Leave room for the clock's own reading.
 	for from, r := range m.heard {
 		since := (m.steady() - m.at[from]).Microseconds()
 		r.Wall += since
@@ -99,7 +100,7 @@ func (w *world) start(members ...*member) {
 	}
 }
 
-// stop ends nodes, after which their machines may start anew.
+// stop stops the given members. If reboot is true, their machines reboot as well.
 func (w *world) stop(reboot bool, members ...*member) {
 	for _, m := range members {
 		m.up = false
@@ -186,19 +187,20 @@ func TestClockAfterDowntime(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		reboot        bool
-		before, after time.Duration // how wrong the clocks of two of three are
-		want          time.Duration // how far the store is ahead then
+		before, after time.Duration // the error of two of the three wall clocks
+		want          time.Duration // how far the store's time should be ahead afterwards
 	}{
 		{"right clocks", true, 0, 0, 0},
 		{"two are ahead, and always were", true, time.Hour, time.Hour, 0},
 		{"two are behind, and always were", true, -time.Hour, -time.Hour, 0},
 		{"only the processes were down, and two clocks were set ahead", false, 0, time.Hour, 0},
 		{"only the processes were down, and two clocks were set back", false, 0, -2 * off, 0},
-		{"the machines were off, and two clocks came back wrong", true, 0, time.Hour, time.Hour}, // nobody can know
+		// The nodes have no way to detect this case.
+		{"the machines were off, and two clocks came back wrong", true, 0, time.Hour, time.Hour},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, 3)
-			w.write() // while all clocks are right
+			w.write() // The first entry is written while all clocks are correct.
 			w.set(c.before, w.members[1:]...)
 			w.pass(20 * time.Second)
 			w.stop(c.reboot, w.members...)
@@ -210,8 +212,8 @@ func TestClockAfterDowntime(t *testing.T) {
 	}
 }
 
-// TestClocksSetAfterAStart: the machines were off for a day, and their clocks are only
-// corrected after the start. Keys must not live a day longer.
+// TestClocksSetAfterAStart simulates machines that were off for a day, and whose wall clocks are corrected
+// only after the nodes have started. Keys must not live a day longer as a result.
 func TestClocksSetAfterAStart(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []time.Duration{12 * time.Hour, 48 * time.Hour} {
@@ -235,8 +237,8 @@ func TestClocksSetAfterAStart(t *testing.T) {
 	}
 }
 
-// TestClockWithoutSavedReadings: a store whose time lags trusts the wall clocks again
-// once the saved readings are removed.
+// TestClockWithoutSavedReadings checks that a store whose time lags trusts the wall clocks again once the
+// saved readings are removed.
 func TestClockWithoutSavedReadings(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
@@ -253,7 +255,8 @@ func TestClockWithoutSavedReadings(t *testing.T) {
 	within(t, "without", w.write(), 0)
 }
 
-// TestClockAfterPause: a machine that was paused leads with the time of the others.
+// TestClockAfterPause checks that a machine that was paused uses the time of the other voters when it
+// becomes the leader.
 func TestClockAfterPause(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
@@ -261,11 +264,11 @@ func TestClockAfterPause(t *testing.T) {
 	sleeper := w.members[1]
 	sleeper.up = false
 	w.pass(time.Hour)
-	sleeper.booted += time.Hour // its steady clock stood still,
-	sleeper.skew = -time.Hour   // and the other one with it
+	sleeper.booted += time.Hour // Its monotonic clock stood still during the pause.
+	sleeper.skew = -time.Hour   // Its wall clock stood still too.
 	sleeper.up = true
 	w.catchUp(sleeper)
-	w.now += 8 * time.Minute // nobody writes
+	w.now += 8 * time.Minute // Time passes without any writes.
 	w.exchangeReadings()
 	w.stop(false, w.leader)
 	w.elect(sleeper)
@@ -296,7 +299,7 @@ func clockModel(t *testing.T, seed uint64, minority bool) {
 	if minority {
 		most = len(w.members) / 2
 	}
-	wrong := w.members[:1+r.IntN(most)] // may ever be
+	wrong := w.members[:1+r.IntN(most)] // the members whose clocks may be wrong
 	w.write()
 	w.exchangeReadings()
 	began := w.now
@@ -310,25 +313,25 @@ func clockModel(t *testing.T, seed uint64, minority bool) {
 			w.set([]time.Duration{0, time.Hour, -time.Hour, 24 * time.Hour}[r.IntN(4)], wrong...)
 		case 2, 3:
 			w.elect(some)
-		case 4: // one goes for a while, and its machine with it
+		case 4: // One node stops for a while, and its machine may reboot.
 			w.stop(r.IntN(2) == 0, some)
 			if some == w.leader {
 				w.elect(w.members[(slices.Index(w.members, some)+1)%len(w.members)])
 			}
 			w.pass(time.Duration(r.IntN(600)) * time.Second)
 			w.start(some)
-		case 5: // all go, and where most clocks are right their machines may, too
+		case 5: // All nodes stop. Their machines may reboot only if most clocks are correct.
 			w.stop(minority && r.IntN(2) == 0, w.members...)
 			w.now += time.Duration(r.IntN(36000)) * time.Second
 			w.start(w.members...)
 		}
 		w.pass(time.Duration(r.IntN(300)) * time.Second)
-		for range r.IntN(20) { // nobody writes
+		for range r.IntN(20) { // Time passes without any writes.
 			w.now += 30 * time.Second
 			w.exchangeReadings()
 		}
 		off, since := w.write(), w.now-began
-		w.exchangeReadings() // a node notes soon that the store's time is not what it thought
+		w.exchangeReadings() // Let the nodes correct their estimates of the store's time.
 		if early := off - lowest; early > farAhead+since/farSlew+time.Second {
 			t.Fatalf("after %s keys go %s early", since, early)
 		}

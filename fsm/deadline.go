@@ -2,10 +2,10 @@ package fsm
 
 import "sync/atomic"
 
-// deadline is when the next key or vector expires. The applying goroutine sets it; the
-// one that proposes expiries reads it.
+// deadline is the time at which the next key or vector expires. The applying goroutine sets it, and the
+// goroutine that proposes expiry records reads it.
 type deadline struct {
-	at      atomic.Int64 // Unix ms; 0 = never
+	at      atomic.Int64 // Unix ms, or 0 if nothing expires
 	changed chan struct{}
 }
 
@@ -26,7 +26,8 @@ func (d *deadline) set(ms int64, ok bool) {
 	}
 	d.at.Store(ms)
 	if ms == 0 || before != 0 && before < ms {
-		return // the sleeper wakes early and checks again
+		// No signal is needed: the waiting goroutine wakes at the old, earlier deadline and checks again.
+		return
 	}
 	select {
 	case d.changed <- struct{}{}:

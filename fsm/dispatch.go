@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// applyRequest stages one record of the entry at index, or passes it to the scheduler of SQL.
+// applyRequest stages one record of the entry at index, or passes it to the SQL scheduler.
 func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 	r, err := record.Unwrap(rec)
 	switch {
@@ -18,27 +18,33 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 		return record.Result{}, err
 	case r.Waiter != 0:
 		f.format = max(f.format, record.FormatQueued)
-		if r.Format >= record.FormatScheduled { // the request cannot run until entries have schedules
+		// The request needs a schedule to run, and the leader writes schedules only once the log has
+		// reached this format.
+		if r.Format >= record.FormatScheduled {
 			f.format = max(f.format, r.Format)
 		}
 		return f.sql.Submit(&f.change, index, r)
 	case f.sql.Locked() && record.HasSQL(r.Operation):
 		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
-	case f.sql.HasSchedule() && record.HasSQL(r.Operation): // the leader rehearses only requests with a waiter
+	// This request has no waiter, so the leader has not rehearsed it, and its SQL invalidates the schedule.
+	case f.sql.HasSchedule() && record.HasSQL(r.Operation):
 		f.sql.DropSchedule()
 	}
 	s := staging{f: f, index: index, sql: f.view.SQL.Runner()}
 	return s.request(&r)
 }
 
-// staging stages one request. An error of its methods is fatal; a refusal is a result.
+// staging holds the context for staging one request. To stage a request is to apply it without making the
+// changes visible yet. Errors returned by its methods are fatal; a refused request is reported in the
+// Result instead.
 type staging struct {
 	f     *FSM
-	index uint64 // of the entry
+	index uint64 // the log index of the entry
 	sql   sqlite.Runner
 }
 
-// request stages a request by the rules of its format, unless its idempotency key has a result.
+// request stages r according to its record format. If a result is already stored under the idempotency key
+// of r, it returns that result instead.
 func (s *staging) request(r *record.Request) (res record.Result, err error) {
 	f, c := s.f, &s.f.change
 	c.BeginRecord(r.Format)
@@ -55,12 +61,15 @@ func (s *staging) request(r *record.Request) (res record.Result, err error) {
 		res, err = f.idempotency.Do(c, r.Idempotent(), func() (record.Result, error) { return s.guarded(r) })
 	}
 	if r.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 && record.NeedsVersion(r.Operation) {
-		c.Join(events) // those operations are atomic; others have a format only for the sake of their rules
+		// Operations that need a version are atomic, so their events form a group. Other operations carry a
+		// format only because of their access rules.
+		c.Join(events)
 	}
 	return res, err
 }
 
-// guarded stages the operation of a request under its rules, which the stores consult.
+// guarded stages the operation of r with the access rules of r installed as Change.Guard, where the stores
+// consult them.
 func (s *staging) guarded(r *record.Request) (record.Result, error) {
 	if r.Rules == nil {
 		return s.operation(r.Operation)
@@ -75,8 +84,8 @@ func (s *staging) guarded(r *record.Request) (record.Result, error) {
 	return s.operation(r.Operation)
 }
 
-// operation stages a record, or the records in it. Only those that it reaches count for the format
-// of the log.
+// operation stages rec or, if rec is a transaction, the records that it contains. A record raises the
+// format of the log only if execution reaches it.
 func (s *staging) operation(rec []byte) (record.Result, error) {
 	if record.KindOf(rec) == record.KindTx {
 		return s.transaction(rec)
@@ -140,7 +149,7 @@ func (s *staging) dispatch(rec []byte) (record.Result, error) {
 	return dispatchVector(vectors, c, rec)
 }
 
-// dispatchVector passes a record to the store of the vectors.
+// dispatchVector passes rec to the vector store.
 func dispatchVector(vectors *vector.Store, c *record.Change, rec []byte) (record.Result, error) {
 	switch record.KindOf(rec) {
 	case record.KindVectorCreate:
@@ -192,7 +201,7 @@ func stage[S, R any](
 	return apply(store, c, &r), nil
 }
 
-// tryStage is stage for an apply that can fail.
+// tryStage is like stage, but takes an apply function that can return an error.
 func tryStage[S, R any](
 	store S, c *record.Change, rec []byte,
 	decode func([]byte) (R, error), apply func(S, *record.Change, *R) (record.Result, error),

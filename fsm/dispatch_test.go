@@ -55,7 +55,8 @@ func kindSamples() [][]byte {
 		&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t VALUES (1)"), ExpectRows: record.Some(1)}}},
 		&record.Queued{Waiter: 1, Record: record.Encode(&record.Versioned{Format: record.FormatQueued, Record: insert})},
 		&record.SQLBegin{Mode: record.SQLDeferred},
-		&record.SQLStep{Transaction: sqlite.Seed(sqlite.Seed(1, 1), 1000) | 1<<63, Op: record.StepRead}, // the id of that begin
+		// The id belongs to the transaction that the SQLBegin above starts.
+		&record.SQLStep{Transaction: sqlite.Seed(sqlite.Seed(1, 1), 1000) | 1<<63, Op: record.StepRead},
 		&record.SQLAdvance{},
 		&record.Bounds{Tombstones: 1 << 20},
 		record.Checksum{},
@@ -70,8 +71,8 @@ func kindSamples() [][]byte {
 	return append(samples, record.CaptureRowChanges(insert))
 }
 
-// TestEveryKindIsApplied checks that every kind reaches its store, and that the table of
-// kinds encodes all that the store puts into the result.
+// TestEveryKindIsApplied checks that every kind of record reaches its store, and that encoding the result
+// preserves every field that the store has set.
 func TestEveryKindIsApplied(t *testing.T) {
 	t.Parallel()
 	samples := kindSamples()

@@ -12,11 +12,13 @@ import (
 // errDropped is the error of Apply and Snapshot after a Restore that has dropped the data and failed.
 var errDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
 
-// minReturnedBytes is the size of dropped data from which its memory is returned to the system at once.
+// minReturnedBytes is the minimum amount of dropped data for which drop returns the memory to the operating
+// system immediately.
 const minReturnedBytes = 16 << 20
 
-// drop frees the keys, documents, vectors and idempotency keys, so that those of a snapshot need not fit
-// beside them. The position, the events and the SQL database stay. See View.Dropped.
+// drop frees the keys, documents, vectors and idempotency keys, so that the old data and the data of a
+// snapshot need not fit in memory at the same time. It keeps the position, the events and the SQL database.
+// See View.Dropped.
 func (f *FSM) drop() error {
 	f.checksums.drain()
 	for s := range f.snapshots.Range {
@@ -31,7 +33,8 @@ func (f *FSM) drop() error {
 	return err
 }
 
-// emptyStores replaces the stores in memory by empty ones, and returns about how large they were.
+// emptyStores replaces the in-memory stores with empty stores, and returns the approximate size of the old
+// data.
 func (f *FSM) emptyStores() (bytes int64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,7 +46,7 @@ func (f *FSM) emptyStores() (bytes int64, err error) {
 	for _, r := range v.Vectors.Readers(v.Offset, v.Time) {
 		bytes += r.Memory()
 	}
-	v.State.DropIndexes() // their builds hold the items
+	v.State.DropIndexes() // Running index builds would keep the old items alive.
 	v.Dropped, v.State, v.Idempotency = make(chan struct{}), state.New(), idempotency.Stats{}
 	v.Docs = doc.New(v.State, f.cache)
 	f.idempotency, f.repacker = idempotency.New(), state.NewRepacker(v.State)

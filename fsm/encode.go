@@ -8,12 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// EncodeEntry appends to dst an entry that holds records, with the store's time, the stamp of the last applied
-// entry, and the schedule of its SQL. It is called on the leader of term, and waits for Apply, Snapshot and Restore.
+// EncodeEntry appends to dst an entry that holds records, together with the store's time, the stamp of the
+// last applied entry, and the schedule for its SQL. It is called on the leader of term, and blocks while
+// Apply, Snapshot or Restore is running.
 //
-// No record that the leader has received and not yet written has waited longer than waited. If an
-// item is due, the entry gets the time at which that wait began, so that a renewal does not lose by
-// waiting.
+// waited is an upper bound on how long any record has been queued on the leader. If an item is due to
+// expire, the entry is backdated to the start of that wait, so that queuing does not make a TTL renewal
+// arrive too late.
 func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -44,14 +45,15 @@ func (f *FSM) prepare(e *record.Entry) {
 	e.Schedule = schedule
 }
 
-// forecast implements sqltx.Forecast. It stages the operations of a transaction that address a single key, whose
-// conditions cause most refusals, and assumes that the other operations succeed.
+// forecast implements sqltx.Forecast. To predict whether a transaction will be refused, it stages only the
+// single-key operations, because their conditions cause most refusals. It assumes that all other operations
+// succeed.
 func (f *FSM) forecast(operation []byte) (doomed bool, undo func()) {
 	if record.KindOf(operation) != record.KindTx {
 		return false, func() {}
 	}
 	undo = f.view.State.Savepoint()
-	tx, _ := record.DecodeTx(operation) // apply reports an error
+	tx, _ := record.DecodeTx(operation) // Apply reports any decoding error later.
 	f.change.BeginRecord(record.FormatVersioned)
 	s := staging{f: f}
 	for _, op := range tx.Operations {

@@ -17,7 +17,7 @@ func (f *FSM) StartEpoch(offset uint64) error {
 		return err
 	}
 	if offset <= f.view.Offset {
-		return fmt.Errorf("fsm: an epoch at offset %d, the store is at %d", offset, f.view.Offset)
+		return fmt.Errorf("fsm: cannot start an epoch at offset %d: the store is already at %d", offset, f.view.Offset)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,7 +35,7 @@ func (f *FSM) StartEpoch(offset uint64) error {
 	return nil
 }
 
-// setEpoch is called with mu held.
+// setEpoch records that the current epoch began at offset. It is called with mu held.
 func (f *FSM) setEpoch(offset uint64) {
 	f.view.Epoch, f.change.Epoch = offset, offset
 	f.events.SetEpoch(offset)

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 )
 
-// TestEpoch: writes after a restore reuse no revision or offset of the undone writes, and
-// streams from before get a gap.
+// TestEpoch checks that writes after a restore reuse no revision or offset of the undone writes, and that
+// older streams get a gap.
 func TestEpoch(t *testing.T) {
 	t.Parallel()
 	const epoch = 1_800_000_000_000_000

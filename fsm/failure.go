@@ -6,11 +6,12 @@ import (
 	"runtime/debug"
 )
 
-// ApplyError is the error of Apply.
+// ApplyError is the error that Apply returns when an entry cannot be applied.
 type ApplyError struct {
-	Index uint64 // of the entry
-	// Offset is that of the last event before the entry. This node has given no result of the entry,
-	// nor of any later one. After a Disagreement, it is the last verified offset instead.
+	Index uint64 // the log index of the failed entry
+	// Offset is the offset of the last event before the failed entry. This node has returned no results for
+	// that entry or any later entry. If Cause is a Disagreement, Offset is the last verified offset
+	// instead.
 	Offset uint64
 	Cause  error
 }
@@ -28,7 +29,7 @@ func (e *ApplyError) Unwrap() error { return e.Cause }
 
 var errPanic = errors.New("panic")
 
-// applyOrFail is apply. It turns an error or a panic into the permanent failure of f.
+// applyOrFail calls apply, and records an error or a panic as the permanent failure of f.
 func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]byte, err error) {
 	before := f.view.Offset
 	defer func() {
@@ -54,7 +55,7 @@ func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]
 // stores held.
 func (f *FSM) panicked() bool { return errors.Is(f.failed, errPanic) }
 
-// intact reports whether the stores are as they were after a whole entry.
+// intact reports whether the stores are consistent, that is, no failure has left them partly updated.
 func (f *FSM) intact() bool {
 	var disagreement *Disagreement
 	return f.failed == nil || errors.As(f.failed, &disagreement)

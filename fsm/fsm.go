@@ -12,18 +12,18 @@
 //	apply.go, dispatch.go, tx.go   applying an entry, a request, a transaction
 //	failure.go                     an entry that cannot be applied
 //	stamp.go                       comparing the results with the leader's at every entry
-//	guard.go                       the rules that restrict a record
-//	meters.go                      the bytes that a record stores, for the node that proposed it
-//	bounds.go                      the bounds of the tables that are not data
+//	guard.go                       the access rules that restrict a record
+//	meters.go                      reporting a record's cost to the node that proposed it
+//	bounds.go                      the limits on idempotency keys and tombstones
 //	sql.go                         the connection to the scheduler of SQL writers
 //	space.go                       returning the free space of the SQL database
-//	plan.go                        the stores, for searches beside apply
+//	plan.go                        access to the stores for searches outside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	checksum.go                    hashes of all data, to compare nodes
 //	snapshot.go, restore.go        writing and reading snapshots
 //	drop.go                        freeing the old data before a snapshot is read
 //	spill.go                       reading a backup in little memory
-//	header.go, blocks.go, runs.go  their versions, their blocks, and incremental ones
+//	header.go, blocks.go, runs.go  the snapshot format, and incremental snapshots
 //	unpack.go, epoch.go            snapshots for backups; offsets after a restore
 package fsm
 
@@ -51,10 +51,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/watermark"
 )
 
-// Version identifies everything that Apply depends on besides the state and the entry:
-// the SQL engine. Nodes of different versions may produce different results, so they
-// refuse each other. A release whose Apply has another result for the same entry must
-// add a number here. For new kinds of records, there is record.Format.
+// Version identifies the SQL engine, which is the only thing that Apply depends on besides the state and
+// the entry. Nodes with different versions may produce different results, so they refuse to work together.
+// A release that changes the result of Apply for an existing entry must add a number here. New kinds of
+// records are versioned by record.Format instead.
 const Version = "sqlite " + sqlite.Version
 
 // SQLiteVersion is the version of the SQL engine.
@@ -65,7 +65,7 @@ var ErrClosed = watermark.ErrClosed
 
 // Config holds the settings of the stores.
 type Config struct {
-	// Dir is the directory of the stores' files; empty = in memory.
+	// Dir is the directory for the stores' files. If it is empty, all data is kept in memory.
 	Dir string
 	// Clocks are the sources of the store's clock.
 	Clocks Clocks
@@ -73,47 +73,54 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// CheckSpace returns an error if a file of this size does not fit on the disk. frees
-	// is set for snapshots, which allow older ones to be removed. nil = no check.
+	// CheckSpace returns an error if a file of the given size does not fit on the disk. frees is true for
+	// snapshots, because writing a snapshot allows older snapshots to be removed. If CheckSpace is nil,
+	// space is not checked.
 	CheckSpace func(bytes int64, frees bool) error
-	// IncrementalBytes is the total size of keys, or the size of the SQL database, from
-	// which a snapshot may share the unchanged keys or pages with earlier ones. 0 = 256
-	// MiB.
+	// IncrementalBytes is the threshold for incremental snapshots. Once the keys or the SQL database reach
+	// this size, a snapshot may share unchanged keys or pages with earlier snapshots. Zero means 256 MiB.
 	IncrementalBytes int64
 	// SQL configures the SQL database. Open sets its Path if it is empty.
 	SQL sqlite.Config
-	// Spill is for reading a backup in little memory: the keys are in a file in Dir, and vectors are
-	// loaded when they are needed. Only the applying goroutine may then read the stores. View.Docs
-	// stays empty, and there are no snapshots and no checksums.
+	// Spill lets a tool read a backup with little memory: the keys are kept in a file in Dir, and vectors
+	// are loaded on demand. Only the applying goroutine may then read the stores. View.Docs stays empty,
+	// and snapshots and checksums are unavailable.
 	Spill bool
-	// Audit is for restoring a log without schedules. It may be nil.
+	// Audit checks the SQL decisions of a restore that replays a log from before record.FormatScheduled. It
+	// may be nil.
 	Audit *sqltx.Audit
-	// Failpoint lets a test fail an entry whose records are staged. It may be nil.
+	// Failpoint lets a test inject an error after the records of an entry have been staged. It may be nil.
 	Failpoint func(entry []byte) error
 	Logger    *slog.Logger
 }
 
-// View is the stores after a whole number of entries.
+// View is a consistent view of all stores. It never shows a partly applied entry.
 type View struct {
-	Index   uint64        // of the last entry that was applied, not restored
-	Offset  uint64        // of the newest event
+	Index   uint64        // the log index of the last applied entry; Restore does not set it
+	Offset  uint64        // the offset of the newest event
 	Time    int64         // the store's time, Unix ms
-	State   *state.Store  // read only
-	Docs    *doc.Index    // the documents of State
-	Vectors *vector.Store // read only; always the same store
-	SQL     *sqlite.Store // read only; always the same store
+	State   *state.Store  // the key-value store; read only
+	Docs    *doc.Index    // the index of the documents in State
+	Vectors *vector.Store // read only; the pointer never changes
+	SQL     *sqlite.Store // read only; the pointer never changes
 	Format  uint64        // the newest record format in the log so far
-	Epoch   uint64        // the offset at which the newest restored backup began; 0 = none
+	// Epoch is the offset at which the store resumed after it was last restored from a backup, or 0 if it
+	// never was.
+	Epoch uint64
 
-	// Unstamped is set while the log may have results that no later stamp covers.
+	// Unstamped is true while the latest results may not have been verified yet by the stamp of a later
+	// entry.
 	Unstamped bool
 
 	Idempotency idempotency.Stats
-	Bounds      record.Bounds // that are in effect; Keys is 0 before the first such record
-	Examined    uint64        // how many items apply has compared with a filter since Open
+	// Bounds holds the current limits on idempotency keys and tombstones. Bounds.Keys is 0 until the first
+	// record.Bounds is applied.
+	Bounds record.Bounds
+	// Examined counts the items that apply has compared with a filter since Open.
+	Examined uint64
 
-	// Dropped is nil, except from when a Restore has dropped the old data until one succeeds, which
-	// closes it. Meanwhile State, Docs and Vectors are empty, and no answer may rely on them.
+	// Dropped is normally nil. It is set when Restore drops the old data, and is closed when a Restore
+	// succeeds. In between, State, Docs and Vectors are empty and must not be used to answer requests.
 	Dropped chan struct{}
 }
 
@@ -129,28 +136,30 @@ type FSM struct {
 	checksums *checksums
 	sql       *sqltx.Scheduler
 	meters    Meters
-	backups   atomic.Int32 // between BeginBackup and its end
-	snapshots sync.Map     // its keys are each *snapshot that is not released
+	backups   atomic.Int32 // the number of backups in progress; see BeginBackup
+	snapshots sync.Map     // the set of unreleased snapshots, with keys of type *snapshot
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
 	// changes in place. It never waits for a disk meanwhile, except during a restore.
 	mu   sync.RWMutex
 	view View
 
-	// writer guards the following fields and the staged changes of the stores. Its holder may read view
-	// without mu. The applying goroutine holds it, except while the leader encodes an entry.
+	// writer guards the fields below and the staged changes of the stores. Its holder may read view without
+	// locking mu. It is taken mainly by the applying goroutine, and by the leader while it encodes an
+	// entry.
 	writer         ioLock
 	spill          *spill.File // nil without Config.Spill
 	change         record.Change
 	requestOffsets []uint64 // see RequestOffsets
-	format         uint64   // View.Format after the current entry
+	format         uint64   // becomes View.Format when the entry is published
 	agreement      agreement
 	idempotency    *idempotency.Table
-	repacker       *state.Repacker // of view.State
+	repacker       *state.Repacker // repacks the items of view.State
 	queries        plan.Executor
-	runs           *runs // of view.State; guarded by mu
-	started        bool  // the event log is at the position of the state
-	failed         error // permanent, because the stores may be inconsistent
+	runs           *runs // the run files of view.State; guarded by mu
+	started        bool  // true once the event log is in sync with the state
+	// failed is the first fatal error. It is permanent, because the stores may be inconsistent.
+	failed error
 }
 
 // Open opens the stores. They are empty until a snapshot is restored or the log is
@@ -254,7 +263,7 @@ func (f *FSM) Events() *event.Log { return f.events }
 // Cache returns the cache of the indexes that reads build. It has no limit until one is set.
 func (f *FSM) Cache() *cache.Cache { return f.cache }
 
-// Meters returns what reports the bytes that records store.
+// Meters returns the Meters that report how many bytes a record stores and how long it takes to apply.
 func (f *FSM) Meters() *Meters { return &f.meters }
 
 // SQL returns the SQL store, for its methods that are safe for concurrent use.

@@ -19,7 +19,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// onDisk and inMemory are two nodes' settings that have nothing in common.
+// onDisk returns the settings of a node with a data directory. They differ from the settings of inMemory in
+// every respect.
 func onDisk(dir string) fsm.Config {
 	return fsm.Config{Dir: dir, Events: event.Config{SegmentBytes: 4 << 10, Retention: 1000, Ring: 16, BufferSize: 1}}
 }
@@ -30,7 +31,8 @@ func inMemory() fsm.Config {
 
 func open(t testing.TB, cfg fsm.Config) *fsm.FSM {
 	t.Helper()
-	cfg.SQL.RehearsalTime = cmp.Or(cfg.SQL.RehearsalTime, time.Hour) // only steps decide, however busy the machine is
+	// Only the step count should decide whether SQL is slow, however busy the machine is.
+	cfg.SQL.RehearsalTime = cmp.Or(cfg.SQL.RehearsalTime, time.Hour)
 	f, err := fsm.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +40,7 @@ func open(t testing.TB, cfg fsm.Config) *fsm.FSM {
 	return f
 }
 
-// opened is open, closed with the test.
+// opened is like open, but closes the FSM when the test ends.
 func opened(t testing.TB, cfg fsm.Config) *fsm.FSM {
 	t.Helper()
 	f := open(t, cfg)
@@ -137,7 +139,7 @@ func stream(t testing.TB, f *fsm.FSM) map[uint64]string {
 	return events
 }
 
-// listing is the whole state as text.
+// listing returns the whole state as text.
 func listing(f *fsm.FSM) string {
 	var b strings.Builder
 	f.View(func(v *fsm.View) {
@@ -200,7 +202,8 @@ func TestApplyResults(t *testing.T) {
 	}
 }
 
-// TestStoreTimeNeverGoesBack, not even where an entry says so.
+// TestStoreTimeNeverGoesBack checks that an entry with an earlier timestamp does not set the store's time
+// back.
 func TestStoreTimeNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	f := opened(t, inMemory())
@@ -219,8 +222,8 @@ func TestStoreTimeNeverGoesBack(t *testing.T) {
 	})
 }
 
-// TestApplyFatal: an entry that does not decode, or is of a newer version, stops the FSM
-// without changing what readers see.
+// TestApplyFatal checks that an entry that is malformed or comes from a newer version stops the FSM without
+// changing what readers see.
 func TestApplyFatal(t *testing.T) {
 	t.Parallel()
 	for name, bad := range map[string][]byte{
@@ -253,7 +256,7 @@ func TestApplyFatal(t *testing.T) {
 	}
 }
 
-// TestEncodeEntry: what EncodeEntry stamps, Apply takes as the store's time.
+// TestEncodeEntry checks that Apply adopts the timestamp from EncodeEntry as the store's time.
 func TestEncodeEntry(t *testing.T) {
 	t.Parallel()
 	cfg := inMemory()

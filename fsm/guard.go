@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// newGuard parses the rules of a request that has a format.
+// newGuard parses the access rules of a request. format is the request's record format.
 func newGuard(rules []record.Rule, format uint64) (*guard, error) {
 	g := &guard{rules: map[record.Ref][]rule{}, strict: format >= record.FormatStrictRules}
 	for _, r := range rules {
@@ -24,20 +24,23 @@ func newGuard(rules []record.Rule, format uint64) (*guard, error) {
 
 // guard implements record.Guard.
 type guard struct {
-	rules  map[record.Ref][]rule // of each collection, under a record.Ref without an id
-	strict bool                  // see record.FormatStrictRules
+	// rules holds the access rules of each collection. Its keys have an empty ID.
+	rules map[record.Ref][]rule
+	// strict is true for requests of record.FormatStrictRules or later.
+	strict bool
 
-	// verdicts has the costly matches of stored items, which each operation of a record may name again.
+	// verdicts caches the results of expensive filter matches against stored items, because several
+	// operations of one record may refer to the same item.
 	verdicts map[match]bool
 }
 
-// match is a comparison of a version of an item with the filter of a rule.
+// match identifies the evaluation of a rule's filter against one version of an item.
 type match struct {
 	where       *filter.Filter
 	id, version string
 }
 
-// costlyWork is the work from which the result of a match is kept, in the units of filter.MaxWork.
+// costlyWork is the minimum cost of a match whose result is cached, in the units of filter.MaxWork.
 const costlyWork = 100_000
 
 type rule struct {
@@ -45,15 +48,15 @@ type rule struct {
 	where *filter.Filter
 }
 
-// of returns the rules of an item's collection; nil = it is not restricted.
-func (g *guard) of(item record.Ref) []rule {
+// rulesFor returns the rules for the collection of item, or nil if that collection is unrestricted.
+func (g *guard) rulesFor(item record.Ref) []rule {
 	item.ID = ""
 	return g.rules[item]
 }
 
 // Allows implements record.Guard.
 func (g *guard) Allows(item record.Ref, verb record.Verbs, versions ...string) bool {
-	rules := g.of(item)
+	rules := g.rulesFor(item)
 	return rules == nil || slices.ContainsFunc(rules, func(r rule) bool {
 		if r.allow&verb == 0 {
 			return false
@@ -69,7 +72,7 @@ func (g *guard) Allows(item record.Ref, verb record.Verbs, versions ...string) b
 	})
 }
 
-// matchesStored returns the result of a match whose version is in the store.
+// matchesStored evaluates m, which refers to the stored version of an item. It caches expensive results.
 func (g *guard) matchesStored(m match) bool {
 	if m.where.Work(len(m.version)) < costlyWork {
 		return m.where.Match(m.id, m.version)
@@ -90,7 +93,7 @@ func (g *guard) AmbiguousPath(item record.Ref, version string) (path string, ok 
 	if !g.strict {
 		return "", false
 	}
-	for _, r := range g.of(item) {
+	for _, r := range g.rulesFor(item) {
 		if path, ok := r.where.AmbiguousPath(version); ok {
 			return path, true
 		}
@@ -101,5 +104,5 @@ func (g *guard) AmbiguousPath(item record.Ref, version string) (path string, ok 
 // Conceals implements record.Guard.
 func (g *guard) Conceals(item record.Ref, version string) bool {
 	createsAnyID := func(r rule) bool { return r.allow&record.Create != 0 && !r.where.HasID() }
-	return g.strict && !slices.ContainsFunc(g.of(item), createsAnyID) && !g.Allows(item, record.Read, version)
+	return g.strict && !slices.ContainsFunc(g.rulesFor(item), createsAnyID) && !g.Allows(item, record.Read, version)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestGuardMatchesALargeItemOnce: a transaction may check it 256 times, and change nothing.
+// TestGuardMatchesALargeItemOnce checks that the match of a large item against a rule is cached, because a
+// transaction may check the same item 256 times without changing it.
 func TestGuardMatchesALargeItemOnce(t *testing.T) {
 	t.Parallel()
 	where, err := filter.Parse([]byte(`{"members":{"$contains":"ann"},"$id":{"$ne":"other"}}`))

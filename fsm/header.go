@@ -12,7 +12,7 @@ import (
 //	the event log, in the format of package event
 //	the attached files of events, vectors and SQL
 //
-// An incremental snapshot has in place of the first line:
+// In an incremental snapshot, the first block stream is replaced by:
 //
 //	a block stream: header
 //	a block stream for each run, attached
@@ -21,9 +21,9 @@ import (
 // The header is one block: offset, time, hash chain of the events, number of checksums,
 // index, offset and hash of each, and then the fields that later versions have added.
 
-// The versions of snapshots. Each includes those before it. A snapshot gets the oldest one
-// that can express it, so an older program restores all that it understands and refuses
-// the rest.
+// These are the versions of the snapshot format. Each version includes the features of the earlier
+// versions. A snapshot is written with the oldest version that can represent it, so that an older release
+// refuses only the snapshots that it cannot understand.
 const (
 	versionBase       = 1
 	versionFormat     = 2 // the header has the newest record format in the log so far

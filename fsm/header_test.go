@@ -7,7 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSnapshotOfNewerFormat: it is refused, but not as damage, which would quarantine the data.
+// TestSnapshotOfNewerFormat checks that a snapshot with a newer record format is refused, but not reported
+// as corrupt, which would quarantine the data.
 func TestSnapshotOfNewerFormat(t *testing.T) {
 	t.Parallel()
 	var s restored

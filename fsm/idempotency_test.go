@@ -17,9 +17,9 @@ func sql(text string) *record.SQLExec {
 	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(text)}}}
 }
 
-// TestIdempotentRecords sends records of all models twice: in one entry, later, and
-// to a node that was restored in between. Each runs once, refusals too, and
-// answers the same.
+// TestIdempotentRecords repeats records of all data models: within one entry, in a later entry, and on a
+// node that was restored in between. Each record, even if it is refused, must run once and always return
+// the same result.
 func TestIdempotentRecords(t *testing.T) {
 	t.Parallel()
 	one := []byte{0, 0, 128, 63}
@@ -79,8 +79,8 @@ func sameOutcome(t *testing.T, got, want record.Result) {
 	}
 }
 
-// TestIdempotencyKeyMismatch: a key identifies one record of one principal. A key old
-// enough to have been evicted is refused.
+// TestIdempotencyKeyMismatch checks that an idempotency key identifies one record of one principal, and
+// that a key old enough to have been evicted is refused.
 func TestIdempotencyKeyMismatch(t *testing.T) {
 	t.Parallel()
 	f := opened(t, inMemory())

@@ -12,24 +12,25 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// Meters reports what a record costs to the node that proposed it. That is not part of the record's
-// result, and has no effect on apply. The zero value is ready to use.
+// Meters tells the node that proposed a record how much storage and time the record has used. These costs
+// are not part of the record's result, and do not affect apply. The zero value is ready to use.
 type Meters struct {
 	watched atomic.Int64 // the number of watches
 
 	mu      sync.Mutex
-	watches map[uint64][]*watch // by the hash of a record, oldest first
+	watches map[uint64][]*watch // keyed by the hash of the record; oldest watch first
 }
 
-// Report receives the bytes that a record has stored, and the time for which it has held apply. The
-// time includes work that was refused or undone. It runs on the applying goroutine and must not block.
+// Report is a callback that receives the number of bytes that a record has stored and the time that it took
+// to apply, including work that was refused or undone. It runs on the applying goroutine and must not
+// block.
 type Report func(stored int64, took time.Duration)
 
-// watch is a call of Meters.Watch.
+// watch is a callback that was registered with Meters.Watch.
 type watch struct{ report Report }
 
-// Watch calls report when rec has been staged, unless forget was called before. A request with slow
-// SQL is staged twice. rec is the Body of a record.Request.
+// Watch registers report to be called when rec has been staged. Calling forget cancels the registration. A
+// request with slow SQL is staged twice, and so is reported twice. rec is the Body of a record.Request.
 func (m *Meters) Watch(rec []byte, report Report) (forget func()) {
 	hash, w := xxhash.Sum64(rec), &watch{report}
 	m.mu.Lock()
@@ -42,7 +43,7 @@ func (m *Meters) Watch(rec []byte, report Report) (forget func()) {
 	return func() { m.remove(hash, w) }
 }
 
-// remove ends a watch, unless it has ended.
+// remove unregisters w. It does nothing if w has already been removed.
 func (m *Meters) remove(hash uint64, w *watch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -57,7 +58,7 @@ func (m *Meters) remove(hash uint64, w *watch) {
 	m.watched.Add(-1)
 }
 
-// oldest returns the first watch of a record, or nil.
+// oldest returns the oldest watch for the record with the given hash, or nil.
 func (m *Meters) oldest(hash uint64) *watch {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -67,7 +68,8 @@ func (m *Meters) oldest(hash uint64) *watch {
 	return nil
 }
 
-// measure is called before rec is staged, and done afterwards.
+// measure starts measuring the cost of rec. The caller stages rec and then calls done, which reports the
+// cost.
 func (m *Meters) measure(rec []byte, c *record.Change, sql *sqlite.Runner) (done func()) {
 	if m.watched.Load() == 0 {
 		return func() {}
@@ -88,7 +90,7 @@ func (m *Meters) measure(rec []byte, c *record.Change, sql *sqlite.Runner) (done
 		for i := range events {
 			stored += int64(events[i].StoredBytes())
 		}
-		if mayReturn := len(events) == 0 && record.HasSQL(rec); !mayReturn {
+		if mayBeStagedAgain := len(events) == 0 && record.HasSQL(rec); !mayBeStagedAgain {
 			m.remove(hash, w)
 		}
 		w.report(stored, took+cost.LaneTime)

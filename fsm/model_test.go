@@ -85,8 +85,8 @@ func (g *generator) unnamed() interface{ Append([]byte) []byte } {
 	return g.put()
 }
 
-// sql returns one or two statements, some of which fail, and some of those
-// after they have changed something.
+// sql returns a record with one or two statements. Some statements fail, in some cases after they have made
+// changes.
 func (g *generator) sql() *record.SQLExec {
 	texts := []string{
 		"CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, a DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP)",
@@ -121,7 +121,7 @@ type twin struct {
 	items  map[string]*event.Event
 	offset uint64
 	time   int64
-	sql    int // records of SQL that were not refused
+	sql    int // the number of successful SQL records
 
 	points  map[string]*event.Event
 	expired int // points that expired
@@ -217,10 +217,9 @@ func (w *twin) documents(f *fsm.FSM) {
 	}
 }
 
-// TestNodesStayEqual feeds random entries to a node in memory and to one on
-// disk that is now and then replaced: by one that restores the other's
-// snapshot, or by itself after a restart. Results, states, hashes and event
-// bytes are the same, and the events reproduce the state.
+// TestNodesStayEqual feeds random entries to a node in memory and to a node on disk. The node on disk is
+// occasionally restarted, or replaced by a new node that restores the in-memory node's snapshot. Results,
+// states, hashes and event bytes must be equal, and the events must reproduce the state.
 func TestNodesStayEqual(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
@@ -291,7 +290,7 @@ func (r *restarter) open() {
 	r.node = open(r.t, cfg)
 }
 
-// replace continues with an empty node.
+// replace closes the current node and opens an empty node in its place.
 func (r *restarter) replace() {
 	if r.node != nil {
 		closeFSM(r.t, r.node)
@@ -327,8 +326,8 @@ func (r *restarter) apply(index uint64, e []byte) [][]byte {
 	return results
 }
 
-// FuzzApply: whatever an entry holds, it is applied or refused, and what was
-// applied can be snapshotted and restored.
+// FuzzApply checks that any entry is either applied or refused, and that the resulting state survives a
+// snapshot and a restore.
 func FuzzApply(f *testing.F) {
 	g := &generator{rng: rand.New(rand.NewPCG(1, 4)), now: storeTime}
 	for range 30 {

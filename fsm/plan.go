@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// PlanSource returns the stores as a plan.Planner reads them.
+// PlanSource returns the interface through which a plan.Planner reads the stores.
 func (f *FSM) PlanSource() plan.Source { return planSource{f} }
 
 type planSource struct{ *FSM }
@@ -26,7 +26,7 @@ func (s planSource) Snapshot() (snapshot plan.Snapshot) {
 	return snapshot
 }
 
-// points is the current points of a collection.
+// points implements plan.Items for the current contents of a vector collection.
 type points struct {
 	fsm        *FSM
 	collection string

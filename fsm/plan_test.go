@@ -16,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// items writes the records for the collection c of documents or of points.
+// items builds records for the collection c, which holds either documents or vector points.
 type items struct{ points bool }
 
 var collectionC = []byte("c")
@@ -59,8 +59,8 @@ func newest(rec []byte) appender {
 	return &record.Versioned{Format: record.FormatVersioned, Record: rec}
 }
 
-// twins are two nodes with the same requests. The first gets them with plans, and the second by the
-// rules of a format in which apply scans.
+// twins is a pair of nodes that receive the same requests. The first node receives them with plans. The
+// second receives them in an older record format, in which apply scans the collection.
 type twins struct {
 	t                  *testing.T
 	cfg                func() fsm.Config
@@ -89,7 +89,7 @@ func scanned(rec []byte) appender {
 	return &record.Versioned{Format: record.FormatPlans - 1, Record: rec}
 }
 
-// write applies the same entry to both.
+// write applies the same entry to both nodes.
 func (w *twins) write(records ...appender) {
 	w.index++
 	e := entry(storeTime+int64(w.index), records...)
@@ -97,7 +97,7 @@ func (w *twins) write(records ...appender) {
 	apply(w.t, w.scanning, w.index, e)
 }
 
-// restore replaces the first node by one from its snapshot.
+// restore replaces the planning node with a new node that is restored from its snapshot.
 func (w *twins) restore() {
 	restored := w.open()
 	if err := restored.Restore(bytes.NewReader(snapshot(w.t, w.planning))); err != nil {
@@ -132,7 +132,7 @@ func (w *twins) request(rec []byte) *request {
 	return &request{rec: rec, planner: plan.New(operations, inTx)}
 }
 
-// decodeOperation decodes the operations that a planner looks at. It returns nil for the others.
+// decodeOperation decodes op if it is relevant to a planner, and otherwise returns nil.
 func decodeOperation(op []byte) record.Record {
 	switch record.KindOf(op) {
 	case record.KindStatePut:
@@ -167,8 +167,9 @@ func (w *twins) plan(r *request) *request {
 	return r
 }
 
-// send applies a request after other records of its entry, and compares results and events. It returns
-// how many items the first node has examined. If that needs a plan, the second gets no request.
+// send applies an entry with the records in before, followed by r, and compares the results and events of
+// the two nodes. It also returns how many items the planning node has examined. If that node asks for a
+// plan, r is not sent to the scanning node.
 func (w *twins) send(r *request, before ...appender) (_ record.Result, examined uint64) {
 	w.t.Helper()
 	w.index++
@@ -188,7 +189,8 @@ func (w *twins) send(r *request, before ...appender) (_ record.Result, examined 
 	return got, examined
 }
 
-// refused reports whether apply has not searched enough for a result.
+// refused reports whether apply has given up its search, because it needs a plan or has exceeded its
+// budget.
 func refused(res record.Result) bool {
 	return res.Fault != nil && (plan.NeedsPlan(res.Fault) || strings.Contains(res.Fault.Message, "steps of work"))
 }
@@ -262,14 +264,15 @@ func (r randomWrites) request() []byte {
 		if op := r.operation(); r.IntN(2) == 0 {
 			operations = append(operations, r.query())
 		} else if kind := record.KindOf(op); r.IntN(3) == 0 && record.InTx(kind) || kind == record.KindStatePut || kind == record.KindVectorPut {
-			operations = append(operations, op) // the others often fail
+			operations = append(operations, op) // Prefer puts, because other operations often fail.
 		}
 	}
 	return txOf(append(operations, r.query())...)
 }
 
-// TestPlanEqualsScan writes at random between a plan, its revision and its request, also in the
-// entry and in the transaction of the request. Snapshots come between, and events are forgotten.
+// TestPlanEqualsScan checks that a planned request has the same result as a scan. Random writes happen
+// between planning, revising and applying, and within the request's own entry and transaction. Meanwhile
+// snapshots are restored and old events are evicted.
 func TestPlanEqualsScan(t *testing.T) {
 	forBothModels(t, func(t *testing.T, m items) {
 		r := randomWrites{rand.New(rand.NewPCG(1, 2)), m}
@@ -309,7 +312,7 @@ func TestPlanEqualsScan(t *testing.T) {
 	})
 }
 
-// shorten leaves out the last matches of a plan, as if it had fewer to spare.
+// shorten drops the last matches of an encoded plan, as if it had fewer spare matches.
 func shorten(t *testing.T, encoded []byte, rng *rand.Rand) []byte {
 	p, err := record.DecodePlan(encoded)
 	if err != nil {
@@ -323,8 +326,8 @@ func shorten(t *testing.T, encoded []byte, rng *rand.Rand) []byte {
 	return p.Append(nil)
 }
 
-// TestApplyCostsWhatItChanges checks that apply refuses to scan much, and examines only what was
-// written after a plan.
+// TestApplyCostsWhatItChanges checks that apply refuses large scans, and examines only the items that were
+// written after a plan was made.
 func TestApplyCostsWhatItChanges(t *testing.T) {
 	forBothModels(t, func(t *testing.T, m items) {
 		const size = 12 * record.MaxDocDelete
@@ -363,8 +366,8 @@ func TestApplyCostsWhatItChanges(t *testing.T) {
 	})
 }
 
-// TestTransactionIsForeseen: apply need not compare what one operation writes with the filters of the
-// later ones.
+// TestTransactionIsForeseen checks that the planner predicts a transaction's writes, so that apply need not
+// match them against the filters of later operations.
 func TestTransactionIsForeseen(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, inMemory, items{}, 3000)
@@ -377,7 +380,7 @@ func TestTransactionIsForeseen(t *testing.T) {
 	}
 }
 
-// TestHeavyFilters: no filter is compared with a large item for long in apply.
+// TestHeavyFilters checks that apply never spends long on matching a filter against a large item.
 func TestHeavyFilters(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, inMemory, items{}, 1)
@@ -406,7 +409,8 @@ func TestHeavyFilters(t *testing.T) {
 	}
 }
 
-// TestEntryHasABudget: many requests that are cheap enough one by one cannot hold up apply together.
+// TestEntryHasABudget checks that many individually cheap requests in one entry cannot add up to stall
+// apply.
 func TestEntryHasABudget(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, inMemory, items{}, 20_000)
@@ -417,7 +421,8 @@ func TestEntryHasABudget(t *testing.T) {
 	}
 }
 
-// TestIndexesAreReplicated: whether an update needs a plan depends on them, so snapshots have them.
+// TestIndexesAreReplicated checks that snapshots include the index definitions, which determine whether an
+// update needs a plan.
 func TestIndexesAreReplicated(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, inMemory, items{}, 30_000)

@@ -30,8 +30,8 @@ type restored struct {
 	epoch       uint64
 	agreement   agreement
 	checksums   []Checksum
-	runs        []run   // of the keys; none if the snapshot is whole
-	ratio       float64 // compressed to uncompressed size
+	runs        []runFile // the run files with the keys; empty unless the snapshot is incremental
+	ratio       float64   // compressed size divided by uncompressed size
 	state       *state.Store
 	docs        *doc.Index
 	cache       *cache.Cache
@@ -45,12 +45,12 @@ type restored struct {
 	staged      *event.Staged
 }
 
-// Restore replaces all stores with those of a snapshot. It first reads and checks
-// everything. It may not read r to the end: after a restart, this node's own files already
-// contain what is attached to the snapshot.
+// Restore replaces the contents of all stores with the snapshot in r. It first reads and verifies
+// everything. It does not always read r to the end: after a restart, this node's own files already contain
+// the data that is attached to the snapshot.
 //
-// Stores that are in use drop their data in memory once the header is accepted. After an error
-// from then on, Apply and Snapshot fail until another Restore succeeds. Other errors leave the
+// If the stores are in use, Restore drops their in-memory data as soon as it has accepted the header. If it
+// fails after that point, Apply and Snapshot fail until another Restore succeeds. Earlier errors leave the
 // stores unchanged.
 func (f *FSM) Restore(r io.Reader) error {
 	f.writer.lock()
@@ -63,7 +63,8 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	s := &restored{cache: f.cache, spill: f.spill, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
 	err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s)
-	if err = cmp.Or(f.spill.Err(), err); err != nil { // missing keys look like damage
+	// Prefer the spill file's error, because the keys that it loses make the snapshot look corrupt.
+	if err = cmp.Or(f.spill.Err(), err); err != nil {
 		return fmt.Errorf("restore: %w", errors.Join(err, s.discard()))
 	}
 	if err := f.swap(s); err != nil {
@@ -73,19 +74,20 @@ func (f *FSM) Restore(r io.Reader) error {
 	return nil
 }
 
-// Preallocate prepares the memory for a first snapshot of this size, which speeds up
-// Restore.
+// Preallocate prepares memory for restoring an initial snapshot of the given size, which speeds up Restore.
 func (f *FSM) Preallocate(bytes int64) {
 	if f.spill == nil {
-		memory.Prepare(2 * bytes) // snapshots compress the keys
+		memory.Prepare(2 * bytes) // The keys take more space in memory than in the compressed snapshot.
 	}
 }
 
-// LogEnds is called before the first Restore, with the last entry that can be replayed after it.
+// LogEnds sets the index of the last log entry that is available for replay. It is called before the first
+// Restore.
 func (f *FSM) LogEnds(index uint64) { f.view.SQL.SetLogEnd(index) }
 
-// source is a buffered snapshot. It can link files if from can: a read of from never
-// spans two files, so the buffer is empty at the end of a file.
+// source is a buffered reader of a snapshot. It supports hard-linking attached files if the underlying
+// reader does. Buffering does not interfere, because an underlying read never spans two files, so the
+// buffer is empty at the end of each file.
 type source struct {
 	*bufio.Reader
 	from io.Reader
@@ -96,7 +98,7 @@ func (s *source) Link(path string, size int64) bool {
 	return s.Buffered() == 0 && durable.Link(s.from, path, size)
 }
 
-// read reads a snapshot. It changes the stores only by dropping their data.
+// read reads the snapshot in r into s. Its only effect on the live stores is to drop their in-memory data.
 func (f *FSM) read(r io.Reader, s *restored) error {
 	blocks, err := s.readHeader(r)
 	if err != nil {
@@ -160,7 +162,7 @@ func (s *restored) discard() error {
 func (f *FSM) swap(s *restored) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.events.SetEpoch(s.epoch) // before streams see the new history
+	f.events.SetEpoch(s.epoch) // The epoch must be set before streams can see the restored events.
 	if err := s.events(); err != nil {
 		return err
 	}
@@ -194,7 +196,7 @@ func (f *FSM) swap(s *restored) error {
 
 // Position is a point in the history of the store.
 type Position struct {
-	Offset uint64 // of the newest event
+	Offset uint64 // the offset of the newest event
 	Time   int64  // the store's time, Unix ms
 }
 
@@ -209,12 +211,12 @@ func ReadPosition(r io.Reader) (Position, error) {
 	return Position{Offset: s.offset, Time: s.time}, nil
 }
 
-// readBlocks reads a snapshot from after its header up to its events. blocks reads from r.
+// readBlocks reads the part of a snapshot between the header and the events. blocks must be reading from r.
 func (s *restored) readBlocks(r io.Reader, blocks *blockReader, files *runs) (err error) {
 	b := state.NewSpilledBuilder(s.spill)
 	if len(s.runs) > 0 {
 		if _, err := blocks.next(); !errors.Is(err, io.EOF) {
-			return errors.Join(corrupt("blocks before the runs"), err)
+			return errors.Join(corrupt("unexpected blocks before the run files"), err)
 		}
 		for _, one := range s.runs {
 			if err := files.receive(r, one, b); err != nil {
@@ -278,7 +280,7 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 		return err
 	}
 	if !s.vectors.Done() {
-		return corrupt("no end of the collections")
+		return corrupt("the vector collections are incomplete")
 	}
 	s.idempotency = table.Table()
 	if s.state, err = b.Store(); err != nil {

@@ -16,38 +16,43 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// An incremental snapshot writes only the keys that have changed since the last one to a
-// new file, a run, and shares the runs of earlier snapshots. From time to time a run has
-// all keys, and replaces the others. A whole snapshot has the keys in its own blocks.
-// Older programs can read that, so other nodes and backups get it.
+// An incremental snapshot writes only the keys that have changed since the previous snapshot. They go to a
+// new file, called a run, and the snapshot shares the older runs with earlier snapshots. From time to time,
+// a run with all keys replaces the older runs.
+//
+// A whole snapshot stores all keys in its own blocks instead. Older releases can read whole snapshots, so
+// these are used for other nodes and for backups.
 
-// run is a file with blocks of items.
-type run struct {
+// runFile describes a run: a file with blocks of key-value items.
+type runFile struct {
 	id    uint64
-	size  int64  // of the file
-	items int64  // bytes of its items, uncompressed
-	sum   uint64 // of its last block
+	size  int64  // the size of the file in bytes
+	items int64  // the uncompressed size of the items in bytes
+	sum   uint64 // the chained checksum at the end of the file
 }
 
-// runs manages the run files of one state. They are hard links to those in the snapshots.
+// runs manages the run files of the key-value store. Snapshots share these files through hard links.
 type runs struct {
-	dir        string // empty = there are none
+	dir        string // the directory of the run files; empty if runs are disabled
 	checkSpace func(bytes int64, frees bool) error
-	minBytes   int64 // total size of the keys from which runs pay off
+	// minBytes is the total size of the items below which incremental snapshots are not worthwhile.
+	minBytes int64
 
 	writing sync.Mutex // held while files are written or removed, and locked before mu
 
-	mu       sync.Mutex // guards what follows, which only changes with both locks held
+	mu       sync.Mutex // guards the fields below; changing them requires both locks
 	progress state.Progress
-	files    []run   // oldest first
-	ratio    float64 // compressed to uncompressed size
+	files    []runFile // oldest first
+	ratio    float64   // compressed size divided by uncompressed size
 }
 
-func (r *runs) path(file run) string { return filepath.Join(r.dir, fmt.Sprintf("%016x.run", file.id)) }
+func (r *runs) path(file runFile) string {
+	return filepath.Join(r.dir, fmt.Sprintf("%016x.run", file.id))
+}
 
-// restoredRuns returns the runs of a state that was restored from files. They are only
-// reused if all of them are in dir.
-func restoredRuns(old *runs, files []run, ratio float64) *runs {
+// restoredRuns returns the runs for a store that was restored from the given run files, with the settings
+// of old. The files are reused only if all of them are present in old.dir.
+func restoredRuns(old *runs, files []runFile, ratio float64) *runs {
 	r := &runs{dir: old.dir, checkSpace: old.checkSpace, minBytes: old.minBytes, ratio: ratio}
 	items := make([]int64, 0, len(files))
 	for _, file := range files {
@@ -62,8 +67,9 @@ func restoredRuns(old *runs, files []run, ratio float64) *runs {
 	return r
 }
 
-// cost estimates how many bytes the next snapshot writes for a state and for others bytes
-// of similar data, and reports whether it should be whole.
+// cost estimates how many bytes the next snapshot will write, and reports whether it should be whole rather
+// than incremental. size describes the key-value store, and others is the size in bytes of additional data
+// that compresses similarly.
 func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,11 +77,12 @@ func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 	if r.dir == "" || size.Items < r.minBytes {
 		return r.packed(size.Items + others), true
 	}
-	// All items are visited to find what has changed.
+	// Add a fraction of the total size, because all items are visited to find the changes.
 	return r.packed(r.progress.Pending(size) + size.Items/16 + others), false
 }
 
-// packed returns the size of bytes after compression. It is called with a lock held.
+// packed estimates the compressed size of the given number of bytes. It is called with r.mu or r.writing
+// held.
 func (r *runs) packed(bytes int64) int64 { return int64(r.ratio * float64(bytes)) }
 
 // recordRatio stores the compression ratio of b for later estimates.
@@ -85,15 +92,16 @@ func (r *runs) recordRatio(b *blockWriter) {
 	r.set(r.files, r.progress, b.ratio(r.ratio))
 }
 
-// set is called with writing held.
-func (r *runs) set(files []run, progress state.Progress, ratio float64) {
+// set replaces the fields that r.mu guards. It is called with r.writing held.
+func (r *runs) set(files []runFile, progress state.Progress, ratio float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.files, r.progress, r.ratio = files, progress, ratio
 }
 
-// add writes the next run of z, and returns all runs. They exist until the next call.
-func (r *runs) add(z *state.Frozen) ([]run, error) {
+// add writes a new run file from z, and returns all current run files. The files exist at least until the
+// next call.
+func (r *runs) add(z *state.Frozen) ([]runFile, error) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
@@ -102,7 +110,7 @@ func (r *runs) add(z *state.Frozen) ([]run, error) {
 	if err := r.checkSpace(r.packed(r.progress.Pending(z.Size())), true); err != nil {
 		return nil, err
 	}
-	file := run{id: rand.Uint64()}
+	file := runFile{id: rand.Uint64()}
 	var after state.Progress
 	var kept int
 	var ratio float64
@@ -149,15 +157,15 @@ func (r *runs) removeUnused() error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(r.dir, e.Name())
-		if !slices.ContainsFunc(r.files, func(file run) bool { return r.path(file) == path }) {
+		if !slices.ContainsFunc(r.files, func(file runFile) bool { return r.path(file) == path }) {
 			err = errors.Join(err, os.Remove(path))
 		}
 	}
 	return err
 }
 
-// attach attaches the files of runs.
-func (r *runs) attach(files []run, attach func(f *os.File, size int64) error) error {
+// attach opens each of the run files and passes it to the attach callback.
+func (r *runs) attach(files []runFile, attach func(f *os.File, size int64) error) error {
 	for _, file := range files {
 		f, err := durable.Open(r.path(file))
 		if err != nil {
@@ -170,7 +178,7 @@ func (r *runs) attach(files []run, attach func(f *os.File, size int64) error) er
 	return nil
 }
 
-func appendRuns(dst []byte, files []run) []byte {
+func appendRuns(dst []byte, files []runFile) []byte {
 	dst = record.AppendUint(dst, uint64(len(files)))
 	for _, file := range files {
 		dst = record.AppendUint(dst, file.id)
@@ -181,9 +189,9 @@ func appendRuns(dst []byte, files []run) []byte {
 	return dst
 }
 
-func readRuns(r *record.Reader) (files []run) {
+func readRuns(r *record.Reader) (files []runFile) {
 	for range r.Count("snapshot runs") {
-		files = append(files, run{
+		files = append(files, runFile{
 			id: r.Uint("run id"), size: int64(min(r.Uint("run size"), 1<<62)),
 			items: int64(min(r.Uint("run items"), 1<<62)), sum: r.Uint("run sum"),
 		})
@@ -194,9 +202,9 @@ func readRuns(r *record.Reader) (files []run) {
 	return files
 }
 
-// receive reads the items of a run. If the run is not in dir, as with a backup, it stores
-// it there, so that the next snapshot need not write these items.
-func (r *runs) receive(from io.Reader, file run, b *state.Builder) error {
+// receive reads the items of a run into b. If the run file is not in r.dir, as when a backup is restored,
+// receive also saves it there, so that the next snapshot need not write these items again.
+func (r *runs) receive(from io.Reader, file runFile, b *state.Builder) error {
 	read := func(from io.Reader) error { return readRun(from, file, b) }
 	if _, err := os.Stat(r.path(file)); r.dir == "" || err == nil || r.checkSpace(file.size, false) != nil {
 		return read(from)
@@ -210,7 +218,7 @@ func (r *runs) receive(from io.Reader, file run, b *state.Builder) error {
 }
 
 // readRun reads the items of a run.
-func readRun(r io.Reader, file run, b *state.Builder) error {
+func readRun(r io.Reader, file runFile, b *state.Builder) error {
 	blocks, err := newBlockReader(r)
 	if err != nil {
 		return err
@@ -221,7 +229,7 @@ func readRun(r io.Reader, file run, b *state.Builder) error {
 		return err
 	}
 	if blocks.sum != file.sum {
-		return corrupt("another run")
+		return corrupt("the checksum of a run file does not match the header")
 	}
 	return nil
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// changes takes a snapshot that shares what has not changed, and returns its content and
-// how many bytes of keys it has written.
+// changes takes an incremental snapshot, and returns its content and the size of the new run files.
 func changes(t testing.TB, f *fsm.FSM, dir string) (snap []byte, written int64) {
 	t.Helper()
 	had := runsIn(t, dir)
@@ -31,7 +30,7 @@ func changes(t testing.TB, f *fsm.FSM, dir string) (snap []byte, written int64) 
 	return snap, written
 }
 
-// runsIn returns the sizes of the files of keys in a data directory.
+// runsIn returns the size of each run file in the data directory dir.
 func runsIn(t testing.TB, dir string) map[string]int64 {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, "state", "*"))
@@ -49,9 +48,9 @@ func runsIn(t testing.TB, dir string) map[string]int64 {
 	return sizes
 }
 
-// TestIncrementalSnapshots writes, deletes and expires keys between incremental
-// snapshots. Each restores the whole state, both on the restarted node, which continues
-// from there, and on an empty one.
+// TestIncrementalSnapshots writes, deletes and expires keys between incremental snapshots. Each snapshot
+// must restore the whole state, both on the restarted node, which continues from there, and on an empty
+// node.
 func TestIncrementalSnapshots(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -78,7 +77,8 @@ func TestIncrementalSnapshots(t *testing.T) {
 		if len(runsIn(t, dir)) > 128+1 {
 			t.Fatal("too many files")
 		}
-		if round%5 == 0 && round < 50 { // then only the number of runs limits them
+		// Later rounds have no restarts, so that run files accumulate up to their maximum number.
+		if round%5 == 0 && round < 50 {
 			closeFSM(t, f)
 			f = open(t, onDisk(dir))
 			restore(t, f, snap)
@@ -89,15 +89,15 @@ func TestIncrementalSnapshots(t *testing.T) {
 	restore(t, f, snapshot(t, want))
 	apply(t, f, index, entry(storeTime, del("key1")))
 	apply(t, want, index, entry(storeTime, del("key1")))
-	snap, _ := changes(t, f, dir) // its older runs are of another state
+	snap, _ := changes(t, f, dir) // The older run files belong to a different state.
 	closeFSM(t, f)
 	f = opened(t, onDisk(dir))
 	restore(t, f, snap)
 	sameFSM(t, f, want, index+1)
 }
 
-// TestRunsCostWhatChanged: with many keys, snapshots write what was written since the last
-// one, and all of them no more than four times what clients wrote.
+// TestRunsCostWhatChanged checks that each snapshot of a large store writes only the changes since the
+// previous snapshot, and that all snapshots together write at most four times as much as the clients did.
 func TestRunsCostWhatChanged(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -140,15 +140,15 @@ func TestRunsCostWhatChanged(t *testing.T) {
 	}
 }
 
-// TestCostDuringSnapshot: the next snapshot is estimated while one is written. Waiting
-// for the files there would block all writes.
+// TestCostDuringSnapshot checks that SnapshotCost does not wait for a snapshot that is being written, which
+// would block all writes.
 func TestCostDuringSnapshot(t *testing.T) {
 	t.Parallel()
 	cfg := onDisk(t.TempDir())
 	cfg.IncrementalBytes = 1
 	var f *fsm.FSM
 	asked := 0
-	cfg.CheckSpace = func(int64, bool) error { // is called amid the writing
+	cfg.CheckSpace = func(int64, bool) error { // This runs while the snapshot is being written.
 		f.SnapshotCost()
 		asked++
 		return nil
@@ -162,7 +162,7 @@ func TestCostDuringSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfVersion4 restores one with three runs, after which keys were deleted.
+// TestSnapshotOfVersion4 restores a stored snapshot that has three run files and some later deletions.
 // testdata/runs.snapshot must never be regenerated.
 func TestSnapshotOfVersion4(t *testing.T) {
 	t.Parallel()
@@ -188,7 +188,8 @@ func versionedEntries() [][]byte {
 	return entries
 }
 
-// TestRunsOfABackupAreKept: a store that is restored from runs does not write their keys again.
+// TestRunsOfABackupAreKept checks that a store that is restored from an incremental snapshot reuses its run
+// files instead of writing the keys again.
 func TestRunsOfABackupAreKept(t *testing.T) {
 	t.Parallel()
 	from, to := t.TempDir(), t.TempDir()
@@ -208,7 +209,8 @@ func TestRunsOfABackupAreKept(t *testing.T) {
 	}
 }
 
-// TestPatchesStayOnTheNode: other members and backups get a format that older versions read.
+// TestPatchesStayOnTheNode checks that the snapshots for other members and for backups contain no SQL
+// patches, which older versions cannot read.
 func TestPatchesStayOnTheNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -236,7 +238,8 @@ func TestPatchesStayOnTheNode(t *testing.T) {
 	sameFSM(t, other, f, 3)
 }
 
-// TestDamagedRunsAreRefused cuts a snapshot with runs at each of its bytes, and changes each.
+// TestDamagedRunsAreRefused truncates an incremental snapshot at every byte, and corrupts every byte in
+// turn.
 func TestDamagedRunsAreRefused(t *testing.T) {
 	t.Parallel()
 	snap, err := os.ReadFile("testdata/runs.snapshot")

@@ -19,7 +19,8 @@ func strictMeter() fsm.Config {
 	return cfg
 }
 
-// wantRows applies the entries after index and a closing stamp to a follower, and checks the rows on both nodes.
+// wantRows appends a no-op that carries the final stamp, replays the entries after index on follower, and
+// checks the rows on both nodes.
 func (l *sqlLog) wantRows(follower *fsm.FSM, index int, want string) {
 	l.t.Helper()
 	l.apply(record.Noop{})
@@ -109,7 +110,7 @@ func TestLeaderAbortsWhatAFollowerFinishes(t *testing.T) {
 	l.wantRows(follower, at, "3")
 
 	closeFSM(t, follower)
-	follower = opened(t, onDisk(dir)) // its database is ahead of the replay
+	follower = opened(t, onDisk(dir)) // After this restart, the follower's database is ahead of the replay.
 	restore(t, follower, before)
 	l.wantRows(follower, at, "3")
 }
@@ -134,7 +135,8 @@ func TestCommitNeedsANodeThatKeptTheLimits(t *testing.T) {
 	}
 }
 
-// TestSurpriseEndsTheSchedule has a statement that is quick only after a transaction that apply then refuses.
+// TestSurpriseEndsTheSchedule schedules a statement that is quick only if the preceding transaction
+// succeeds. Apply then refuses that transaction, and must not run the statement.
 func TestSurpriseEndsTheSchedule(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -166,7 +168,7 @@ func TestCompetingTransactionsShareAnEntry(t *testing.T) {
 	l.wantRows(opened(t, inMemory()), 0, "0 2 4")
 }
 
-// TestRehearsalHasTheRandomNumbersOfApply uses a statement that is refused for every second random number.
+// TestRehearsalHasTheRandomNumbersOfApply uses a statement that fails for half of all random numbers.
 func TestRehearsalHasTheRandomNumbersOfApply(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

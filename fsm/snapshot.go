@@ -17,12 +17,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// snapshotBuffer is the size of reads and writes.
+// snapshotBuffer is the buffer size for reading and writing snapshots.
 const snapshotBuffer = 256 << 10
 
-// frozen is all stores except the events, as they were after one entry.
+// frozen is an immutable copy of all stores except the event log, taken between two entries.
 type frozen struct {
-	index       uint64 // of the entry; only set for checksums
+	index       uint64 // the log index of the last entry; set only for checksums
 	offset      uint64
 	time        int64
 	chain       uint64 // hash chain of the events up to offset
@@ -47,7 +47,7 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.mu.Lock() // copying a tree marks it, which excludes its readers
+	f.mu.Lock() // Cloning a copy-on-write tree modifies it, so readers must be locked out.
 	defer f.mu.Unlock()
 	return &frozen{
 		index: index, offset: f.view.Offset, time: f.view.Time,
@@ -76,7 +76,8 @@ func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
 	return bytes + f.view.SQL.SnapshotCost(), whole && !f.patchesSQL()
 }
 
-// patchesSQL reports whether a snapshot that is not whole writes single pages of the database.
+// patchesSQL reports whether an incremental snapshot should write changed SQL pages individually, as
+// patches.
 func (f *FSM) patchesSQL() bool {
 	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
 }
@@ -88,12 +89,14 @@ func (f *FSM) BeginBackup() (end func()) {
 	return func() { f.backups.Add(-1) }
 }
 
-// Snapshot freezes all stores in O(1). persist writes them to w and calls attach for each
-// file that the snapshot shares with the stores. It may run on any goroutine,
-// concurrently with everything else. release must be called after persist, or instead of
-// it. Older programs can restore a whole snapshot. Otherwise it is incremental, and may
-// also share the keys and pages that have not changed. A Restore waits for a persist that
-// runs, and makes a later one fail.
+// Snapshot freezes all stores in O(1). persist writes them to w, and calls attach for each file that the
+// snapshot shares with the stores. It may run on any goroutine, concurrently with everything else. release
+// must be called after persist, or instead of it.
+//
+// If whole is true, the snapshot has a layout that older releases can restore. Otherwise it is incremental,
+// and may share unchanged keys and pages with earlier snapshots.
+//
+// Restore waits for a running call of persist, and makes later calls fail.
 func (f *FSM) Snapshot(whole bool) (
 	persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 ) {
@@ -119,7 +122,7 @@ func (f *FSM) Snapshot(whole bool) (
 	return s.persist, func() { f.release(s) }, nil
 }
 
-// release frees the content of a snapshot, unless that was done before.
+// release frees the contents of s. It is idempotent.
 func (f *FSM) release(s *snapshot) {
 	s.inUse.lock()
 	defer s.inUse.unlock()
@@ -136,13 +139,13 @@ func (f *FSM) release(s *snapshot) {
 // snapshot is the frozen content of a snapshot.
 type snapshot struct {
 	inUse     ioLock
-	stores    *frozen // nil = released
+	stores    *frozen // nil once the snapshot is released
 	events    *event.Frozen
 	checksums []Checksum
 
 	whole bool
-	runs  *runs // of the state
-	files []run // of this snapshot; none if it is whole
+	runs  *runs     // manages the run files of the key-value store
+	files []runFile // the run files of this snapshot; empty if whole is true
 }
 
 // persist writes the stores in blocks and then the events in their own format. Finally
@@ -151,7 +154,7 @@ func (s *snapshot) persist(w io.Writer, attach func(f *os.File, size int64) erro
 	s.inUse.lock()
 	defer s.inUse.unlock()
 	if s.stores == nil {
-		return errors.New("write snapshot: a newer one has replaced its data")
+		return errors.New("write snapshot: its data was dropped to install a newer snapshot")
 	}
 	bw := bufio.NewWriterSize(w, snapshotBuffer)
 	write := s.writeBlocks
@@ -190,7 +193,8 @@ func (s *snapshot) writeBlocks(w io.Writer) error {
 	return s.writeOthers(blocks)
 }
 
-// writeRuns writes the same as writeBlocks, but attaches the items as runs.
+// writeRuns writes an incremental snapshot. It is like writeBlocks, but attaches the key-value items as run
+// files.
 func (s *snapshot) writeRuns(w *bufio.Writer, attach func(f *os.File, size int64) error) (err error) {
 	if s.files, err = s.runs.add(s.stores.state); err != nil {
 		return err
@@ -221,7 +225,7 @@ func (s *snapshot) writeRuns(w *bufio.Writer, attach func(f *os.File, size int64
 	return s.writeOthers(blocks)
 }
 
-// writeOthers writes everything that follows the state.
+// writeOthers writes the blocks of all stores other than the key-value store, and ends the block stream.
 func (s *snapshot) writeOthers(blocks *blockWriter) error {
 	if err := s.stores.idempotency.Encode(blocks.write); err != nil {
 		return err

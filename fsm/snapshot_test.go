@@ -23,7 +23,7 @@ func restore(t testing.TB, f *fsm.FSM, snap []byte) {
 	}
 }
 
-// sampleEntries touch everything that a snapshot holds.
+// sampleEntries returns n entries that together touch everything that a snapshot holds.
 func sampleEntries(n int) [][]byte {
 	entries := make([][]byte, n)
 	for i := range entries {
@@ -61,8 +61,8 @@ func sameFSM(t testing.TB, got, want *fsm.FSM, index uint64) {
 	}
 }
 
-// TestSnapshotBetweenAnyTwo restores the snapshot of a node in memory on one
-// with a disk, and vice versa, and continues.
+// TestSnapshotBetweenAnyTwo restores snapshots between in-memory and on-disk nodes in both directions, and
+// then applies more entries.
 func TestSnapshotBetweenAnyTwo(t *testing.T) {
 	t.Parallel()
 	entries := sampleEntries(300)
@@ -78,7 +78,7 @@ func TestSnapshotBetweenAnyTwo(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			from, to := opened(t, tc.from(t)), opened(t, tc.to(t))
 			applyAll(t, from, 1, entries[:200])
-			applyAll(t, to, 1, entries[:50]) // a follower that stayed behind
+			applyAll(t, to, 1, entries[:50]) // Simulate a follower that has fallen behind.
 			restore(t, to, snapshot(t, from))
 			applyAll(t, from, 201, entries[200:])
 			applyAll(t, to, 201, entries[200:])
@@ -90,7 +90,7 @@ func TestSnapshotBetweenAnyTwo(t *testing.T) {
 func memoryConfig(*testing.T) fsm.Config { return inMemory() }
 func diskConfig(t *testing.T) fsm.Config { return onDisk(t.TempDir()) }
 
-// TestEmptySnapshot: a state without a single entry is a state.
+// TestEmptySnapshot checks that a snapshot taken before the first entry can be restored.
 func TestEmptySnapshot(t *testing.T) {
 	t.Parallel()
 	from, to := opened(t, diskConfig(t)), opened(t, diskConfig(t))
@@ -99,8 +99,8 @@ func TestEmptySnapshot(t *testing.T) {
 	sameFSM(t, to, from, 1)
 }
 
-// TestSnapshotIsolation: entries applied after Snapshot, before or during persist, are
-// not in the snapshot.
+// TestSnapshotIsolation checks that a snapshot excludes the entries that are applied after the call of
+// Snapshot, whether before or during persist.
 func TestSnapshotIsolation(t *testing.T) {
 	t.Parallel()
 	entries := sampleEntries(400)
@@ -121,9 +121,8 @@ func TestSnapshotIsolation(t *testing.T) {
 	sameFSM(t, got, want, 1000)
 }
 
-// TestRestart starts again from a snapshot that is older than the event log,
-// and from none at all: the log is cut back and written again by the same
-// entries, with the same bytes.
+// TestRestart restarts a node from a snapshot that is older than its event log, and without any snapshot.
+// The event log must be truncated and then rewritten with the same bytes.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	entries := sampleEntries(300)
@@ -131,7 +130,7 @@ func TestRestart(t *testing.T) {
 	applyAll(t, want, 1, entries)
 	for _, tc := range []struct {
 		name string
-		from int // the entry of the snapshot; 0 for none
+		from int // the log index of the snapshot, or 0 for no snapshot
 	}{
 		{"without a snapshot", 0},
 		{"from a snapshot", 120},
@@ -155,8 +154,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// withoutEvents cuts a snapshot somewhere in its events: a node whose own
-// event log reaches the snapshot must not even look at them.
+// withoutEvents truncates snap within its events. A node whose own event log covers the snapshot must not
+// read that far.
 func withoutEvents(t testing.TB, snap []byte) []byte {
 	t.Helper()
 	cut := snap[:len(snap)-100]
@@ -166,9 +165,9 @@ func withoutEvents(t testing.TB, snap []byte) []byte {
 	return cut
 }
 
-// TestDamagedSnapshotIsRefused cuts a snapshot at, and flips a bit of, many
-// places: it is refused each time, and the next one is installed. Meanwhile the
-// events stay, and the other data is known to be dropped.
+// TestDamagedSnapshotIsRefused truncates a snapshot, or flips one of its bits, at many positions. Each
+// damaged snapshot must be refused, and an intact snapshot must be accepted afterwards. In between, the
+// events are kept, and the view reports that the other data is dropped.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	t.Parallel()
 	from := opened(t, onDisk(t.TempDir()))
@@ -211,7 +210,8 @@ func dropped(f *fsm.FSM) (installed chan struct{}) {
 	return installed
 }
 
-// TestFailedInstall: nothing is applied to dropped data, and a restart finds the old state.
+// TestFailedInstall checks that no entry is applied after a failed restore has dropped the data, and that a
+// restart recovers the old state.
 func TestFailedInstall(t *testing.T) {
 	t.Parallel()
 	dir, entries := t.TempDir(), sampleEntries(100)
@@ -230,8 +230,8 @@ func TestFailedInstall(t *testing.T) {
 	sameFSM(t, f, want, 1000)
 }
 
-// TestInstallFreesOldData: the old data is garbage while a snapshot is read, also if raft has frozen it
-// and cannot write it before the install has ended.
+// TestInstallFreesOldData checks that the old data can be garbage collected while a snapshot is restored,
+// even if Raft still holds an unwritten snapshot of that data.
 func TestInstallFreesOldData(t *testing.T) {
 	t.Parallel()
 	f := opened(t, diskConfig(t))
@@ -263,7 +263,7 @@ func refuse(t *testing.T, f *fsm.FSM, snap []byte, what string) {
 	}
 }
 
-// TestPersistFails: an error of the writer is returned.
+// TestPersistFails checks that persist returns the error of its io.Writer.
 func TestPersistFails(t *testing.T) {
 	t.Parallel()
 	f := opened(t, inMemory())

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// NewSQLReclaimer returns the Reclaimer of the SQL database. If one of its steps meets a failure of the disk, the next
-// Apply returns that error.
+// NewSQLReclaimer returns a Reclaimer, which returns the free space of the SQL database to the file system.
+// If one of its steps hits a disk error, the next Apply returns that error.
 func (f *FSM) NewSQLReclaimer() *sqlite.Reclaimer {
 	return f.view.SQL.NewReclaimer(func() {
 		f.writer.lock()
@@ -22,8 +22,9 @@ func (f *FSM) NewSQLReclaimer() *sqlite.Reclaimer {
 	})
 }
 
-// ConvertSQL turns the SQL database into a file that shrinks, and raises the format so that programs which would
-// damage it refuse the data. It must be called only after StartEpoch, by the restore that founds a cluster.
+// ConvertSQL converts the SQL database to a file that can shrink. It also raises the record format, so that
+// older releases, which would damage such a file, refuse the data. It must be called only after StartEpoch,
+// by a restore that creates a new cluster.
 func (f *FSM) ConvertSQL(ctx context.Context) error {
 	f.writer.lock()
 	defer f.writer.unlock()

@@ -10,7 +10,7 @@ import (
 
 var errSpilled = errors.New("fsm: stores with Config.Spill cannot be frozen")
 
-// createSpill creates the file for Config.Spill in a directory.
+// createSpill creates the file in dir that holds the keys when Config.Spill is set.
 func createSpill(dir string) (*spill.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -18,5 +18,6 @@ func createSpill(dir string) (*spill.File, error) {
 	return spill.Create(filepath.Join(dir, "keys.db"))
 }
 
-// SpillError returns the first error of the file of Config.Spill. Since then, View.State lacks keys.
+// SpillError returns the first error of the spill file (see Config.Spill). After such an error, keys may be
+// missing from View.State.
 func (f *FSM) SpillError() error { return f.spill.Err() }

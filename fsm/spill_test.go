@@ -17,8 +17,8 @@ func openSpilled(t *testing.T) *fsm.FSM {
 	return opened(t, cfg)
 }
 
-// TestSpillEqualsMemory applies the same entries to a node, and to a store with Config.Spill that
-// begins again and again with a snapshot of the node, whole or incremental.
+// TestSpillEqualsMemory applies the same entries to a node and to a store with Config.Spill. The store is
+// repeatedly recreated from a whole or incremental snapshot of the node.
 func TestSpillEqualsMemory(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(7, 8))
@@ -60,7 +60,8 @@ func TestSpillEqualsMemory(t *testing.T) {
 	}
 }
 
-// TestDeferredCollections: a collection is loaded only when it is needed, also for its expiry.
+// TestDeferredCollections checks that with Config.Spill a vector collection is loaded only on demand, which
+// includes the expiry of its points.
 func TestDeferredCollections(t *testing.T) {
 	t.Parallel()
 	node, spilled := opened(t, diskConfig(t)), openSpilled(t)

@@ -24,8 +24,8 @@ func (m sqlMachine) View(f func(index uint64)) { m.f.View(func(v *View) { f(v.In
 // SQLTransactions returns the open SQL transactions.
 func (f *FSM) SQLTransactions() *sqltx.Table { return f.sql.Table }
 
-// SQLTransaction returns this node's view of one of them.
+// SQLTransaction returns this node's handle for the SQL transaction with the given id and owner.
 func (f *FSM) SQLTransaction(id uint64, owner []byte) sqltx.Handle { return f.sql.Handle(id, owner) }
 
-// SQLWaiters returns where the results of requests arrive that have waited for the SQL database.
+// SQLWaiters returns the registry that delivers the results of queued SQL requests.
 func (f *FSM) SQLWaiters() *sqltx.Waiters { return f.sql.Waiters }

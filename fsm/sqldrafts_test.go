@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// drafting is a transaction whose steps the node of the log runs as drafts.
+// drafting is a transaction whose steps the test node runs as drafts, that is, before they are logged.
 type drafting struct {
 	*sqlLog
 	id    uint64
@@ -25,7 +25,7 @@ func newDrafting(t *testing.T) *drafting {
 
 func (d *drafting) handle() sqltx.Handle { return d.f.SQLTransaction(d.id, nil) }
 
-// try reports whether the node takes a step as a draft, which it may be too slow to answer.
+// try reports whether the node accepts a step as a draft, regardless of whether the answer arrives in time.
 func (d *drafting) try(op record.SQLStepOp, text string) bool {
 	before := len(d.handle().Drafts())
 	d.handle().Draft(d.t.Context(), d.after, op, sqlStep(d.id, op, text).Data, d.now)
@@ -44,7 +44,7 @@ func (d *drafting) draft(op record.SQLStepOp, text string) {
 	}
 }
 
-// send applies a step that follows d.after, with some drafts.
+// send applies a step that follows the position d.after and carries the given drafts.
 func (d *drafting) send(op record.SQLStepOp, text string, drafts ...record.SQLDraft) *record.Result {
 	c := d.call(sqlStep(d.id, op, text), 1000)
 	c.Progress = record.SQLProgress{After: d.after, Drafts: drafts}
@@ -55,7 +55,7 @@ func (d *drafting) send(op record.SQLStepOp, text string, drafts ...record.SQLDr
 	return c.done()
 }
 
-// wantEverywhere checks the committed rows, also on a node that has only the log.
+// wantEverywhere checks the committed rows on the test node and on a new node that replays the log.
 func (d *drafting) wantEverywhere(want string) {
 	d.t.Helper()
 	other := opened(d.t, inMemory())
@@ -84,7 +84,8 @@ func TestDraftKeepsItsResult(t *testing.T) {
 	d.wantEverywhere(seen)
 }
 
-// TestRetryOfADraft: whichever attempt reaches the log first decides, and the statement runs once.
+// TestRetryOfADraft checks that a retried draft runs only once, with the result of whichever attempt
+// reaches the log first.
 func TestRetryOfADraft(t *testing.T) {
 	for _, name := range []string{"the draft is first", "the retry is first"} {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +113,8 @@ func TestRetryOfADraft(t *testing.T) {
 	}
 }
 
-// TestForkIsRolledBack: no transaction commits whose client was told something else.
+// TestForkIsRolledBack checks that a transaction is rolled back if its logged steps differ from the steps
+// that its client has seen.
 func TestForkIsRolledBack(t *testing.T) {
 	d := newDrafting(t)
 	d.draft(record.StepExec, "INSERT INTO t VALUES (1)")
@@ -133,7 +135,8 @@ func TestCommitWithoutADraftUndoesIt(t *testing.T) {
 	d.wantEverywhere("1")
 }
 
-// TestDraftsFollowTheLog: they neither outlast the timeout, nor shorten it.
+// TestDraftsFollowTheLog checks that drafts neither keep a transaction alive past its idle timeout nor
+// shorten that timeout.
 func TestDraftsFollowTheLog(t *testing.T) {
 	d := newDrafting(t)
 	began := d.now
@@ -157,8 +160,9 @@ func TestDraftsFollowTheLog(t *testing.T) {
 	}
 }
 
-// TestDraftWindow checks that the window outlasts the commit of a begin between distant nodes, unless a node of
-// version 0.4 may lead, and that the leader extends the timeout by exactly the window.
+// TestDraftWindow checks that the time window for drafts is longer than distant nodes need to replicate a
+// begin, unless the leader may run version 0.4. The leader must extend the idle timeout by exactly that
+// window.
 func TestDraftWindow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

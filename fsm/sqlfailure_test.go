@@ -28,7 +28,8 @@ func sqlScript(t *testing.T, text string, open bool) *record.SQLExec {
 	return x
 }
 
-// complete applies a request by the rules of a format, and the entry that ends it if it is slow.
+// complete applies r with the given record format. If r is slow, it also applies the entry that completes
+// r.
 func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 	l.t.Helper()
 	c := l.call(r, 1000)
@@ -37,7 +38,7 @@ func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 		c.Progress = record.SQLProgress{}
 	}
 	l.apply(c)
-	for i := 0; i < 2 && c.done() == nil; i++ { // the first request of a log also waits for a schedule
+	for i := 0; i < 2 && c.done() == nil; i++ { // The first request of a log needs an extra entry to be scheduled.
 		l.apply(l.advance())
 	}
 	if c.done() == nil {
@@ -46,7 +47,7 @@ func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 	return c.result
 }
 
-// A sqlWay sends a script, and returns the code of its refusal, or "".
+// A sqlWay is one way of sending a script. It returns the SQLite error code, or "" on success.
 type sqlWay func(l *sqlLog, format uint64, script string) (code string)
 
 func sqliteCode(res *record.Result) string {
@@ -82,7 +83,7 @@ func inOpenTransaction(l *sqlLog, format uint64, script string) string {
 	return sqliteCode(&res)
 }
 
-// inTx is for scripts without pragmas.
+// inTx sends script, which must not contain pragmas, as part of a record.Tx.
 func inTx(l *sqlLog, format uint64, script string) string {
 	tx := &record.Tx{Operations: [][]byte{record.Encode(put("k", "1"))}}
 	for _, s := range sqlScript(l.t, script, false).Statements {
@@ -94,8 +95,8 @@ func inTx(l *sqlLog, format uint64, script string) string {
 const deferredChild = `CREATE TABLE p(id INTEGER PRIMARY KEY);
 	CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)`
 
-// harmfulScripts make one of the store's own statements fail, or SQLite report an error with a code
-// that a failing machine causes, too.
+// harmfulScripts either make one of the store's internal statements fail, or cause an SQLite error code
+// that could also indicate a hardware failure.
 var harmfulScripts = []struct{ name, schema, script, code string }{
 	{
 		"interrupt with an open R*Tree", "CREATE VIRTUAL TABLE r USING rtree(id, a, b)",
@@ -143,8 +144,8 @@ var harmfulScripts = []struct{ name, schema, script, code string }{
 		"INSERT INTO a VALUES(9223372036854775807); INSERT INTO a VALUES(NULL)", "SQLITE_FULL"},
 }
 
-// TestHarmfulSQLIsAResult: however a script is sent, the node goes on, and so does one that replays
-// the log from its start, with or without its database.
+// TestHarmfulSQLIsAResult checks that no harmful script stops the node, however it is sent. A node that
+// replays the whole log, with or without its database file, must keep running too.
 func TestHarmfulSQLIsAResult(t *testing.T) {
 	t.Parallel()
 	ways := map[string]sqlWay{"script": asScript, "slow": asSlowScript, "open": inOpenTransaction, "tx": inTx}
@@ -170,7 +171,8 @@ func TestHarmfulSQLIsAResult(t *testing.T) {
 	}
 }
 
-// withRestart checks that a node takes writes after fill, and that its restart ends in the same state.
+// withRestart calls fill, and checks that the node still accepts writes and reaches the same state after a
+// restart.
 func withRestart(t *testing.T, fill func(*sqlLog)) {
 	t.Helper()
 	dir := t.TempDir()
@@ -201,7 +203,8 @@ func storedChecksum(t *testing.T, f *fsm.FSM, index uint64) fsm.Checksum {
 	return sum
 }
 
-// TestLongScriptIsRefused: the number of the failed statement exceeds the size of any batch.
+// TestLongScriptIsRefused checks the refusal of a script that fails at a statement whose index exceeds the
+// maximum size of a batch.
 func TestLongScriptIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -217,13 +220,13 @@ func TestLongScriptIsRefused(t *testing.T) {
 	}
 }
 
-// TestFullTextIndexIsFull: the record whose words need one segment too many is refused.
+// TestFullTextIndexIsFull checks that the record which exceeds FTS5's limit on index segments is refused.
 func TestFullTextIndexIsFull(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
 	asScript(l, record.FormatVersioned, `CREATE VIRTUAL TABLE f USING fts5(a);
 		INSERT INTO f(f, rank) VALUES('automerge', 0); INSERT INTO f(f, rank) VALUES('crisismerge', 2000)`)
-	// Words are flushed when a row id is lower than the one before.
+	// FTS5 flushes a new segment whenever a row id is lower than the previous row id.
 	asScript(l, record.FormatVersioned, "INSERT INTO f(rowid, a) SELECT -value, 'a' FROM generate_series(1, 3990)")
 	for range 20 {
 		if f := l.complete(record.FormatVersioned, sqlExec("INSERT INTO f VALUES('a')")).Fault; f != nil {
@@ -237,7 +240,8 @@ func TestFullTextIndexIsFull(t *testing.T) {
 	t.Error("the index is never full")
 }
 
-// TestChecksumOfAnySchema: the checksum evaluates nothing, and covers the last stored column.
+// TestChecksumOfAnySchema checks that the checksum evaluates no expressions of the schema, and covers even
+// the last stored column of a table.
 func TestChecksumOfAnySchema(t *testing.T) {
 	t.Parallel()
 	var wide strings.Builder
@@ -270,7 +274,8 @@ func TestChecksumOfAnySchema(t *testing.T) {
 	}
 }
 
-// TestSchemaTooLargeForQueries: checksums, snapshots, transactions and DROP work all the same.
+// TestSchemaTooLargeForQueries checks that checksums, snapshots, transactions and DROP still work when the
+// schema exceeds the memory limit of a query.
 func TestSchemaTooLargeForQueries(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -298,7 +303,8 @@ func TestSchemaTooLargeForQueries(t *testing.T) {
 	snapshot(t, l.f)
 }
 
-// TestNamesAreLimited: a short request cannot make a result or an event too large to store.
+// TestNamesAreLimited checks that a short request cannot use long names to make a result or an event too
+// large to store.
 func TestNamesAreLimited(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -308,7 +314,8 @@ func TestNamesAreLimited(t *testing.T) {
 	}
 }
 
-// TestShadowTablesAreProtectedOnEveryConnection: also on one that finds them in the schema.
+// TestShadowTablesAreProtectedOnEveryConnection checks that shadow tables are read-only even on a
+// connection that was opened after they were created.
 func TestShadowTablesAreProtectedOnEveryConnection(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -327,7 +334,8 @@ func TestShadowTablesAreProtectedOnEveryConnection(t *testing.T) {
 	}
 }
 
-// TestShadowNameIsReservedAfterRollback: also on a node that has run no query since.
+// TestShadowNameIsReservedAfterRollback checks that the name of a shadow table stays reserved after a
+// rollback, even on a node that has run no query since.
 func TestShadowNameIsReservedAfterRollback(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

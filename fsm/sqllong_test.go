@@ -15,7 +15,7 @@ var (
 	anHour  = record.SQLLimits{Trusted: true, TimeoutMS: 3600_000}
 )
 
-// limited runs a statement with some limits, and returns its refusal.
+// limited runs sql with the given limits, and returns its refusal, or nil.
 func (l *sqlLog) limited(limits record.SQLLimits, sql string) *fault.Error {
 	l.limits = limits
 	c := l.do(sqlExec(sql))
@@ -76,7 +76,8 @@ func TestLongTransactionSurvivesASnapshot(t *testing.T) {
 
 func TestStatementWithoutRoom(t *testing.T) {
 	t.Parallel()
-	// fullDisk passes the first check, and refuses a number of checks after it.
+	// fullDisk returns a configuration whose disk space check passes once, and then fails the given number
+	// of times.
 	fullDisk := func(refusals int64) fsm.Config {
 		var checks atomic.Int64
 		cfg := onDisk(t.TempDir())
@@ -104,8 +105,8 @@ func TestStatementWithoutRoom(t *testing.T) {
 	l.wantRows(opened(t, fullDisk(2)), 0, "30")
 }
 
-// TestStatementThatLiftsLimitsIsNoDraft guards against another request taking the statement to the log with the usual
-// limits, within which no follower could run it.
+// TestStatementThatLiftsLimitsIsNoDraft checks that a statement with lifted limits goes through the log. As
+// a draft, it would inherit the default limits of a later request, and no follower could run it.
 func TestStatementThatLiftsLimitsIsNoDraft(t *testing.T) {
 	d := newDrafting(t)
 	h := d.handle()

@@ -15,13 +15,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// sqlClient has one request at a time, and knows what its transaction must see.
+// sqlClient is a simulated client. It has one request in flight at a time, and tracks the rows that its
+// transaction must see.
 type sqlClient struct {
 	call  *sqlCall
 	then  func(res *record.Result) // called if the request succeeds
-	id    uint64                   // of its transaction; 0 = none
-	seen  []int                    // the committed rows that it reads; nil = the current ones
-	rows  []int                    // its own
+	id    uint64                   // the id of the open transaction, or 0
+	seen  []int                    // the committed rows that the transaction sees; nil means the latest
+	rows  []int                    // the rows that the transaction has inserted
 	marks []int                    // len(rows) at each savepoint
 }
 
@@ -30,7 +31,7 @@ type sqlModel struct {
 	*sqlLog
 	random    *rand.Rand
 	values    int
-	committed map[uint64][]int // by offset
+	committed map[uint64][]int // the inserted rows, keyed by the offset of their commit
 }
 
 func (m *sqlModel) table() []int {
@@ -61,7 +62,8 @@ func (m *sqlModel) request(c *sqlClient) (record.Record, func(*record.Result)) {
 	case n < 4:
 		return sqlStep(c.id, record.StepExec, insert), func(*record.Result) { c.rows = append(c.rows, value) }
 	case n == 4:
-		return sqlStep(c.id, record.StepExec, "INSERT INTO t VALUES (0), (abs(1 << 63))"), nothing // fails in the lane
+		// This statement overflows when the SQL lane runs it.
+		return sqlStep(c.id, record.StepExec, "INSERT INTO t VALUES (0), (abs(1 << 63))"), nothing
 	case n == 5:
 		return sqlStep(c.id, record.StepSavepoint, "s"), func(*record.Result) { c.marks = append(c.marks, len(c.rows)) }
 	case n == 6:
@@ -84,7 +86,7 @@ func (m *sqlModel) request(c *sqlClient) (record.Record, func(*record.Result)) {
 
 func (m *sqlModel) read(c *sqlClient) {
 	if _, open := m.f.SQLTransaction(c.id, nil).Timeout(); !open {
-		return // it has timed out in the same entry
+		return // The transaction has timed out in the same entry.
 	}
 	if c.seen == nil {
 		c.seen = m.table()
@@ -110,7 +112,7 @@ func (m *sqlModel) step(clients []*sqlClient) {
 	answered := slices.DeleteFunc(slices.Clone(clients), func(c *sqlClient) bool { return c.call == nil || c.call.done() == nil })
 	order := func(c *sqlClient) uint64 {
 		if step, err := record.DecodeSQLStep(c.call.Record[3:]); err == nil && step.Op == record.StepRead {
-			return math.MaxUint64 // it sees the whole entry
+			return math.MaxUint64 // A query sees the effects of the whole entry.
 		}
 		return c.call.result.Offset
 	}
@@ -125,8 +127,9 @@ func (m *sqlModel) step(clients []*sqlClient) {
 	}
 }
 
-// TestSQLTransactionsModel: histories are serializable, and equal on a node that restarts with its
-// database ahead of the log and on one that installs snapshots, whatever is open at those moments.
+// TestSQLTransactionsModel checks that random transactions are serializable. The results must be the same
+// on a node that restarts with its database ahead of the log, and on a node that installs snapshots,
+// whichever transactions are open at those moments.
 func TestSQLTransactionsModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {

@@ -15,12 +15,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// sqlLog applies entries to a node, and keeps them for others.
+// sqlLog applies entries to a node, and keeps them so that other nodes can replay them.
 type sqlLog struct {
 	t       *testing.T
 	f       *fsm.FSM
 	now     int64
-	format  uint64 // of the requests; 0 = the newest
+	format  uint64 // the record format of the requests; zero means the newest
 	limits  record.SQLLimits
 	waiters uint64
 	entries [][]byte
@@ -38,7 +38,7 @@ func newSQLLog(t *testing.T) *sqlLog {
 	return newSQLLogOf(t, record.FormatVersioned, onDisk(t.TempDir()))
 }
 
-// newSQLLogOf returns a log with the table t, whose requests have a format.
+// newSQLLogOf returns a log whose requests use the given record format, and creates the table t.
 func newSQLLogOf(t *testing.T, format uint64, cfg fsm.Config) *sqlLog {
 	l := &sqlLog{t: t, now: storeTime, format: format, f: opened(t, cfg)}
 	l.complete(format, sqlExec("CREATE TABLE t(a)"))
@@ -57,7 +57,7 @@ func sqlStep(id uint64, op record.SQLStepOp, data string) *record.SQLStep {
 	return step
 }
 
-// insertAfter inserts a value after counting to n.
+// insertAfter returns a statement that counts to n and then inserts value.
 func insertAfter(value, n int) string {
 	return fmt.Sprintf("INSERT INTO t SELECT %d FROM (SELECT sum(value) FROM generate_series(0, %d))", value, n)
 }
@@ -131,14 +131,16 @@ func (l *sqlLog) advance() record.Record {
 	return &a.Advance
 }
 
-// settled waits for the steps of a transaction, and returns what its commit says about them.
+// settled waits for the steps of the transaction with the given id, and returns the value of
+// SQLProgress.Done for its commit.
 func (l *sqlLog) settled(id uint64, withDrafts bool) record.Optional {
 	h := l.f.SQLTransaction(id, nil)
 	h.Wait(l.t.Context())
 	return h.Done(withDrafts)
 }
 
-// list returns the rows of t as a transaction sees them, or with id 0 the committed ones.
+// list returns the rows of the table t as the transaction with the given id sees them. If id is 0, it
+// returns the committed rows.
 func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	l.t.Helper()
 	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statements[0]}
@@ -158,7 +160,7 @@ func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	return string(res.Rows[0][0].Bytes)
 }
 
-// answer returns what the lane has made of a step.
+// answer waits until the SQL lane has run step, and returns the answer.
 func (l *sqlLog) answer(id uint64, step *record.Result) sqltx.Answer {
 	l.t.Helper()
 	a, err := l.f.SQLTransaction(id, nil).Result(l.t.Context(), step)
@@ -179,8 +181,8 @@ func (l *sqlLog) replay(f *fsm.FSM, index int) {
 	}
 }
 
-// TestSlowSQLRunsBesideApply: other writes are applied while a statement runs that would take
-// seconds, and a rollback does not wait for it.
+// TestSlowSQLRunsBesideApply checks that other writes are applied while a statement runs that would take
+// seconds, and that a rollback does not wait for the statement.
 func TestSlowSQLRunsBesideApply(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -201,7 +203,8 @@ func TestSlowSQLRunsBesideApply(t *testing.T) {
 	}
 }
 
-// TestWaitingBeginIsRepeated: a retry shares the place and the result of the first attempt.
+// TestWaitingBeginIsRepeated checks that the retry of a queued begin shares the queue position and the
+// result of the first attempt.
 func TestWaitingBeginIsRepeated(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -221,7 +224,8 @@ func TestWaitingBeginIsRepeated(t *testing.T) {
 	}
 }
 
-// TestEpochDropsOpenSQL: a restored cluster does not complete what had no effect at the restore point.
+// TestEpochDropsOpenSQL checks that a restored cluster discards the SQL that was still pending at the
+// restore point.
 func TestEpochDropsOpenSQL(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -237,8 +241,8 @@ func TestEpochDropsOpenSQL(t *testing.T) {
 	}
 }
 
-// TestQuotaIgnoresVirtualTables: their statements, whose number of steps depends on caches, do not
-// decide whether a request is slow.
+// TestQuotaIgnoresVirtualTables checks that the internal statements of virtual tables, whose step counts
+// depend on caches, do not decide whether a request is slow.
 func TestQuotaIgnoresVirtualTables(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -248,7 +252,8 @@ func TestQuotaIgnoresVirtualTables(t *testing.T) {
 	}
 }
 
-// TestWorkOnWholeTablesIsSlow: the steps of these statements say little about their duration.
+// TestWorkOnWholeTablesIsSlow checks that statements which process whole tables always count as slow,
+// because their step counts say little about their duration.
 func TestWorkOnWholeTablesIsSlow(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -263,8 +268,9 @@ func TestWorkOnWholeTablesIsSlow(t *testing.T) {
 	}
 }
 
-// TestSearchesAreSlow: a request that searches much in few steps leaves apply, and one that finds a
-// row by its key does not. Records of an older format stay where they were.
+// TestSearchesAreSlow checks that a request which does a large search in few VM steps runs in the
+// background, while a lookup by key runs within apply. Records of older formats keep their original
+// behavior.
 func TestSearchesAreSlow(t *testing.T) {
 	t.Parallel()
 	for format := uint64(releasedFormat); format <= record.FormatVersioned; format++ {
@@ -313,8 +319,8 @@ func testSearchesAreSlow(t *testing.T, format uint64) {
 	}
 }
 
-// TestDeleteByFilterWithSlowSQL: such a transaction is staged twice. Only the second time counts,
-// and it deletes what matches then.
+// TestDeleteByFilterWithSlowSQL covers a transaction with both a delete by filter and slow SQL, which is
+// staged twice. It must delete the items that match the second time.
 func TestDeleteByFilterWithSlowSQL(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -342,8 +348,9 @@ func TestDeleteByFilterWithSlowSQL(t *testing.T) {
 	l.replay(opened(t, inMemory()), 0)
 }
 
-// TestCommitDoesNotWaitForAStep: a step that its node has not run would hold apply. The refusal is not
-// stored under the idempotency key of the commit.
+// TestCommitDoesNotWaitForAStep checks that a commit is refused if the proposing node has not run all
+// steps, because waiting for them would block apply. The refusal must not be stored under the commit's
+// idempotency key.
 func TestCommitDoesNotWaitForAStep(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -374,7 +381,8 @@ func TestCommitDoesNotWaitForAStep(t *testing.T) {
 	}
 }
 
-// TestLaneTimeIsReported: to the record that ends a slow request or a transaction.
+// TestLaneTimeIsReported checks that the time spent in the SQL lane is charged to the record that ends a
+// slow request or a transaction.
 func TestLaneTimeIsReported(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Disagreement is the cause of an ApplyError if this node has computed other results than the leader that wrote
-// the entry. It does not tell which of them is right. The entry is not applied, so the stores can still be read
-// and written to a snapshot.
+// Disagreement is the cause of an ApplyError if this node's results differ from the results of the leader
+// that wrote the entry. It does not tell which node is right. The entry is not applied, so the stores can
+// still be read and written to a snapshot.
 type Disagreement struct {
 	Leader   record.Stamp // the stamp in the entry
 	Own      record.Stamp // the stamp of this node at the same index
@@ -23,7 +23,8 @@ func (d *Disagreement) Error() string {
 		d.Own.Index, d.Leader.Offset, d.Leader.Hash, d.Own.Offset, d.Own.Hash)
 }
 
-// Disagrees reports whether err is caused by a *Disagreement, and the offset of this node at which it was found.
+// Disagrees reports whether err is caused by a *Disagreement. If so, it also returns this node's offset at
+// the time of the disagreement.
 func Disagrees(err error) (offset uint64, found bool) {
 	d, found := errors.AsType[*Disagreement](err)
 	if !found {
@@ -32,9 +33,11 @@ func Disagrees(err error) (offset uint64, found bool) {
 	return d.Own.Offset, true
 }
 
-// AcceptDisagreement lets Apply continue after a *Disagreement, and report no other. It is for a node that has
-// halted, and replays what it had applied before its start. It returns the last entry that the SQL database
-// contains from that run, before which no snapshot can be taken; 0 = the database is not ahead.
+// AcceptDisagreement lets Apply continue after a *Disagreement, and turns off further stamp checks. A
+// halted node uses it to replay the entries that it had applied before it restarted.
+//
+// If the SQL database is ahead of the replay, the result is the index of the last entry that the database
+// contains, and no snapshot can be taken until the replay reaches that index. Otherwise the result is 0.
 func (f *FSM) AcceptDisagreement() (index uint64) {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -45,7 +48,8 @@ func (f *FSM) AcceptDisagreement() (index uint64) {
 	return f.view.SQL.ReplayEnd()
 }
 
-// CheckStamp compares the stamp in the next entry without applying that entry. Its error is a *Disagreement.
+// CheckStamp compares leader, the stamp in the next entry, with this node's stamp, without applying that
+// entry. It returns a *Disagreement if they differ.
 func (f *FSM) CheckStamp(leader record.Stamp) error {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -60,17 +64,18 @@ func (f *FSM) Verified() uint64 {
 	return f.agreement.verified
 }
 
-// agreement computes the stamps of this node and compares them with the stamps in the log. It is part of the
+// agreement computes this node's stamps and compares them with the leader's stamps in the log. A stamp is
+// the log index, the offset and a running hash of all results after an entry. agreement is part of the
 // replicated state. See docs/decisions/0046-stamps.md.
 type agreement struct {
 	stamp    record.Stamp // the stamp of the last entry; zero before record.FormatStamps
 	verified uint64       // the offset of the last stamp that matched
-	waived   bool         // see FSM.AcceptDisagreement; not stored in snapshots
+	waived   bool         // set by FSM.AcceptDisagreement; not stored in snapshots
 }
 
-// check compares the stamp in an entry with the stamp of this node. current is false if the entry has no stamp
-// of the preceding entry, as when the leader changed while the entry was encoded. The hash is cumulative, so the
-// next stamp covers what is not compared here.
+// check compares leader, the stamp in an entry, with this node's stamp. current is false if the leader's
+// stamp is missing or describes an entry before the preceding entry, as when leadership changed while the
+// entry was being encoded. Skipping such a stamp is safe, because the hash is cumulative.
 func (a *agreement) check(leader record.Stamp) (current bool, err error) {
 	if leader.Index == 0 || leader.Index < a.stamp.Index {
 		return false, nil
@@ -93,7 +98,7 @@ func (a *agreement) extend(index uint64, c *record.Change, eventChain uint64) {
 	a.stamp = record.Stamp{Index: index, Offset: c.Offset, Hash: record.Chain(a.stamp.Hash, summary)}
 }
 
-// isNoop reports whether an entry has no other record than record.Noop.
+// isNoop reports whether e consists of a single record.Noop and has no schedule.
 func isNoop(e *record.Entry) bool {
 	return len(e.Records) == 1 && record.KindOf(e.Records[0]) == record.KindNoop && len(e.Schedule) == 0
 }

@@ -86,7 +86,7 @@ func TestOneNoopClosesTheLog(t *testing.T) {
 		unstamped bool
 	}{
 		{put("a", "1"), true},
-		{record.Noop{}, true}, // turns the stamps on
+		{record.Noop{}, true}, // The first no-op enables stamps.
 		{record.Noop{}, false},
 		{put("a", "2"), true},
 		{record.Noop{}, false},

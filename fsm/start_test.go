@@ -8,8 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestStartKeepsMeteredResults covers a log without schedules and without a snapshot of the database. The node has
-// found a request slow because of an operand that a replay does not have.
+// TestStartKeepsMeteredResults restarts a node whose log has no schedules, and whose database is in no
+// snapshot. The node once classified a request as slow because of a leftover operand that a replay would
+// not see, so it must reuse its saved results.
 func TestStartKeepsMeteredResults(t *testing.T) {
 	t.Parallel()
 	const format = record.FormatScheduled - 1
@@ -24,7 +25,7 @@ func TestStartKeepsMeteredResults(t *testing.T) {
 		l.complete(format, sqlExec("CREATE TABLE t AS SELECT NULL a, '' b, value c FROM generate_series(1, 2000)"))
 		id := l.complete(format, &record.SQLBegin{TimeoutMS: 1000}).Transaction
 		l.answer(id, l.complete(format, &record.SQLStep{Transaction: id, Data: record.Encode(update(strings.Repeat("x", 10_000)))}))
-		l.entries[len(l.entries)-1] = entry(l.now) // like a draft, the step is not in the log
+		l.entries[len(l.entries)-1] = entry(l.now) // Remove the step from the log, as if it had been a draft.
 		l.complete(format, sqlStep(id, record.StepRollback, ""))
 		l.complete(format, update("short"))
 		want := l.list(l.f, 0)

@@ -5,8 +5,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// transaction stages the records of a transaction. If one is refused, so is the
-// transaction, and it has no effect and no events.
+// transaction stages the operations of a record.Tx. If any operation is refused, the whole transaction is
+// refused, and it has no effect and emits no events.
 func (s *staging) transaction(rec []byte) (record.Result, error) {
 	tx, err := record.DecodeTx(rec)
 	if err != nil {
@@ -31,8 +31,8 @@ func (s *staging) transaction(rec []byte) (record.Result, error) {
 	return record.Result{Kind: record.KindTx, Offset: c.Offset, Fault: refused, Batch: results}, err
 }
 
-// operations stages records until one is refused; that error has the index of the
-// record. Each record sees the effects of those before it.
+// operations stages the operations in order, so that each sees the effects of the earlier operations. It
+// stops at the first refusal, and returns a fault that carries the index of the refused operation.
 func (s *staging) operations(operations [][]byte) ([]record.Result, *fault.Error, error) {
 	results := make([]record.Result, 0, len(operations))
 	for i, op := range operations {
@@ -41,7 +41,7 @@ func (s *staging) operations(operations [][]byte) ([]record.Result, *fault.Error
 			return nil, nil, err
 		}
 		if res.Fault != nil {
-			refused := *res.Fault // stores may share it between records
+			refused := *res.Fault // Copy the fault, because a store may return the same value for several records.
 			refused.Operation, refused.HasOperation = i, true
 			return nil, &refused, nil
 		}

@@ -31,8 +31,8 @@ func docs() *record.VectorCreate {
 	return &record.VectorCreate{Collection: []byte("docs"), Dim: 2, Metric: record.Cosine}
 }
 
-// TestTx: an operation sees the effects of earlier ones, events name their transaction,
-// and a refused operation rolls back the others.
+// TestTx checks that an operation sees the effects of earlier operations, that events identify their
+// transaction, and that a refused operation rolls back the whole transaction.
 func TestTx(t *testing.T) {
 	t.Parallel()
 	f := opened(t, onDisk(t.TempDir()))
@@ -74,8 +74,8 @@ func TestTx(t *testing.T) {
 	})
 }
 
-// TestTxSharesLimits: the statements of a transaction share the limits of one record;
-// later records have their own.
+// TestTxSharesLimits checks that the statements of a transaction share the limits of one record, and that
+// later records get fresh limits.
 func TestTxSharesLimits(t *testing.T) {
 	t.Parallel()
 	f := opened(t, inMemory())
@@ -136,9 +136,9 @@ func (g *generator) operation() appender {
 	return p
 }
 
-// TestTxModel runs random transactions, many of which fail in the middle, and
-// operations of their own, several to an entry, over two nodes and the twin.
-// One node is now and then restarted, or replaced by way of a snapshot.
+// TestTxModel applies entries with several random transactions and standalone operations to two nodes and
+// to the reference model. Many transactions fail halfway. One node is occasionally restarted, or replaced
+// from a snapshot.
 func TestTxModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
@@ -215,8 +215,8 @@ func txModel(t *testing.T, seed uint64) {
 	checkTransactions(t, a)
 }
 
-// checkTransactions reads the whole stream in the smallest batches: none ends
-// inside a transaction, and every event names its own.
+// checkTransactions reads the whole event stream in the smallest possible batches. No batch may end inside
+// a transaction, and every event must identify its transaction.
 func checkTransactions(t *testing.T, f *fsm.FSM) {
 	t.Helper()
 	var last uint64
@@ -238,8 +238,8 @@ func checkTransactions(t *testing.T, f *fsm.FSM) {
 	}
 }
 
-// TestResumeInsideTx: a client that was cut off inside a transaction gets the
-// rest of it, from memory and from files.
+// TestResumeInsideTx checks that a stream which resumes in the middle of a transaction gets the remaining
+// events, whether they are in memory or on disk.
 func TestResumeInsideTx(t *testing.T) {
 	t.Parallel()
 	f := opened(t, onDisk(t.TempDir()))

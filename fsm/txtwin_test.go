@@ -14,9 +14,9 @@ import (
 // txTwin is a reference model of the store: maps, which are copied for a rollback.
 type txTwin struct {
 	items  map[string]txItem
-	last   map[string]uint64 // revision of every key there ever was
+	last   map[string]uint64 // the last revision of every key, including deleted keys
 	points map[string]string // id -> vector and meta data
-	rows   map[string]int64  // of the SQL table t
+	rows   map[string]int64  // the rows of the SQL table t
 	offset uint64
 }
 
@@ -60,7 +60,7 @@ func (w *txTwin) apply(op appender) bool {
 			return false
 		}
 		if _, there := w.items[key]; there && w.revision(key) == 0 {
-			w.offset++ // it expires first
+			w.offset++ // The old value expires first, which emits an event.
 		}
 		w.offset++
 		w.last[key]++
@@ -69,7 +69,7 @@ func (w *txTwin) apply(op appender) bool {
 			item.expiresAt = storeTime + op.TTL.Value
 		}
 		w.items[key] = item
-	case *record.DocPatch: // all documents are a string, or an object with the field that it changes
+	case *record.DocPatch: // Every test document is either a string or an object with the patched field.
 		key := string(op.Key)
 		if w.revision(key) == 0 || op.IfRevision.Set && w.revision(key) != op.IfRevision.Value || len(op.Patch) > int(op.MaxBytes) {
 			return false
@@ -143,7 +143,7 @@ func exec(sql string, params ...record.SQLValue) *record.SQLExec {
 func text(s string) record.SQLValue   { return record.SQLValue{Type: record.SQLText, Bytes: []byte(s)} }
 func integer(n int64) record.SQLValue { return record.SQLValue{Type: record.SQLInteger, Int: n} }
 
-// compareRows reads the table by way of the log.
+// compareRows compares the model's rows with the rows that a logged statement has returned in results.
 func (w *txTwin) compareRows(t *testing.T, results []record.Result) {
 	t.Helper()
 	w.offset++
@@ -156,7 +156,7 @@ func (w *txTwin) compareRows(t *testing.T, results []record.Result) {
 	}
 }
 
-// transact does all operations or none, and returns which one fails, or -1.
+// transact applies all operations or none. It returns the index of the failed operation, or -1.
 func (w *txTwin) transact(operations []appender) (failed int) {
 	before := w.clone()
 	for i, op := range operations {
@@ -191,7 +191,7 @@ func (w *txTwin) compare(t *testing.T, f *fsm.FSM) {
 	})
 }
 
-// compareDocs finds all documents by their index.
+// compareDocs reads all documents through the document index, and compares them with the model.
 func (w *txTwin) compareDocs(t *testing.T, f *fsm.FSM) {
 	t.Helper()
 	var reader *doc.Reader

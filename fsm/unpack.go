@@ -6,9 +6,9 @@ import (
 	"io"
 )
 
-// Unpack returns the same snapshot as r, but with blocks that are not compressed. So two
-// snapshots have the same bytes wherever the data is the same. Its reader must be closed,
-// which does not close r.
+// Unpack returns a reader of the snapshot in r with its blocks decompressed, so that two snapshots have
+// identical bytes wherever their data is the same. The caller must close the returned reader, which does
+// not close r.
 func Unpack(r io.Reader) (io.ReadCloser, error) {
 	blocks, err := newBlockReader(r)
 	if err != nil {
@@ -22,8 +22,8 @@ func Unpack(r io.Reader) (io.ReadCloser, error) {
 type unpacker struct {
 	from  *blockReader
 	to    *blockWriter // writes to buf
-	buf   bytes.Buffer // not yet returned by Read
-	ended bool         // all blocks are read; the rest is copied
+	buf   bytes.Buffer // output that Read has not returned yet
+	ended bool         // true after the last block; the remaining input is copied unchanged
 }
 
 // Read implements io.Reader.

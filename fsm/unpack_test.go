@@ -26,7 +26,8 @@ func unpacked(t *testing.T, snap []byte) []byte {
 	return got
 }
 
-// TestUnpack: an unpacked snapshot is a snapshot of the same, and shows values as they are.
+// TestUnpack checks that an unpacked snapshot restores the same state, and contains the values
+// uncompressed.
 func TestUnpack(t *testing.T) {
 	t.Parallel()
 	from, to := opened(t, onDisk(t.TempDir())), opened(t, onDisk(t.TempDir()))
@@ -49,7 +50,7 @@ func TestUnpackDamaged(t *testing.T) {
 	from := opened(t, inMemory())
 	applyAll(t, from, 1, sampleEntries(300))
 	snap := snapshot(t, from)
-	for at := range 400 { // the events come later
+	for at := range 400 { // Damage only the blocks, which come before the events.
 		damaged := bytes.Clone(snap)
 		damaged[at] ^= 0x10
 		r, err := fsm.Unpack(bytes.NewReader(damaged))

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// vector returns a record about a collection that is now and then dropped.
+// vector returns a random record for a vector collection, which is occasionally dropped.
 func (g *generator) vector() appender {
 	collection := []byte("v")
 	point := func() record.VectorPut {
@@ -40,7 +40,7 @@ func (g *generator) vector() appender {
 	return &p
 }
 
-// point follows an event of a vector. ok is false for others.
+// point applies e to the model if it is a vector event, and reports whether it is.
 func (w *twin) point(e *event.Event) (ok bool) {
 	id := string(e.ID)
 	old := w.points[id]

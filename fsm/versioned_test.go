@@ -28,8 +28,9 @@ func statement(sql string) *record.SQLExec {
 	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 }
 
-// TestCountersInTransaction: they carry over between the statements of a versioned transaction
-// and nowhere else, also if SQLite rolls back and the entry is repeated, and in a replay.
+// TestCountersInTransaction checks that last_insert_rowid(), changes() and total_changes() carry over only
+// between the statements of a versioned transaction. This must also hold when the entry is repeated after a
+// rollback, and in a replay.
 func TestCountersInTransaction(t *testing.T) {
 	t.Parallel()
 	note := statement("INSERT INTO seen VALUES (last_insert_rowid() || ' ' || changes() || ' ' || total_changes()) RETURNING x")
@@ -73,7 +74,8 @@ func TestCountersInTransaction(t *testing.T) {
 	}
 }
 
-// TestDeleteByWordsOfItsFormat deletes "news" beside "rice", which differ by a tone mark.
+// TestDeleteByWordsOfItsFormat checks that a delete splits words according to its record format. It uses
+// the Thai words for "news" and "rice", which differ only by a tone mark.
 func TestDeleteByWordsOfItsFormat(t *testing.T) {
 	t.Parallel()
 	texts := []string{`{"a":["ข่าว"]}`, `{"a":["ข้าว"]}`}
