@@ -19,7 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// logLines collects a log in JSON.
+// logLines collects the output of a JSON logger.
 type logLines struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -31,7 +31,7 @@ func (l *logLines) Write(b []byte) (int, error) {
 	return l.buf.Write(b)
 }
 
-// take returns the lines with a message, and empties the log.
+// take returns the log lines that have the given message, and empties the log.
 func (l *logLines) take(t *testing.T, message string) (lines []map[string]any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +48,7 @@ func (l *logLines) take(t *testing.T, message string) (lines []map[string]any) {
 	return lines
 }
 
-// tokenOf returns the headers of a bearer who may do everything.
+// tokenOf returns request headers with a token that has full access and the given subject and rate limits.
 func tokenOf(t *testing.T, subject string, rate access.Rate) headers {
 	text, err := access.Sign(signingKey, access.Claims{Write: []string{"*"}, Rate: rate,
 		RegisteredClaims: jwt.RegisteredClaims{Subject: subject, ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour))}})

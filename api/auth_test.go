@@ -73,14 +73,15 @@ func TestPublicPathsAreWholeSegments(t *testing.T) {
 		f.get(path).want(t, 401, "unauthorized")
 	}
 	for _, path := range []string{"/v1/state/../../docs", "/v1/state/k/../../../livez", "/docs/./x/..", "/docs//"} {
-		f.get(path).want(t, 404, "not_found") // cleaned, these are open; no such route exists
+		f.get(path).want(t, 404, "not_found") // These paths are public once cleaned, but they match no route.
 	}
 	for _, path := range []string{"/docs", "/docs/", "/docs/swagger-ui.css", "/openapi.yaml", "/v1/health", "/livez", "/readyz"} {
 		if a := f.get(path); a.status != 200 {
 			t.Errorf("%s answered %d", path, a.status)
 		}
 	}
-	for _, path := range []string{"/docs/%2e%2e/v1/state/k", "/docs/%2E%2E/%2E%2E/v1/state"} { // no such page, for any caller
+	// These paths look public, but leave /docs/ once they are decoded.
+	for _, path := range []string{"/docs/%2e%2e/v1/state/k", "/docs/%2E%2E/%2E%2E/v1/state"} {
 		if _, err := f.server.router.auth.identify(httptest.NewRequest("GET", path, nil)); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("%s: %v", path, err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/backup"
 )
 
-// TestLongBackup: a backup may take longer than a request.
+// TestLongBackup checks that a backup may take longer than the request timeout.
 func TestLongBackup(t *testing.T) {
 	n := openNodeWith(t, node.Config{Dir: t.TempDir()})
 	f := newFixtureOn(t, n, func(cfg *Config) { cfg.RequestTimeout = time.Millisecond })
@@ -43,7 +43,7 @@ func TestLongBackup(t *testing.T) {
 	}
 }
 
-// TestSavedBackups asks for a full backup, and sees it in the list.
+// TestSavedBackups starts a full backup and checks that it appears in the list of backups.
 func TestSavedBackups(t *testing.T) {
 	t.Parallel()
 	refused := newFixture(t, nil).get("/v1/backups")
@@ -65,7 +65,7 @@ func TestSavedBackups(t *testing.T) {
 		return saved
 	}
 	testenv.Until(t, func() bool {
-		f.put("/v1/state/k", `{"value":2}`) // a change for the log
+		f.put("/v1/state/k", `{"value":2}`) // Give the continuous backup a log entry to save.
 		saved := list()
 		all := saved.Backups
 		return !saved.Running && len(all) > 0 && all[len(all)-1].Offset >= offset && all[0].LogUntil != ""

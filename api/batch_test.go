@@ -27,7 +27,8 @@ func TestBatch(t *testing.T) {
 		t.Errorf("Kiss-Offset is %q", got)
 	}
 	f.get("/v1/state/a").want(t, 200, `{"key":"a","value":2,"revision":2,"expires_at_ms":null}`)
-	// All puts are refused: nothing is written, and the response has the same form.
+	// If all puts are rejected, nothing is written, but the response is still a 200 with a result for each
+	// put.
 	none := f.batch(`{"operations":[{"key":"","value":1}]}`)
 	if none.status != 200 || !strings.Contains(none.body, `"status":"error"`) || f.node.Offset() != 3 {
 		t.Errorf("%d %s at %d", none.status, none.body, f.node.Offset())
@@ -106,7 +107,8 @@ func TestBatchShapes(t *testing.T) {
 	}
 }
 
-// TestBatchGet: a batch has what single gets return, for every sender.
+// TestBatchGet checks that batch_get returns the same items as individual GETs, both for the API key and
+// for a token with rules.
 func TestBatchGet(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)

@@ -27,8 +27,8 @@ func (d *discard) SetReadDeadline(time.Time) error { return nil }
 
 var benchBody = `{"value":{"d":"` + strings.Repeat("x", 256) + `"}}`
 
-// BenchmarkBareGet is what chi alone costs, with an answer of the same size:
-// the baseline for BenchmarkGet.
+// BenchmarkBareGet measures the chi router alone, with a response of the same size as in BenchmarkGet, for
+// which it is the baseline.
 func BenchmarkBareGet(b *testing.B) {
 	mux := chi.NewRouter()
 	answer := []byte(`{"key":"key-00000001",` + benchBody[1:])
@@ -50,7 +50,7 @@ func BenchmarkGet(b *testing.B) {
 	benchGet(b, f.server)
 }
 
-// BenchmarkGetWith is what a key and a token cost.
+// BenchmarkGetWith measures a GET that is authenticated with the API key or with a token.
 func BenchmarkGetWith(b *testing.B) {
 	f := newFixture(b, func(c *Config) { c.APIKey = signingKey })
 	f.do("PUT", "/v1/state/key-00000001", benchBody, headers{"X-API-Key": signingKey})
@@ -73,7 +73,7 @@ func benchGet(b *testing.B, h http.Handler, header ...string) {
 	}
 }
 
-// BenchmarkPut includes the log of a single node in memory.
+// BenchmarkPut measures a PUT, including the write to the in-memory log of a single node.
 func BenchmarkPut(b *testing.B) {
 	benchSend(b, newFixture(b, nil).server, "PUT", "/v1/state/key-00000001", benchBody)
 }
@@ -89,7 +89,7 @@ func BenchmarkPutNamed(b *testing.B) {
 	}), "PUT", "/v1/state/key-00000001", benchBody)
 }
 
-// BenchmarkUpsertPoint too.
+// BenchmarkUpsertPoint measures a vector upsert, including the write to the in-memory log of a single node.
 func BenchmarkUpsertPoint(b *testing.B) {
 	f := newFixture(b, nil)
 	f.post("/v1/vector/docs", `{"dim":384,"metric":"cosine"}`)
@@ -106,7 +106,7 @@ func BenchmarkSearch(b *testing.B) {
 	benchSend(b, f.server, "POST", "/v1/vector/docs/search", strings.Replace(point, `"id":`, `"k":10,"id":`, 1))
 }
 
-// BenchmarkSelect is a row by its primary key, from a database in a file.
+// BenchmarkSelect measures selecting a row by its primary key from a database file.
 func BenchmarkSelect(b *testing.B) {
 	n := openNodeWith(b, node.Config{SQL: sqlite.Config{Open: true, Path: filepath.Join(b.TempDir(), "bench.db")}})
 	f := newFixtureOn(b, n, nil)

@@ -90,8 +90,8 @@ type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
-// TestBodyThatDoesNotArrive checks every kind of route: also one that reads no
-// body must not be held by a client that promised one.
+// TestBodyThatDoesNotArrive checks that a client which announces a body but never sends it cannot hold a
+// connection, even on a route that does not read the body.
 func TestBodyThatDoesNotArrive(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.RequestTimeout = 100 * time.Millisecond })
 	for _, c := range []struct {
@@ -115,7 +115,8 @@ func TestBodyThatDoesNotArrive(t *testing.T) {
 // deadline of a body that has arrived.
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 	t.Parallel()
-	// A busy machine may miss a short timeout, whereas the defect shows with any.
+	// Retry with longer timeouts: a busy machine may miss a short timeout, whereas a real bug fails with
+	// every timeout.
 	for timeout := 50 * time.Millisecond; ; timeout *= 4 {
 		f := newFixture(t, func(c *Config) { c.RequestTimeout = timeout })
 		err := putTwice(f.addr, timeout+timeout/2)
@@ -171,8 +172,8 @@ func TestBodyCutShort(t *testing.T) {
 	}
 }
 
-// TestLargeBodiesShareQuota: however many large bodies arrive at once, their
-// memory is limited, and each is eventually accepted.
+// TestLargeBodiesShareQuota checks that concurrent large bodies stay within the memory quota, and that each
+// body is eventually accepted.
 func TestLargeBodiesShareQuota(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 20
@@ -192,7 +193,7 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 	if _, err := io.WriteString(first, text[:half]); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Until(t, func() bool { // it is being read
+	testenv.Until(t, func() bool { // Wait until the server has reserved memory for the body.
 		free := f.server.router.bodies.quota.TryAcquire(size)
 		if free {
 			f.server.router.bodies.quota.Release(size)
@@ -219,7 +220,7 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 	}
 }
 
-// TestBodyQuotaTimeout: a request that waits too long for memory is refused.
+// TestBodyQuotaTimeout checks that a request is rejected if it waits too long for memory.
 func TestBodyQuotaTimeout(t *testing.T) {
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond

@@ -50,7 +50,8 @@ func plainText(t *testing.T, a answer) string {
 	return string(text)
 }
 
-// TestCompressedResponses: short and long responses, written at once or in chunks.
+// TestCompressedResponses checks the compression of short and long responses, whether they are written at
+// once or in chunks.
 func TestCompressedResponses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -78,7 +79,7 @@ func TestCompressedResponses(t *testing.T) {
 	}
 }
 
-// TestCompressedBodies: limits apply to the decompressed size.
+// TestCompressedBodies checks that the body size limit applies to the decompressed size.
 func TestCompressedBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(cfg *Config) { cfg.MaxBodyBytes = 2 << 20 })

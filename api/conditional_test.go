@@ -5,14 +5,15 @@ import (
 	"testing"
 )
 
-// TestConditionalWrites sends each precondition to an item at revision 2, and to an absent one.
+// TestConditionalWrites tries each precondition on an item at revision 2, and on an item that does not
+// exist.
 func TestConditionalWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	for i, tt := range []struct {
 		query         string
 		with          headers
-		exists, empty int // statuses
+		exists, empty int // the expected HTTP statuses for the existing and the missing item
 	}{
 		{"", headers{ifMatch: `"2"`}, 200, 412},
 		{"", headers{ifMatch: `"1"`}, 412, 412},
@@ -109,7 +110,8 @@ func TestETag(t *testing.T) {
 	}
 }
 
-// TestPreconditionWithoutRevisions sends a precondition to every other write.
+// TestPreconditionWithoutRevisions sends conditional headers to the write routes that do not compare
+// revisions.
 func TestPreconditionWithoutRevisions(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// client is one connection.
+// client sends requests over a single TCP connection.
 type client struct {
 	t    testing.TB
 	conn net.Conn
@@ -52,15 +52,15 @@ func (c *client) get(path string) (int, string) {
 	return answer.StatusCode, string(body)
 }
 
-// TestStreamsUseAllConns: the node still reports its health, and other requests get an
-// error that names the cause.
+// TestStreamsUseAllConns checks that a node whose connections are all taken by streams still answers health
+// checks, and that other requests get an error that names the cause.
 func TestStreamsUseAllConns(t *testing.T) {
 	t.Parallel()
 	const maxConns = 8
 	f := newFixture(t, func(cfg *Config) { cfg.MaxConns, cfg.SpareConns = maxConns, 4 })
 	put := httptest.NewRequest("PUT", "/v1/state/a", strings.NewReader(`{"value":1}`))
 	put.Header.Set("Content-Type", "application/json")
-	f.server.ServeHTTP(httptest.NewRecorder(), put) // without a connection
+	f.server.ServeHTTP(httptest.NewRecorder(), put) // Call the handler directly, so that no connection is used.
 	var streams []*client
 	for range maxConns {
 		c := f.dial()
@@ -69,7 +69,7 @@ func TestStreamsUseAllConns(t *testing.T) {
 		}
 		streams = append(streams, c)
 	}
-	// Silent connections do not block the spare ones.
+	// Connections that send nothing must not use up the spare connections.
 	for range 20 {
 		f.dial()
 	}
@@ -88,7 +88,7 @@ func TestStreamsUseAllConns(t *testing.T) {
 	testenv.Until(t, func() bool { status, _ := f.dial().get("/v1/state/a"); return status == 200 })
 }
 
-// TestErrorsBeforeTheHandler sends what net/http refuses by itself.
+// TestErrorsBeforeTheHandler sends malformed requests that net/http rejects before it calls a handler.
 func TestErrorsBeforeTheHandler(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -119,7 +119,8 @@ func TestErrorsBeforeTheHandler(t *testing.T) {
 	}
 }
 
-// TestInvalidUTF8InThePath reaches the handlers: its percent-encoding is valid.
+// TestInvalidUTF8InThePath sends paths that decode to invalid UTF-8. They reach the handlers, because their
+// percent-encoding is valid.
 func TestInvalidUTF8InThePath(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -128,7 +129,7 @@ func TestInvalidUTF8InThePath(t *testing.T) {
 		f.put("/v1/state/"+key, `{"value":1}`).want(t, 400, "invalid_argument")
 		f.do("DELETE", "/v1/state/"+key, "", nil).want(t, 400, "invalid_argument")
 	}
-	// Bytes that are sent as they are, without encoding, are the same bytes.
+	// Invalid bytes are also rejected when they are sent without percent-encoding.
 	if got := f.raw("GET /v1/state/\xff HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); !strings.HasPrefix(got, "HTTP/1.1 400 ") {
 		t.Error(got)
 	}

@@ -44,7 +44,7 @@ func TestConsole(t *testing.T) {
 	f.get("/console/tsconfig.json").want(t, 404, "not_found")
 }
 
-// TestConsoleMembers: the page may connect to the members, and to nothing else.
+// TestConsoleMembers checks that the console may connect to the cluster members and to no other host.
 func TestConsoleMembers(t *testing.T) {
 	t.Parallel()
 	c := console{urls: func(context.Context) map[string][]string {
@@ -61,7 +61,7 @@ func TestConsoleMembers(t *testing.T) {
 	}
 }
 
-// imports returns what a file loads.
+// imports returns the paths of the files that content links to or imports, resolved relative to from.
 func imports(from, content string) (paths []string) {
 	for _, m := range regexp.MustCompile(`(?:src="|<link [^>]*href="| from ')([^"']+)`).FindAllStringSubmatch(content, -1) {
 		if u, err := (&url.URL{Path: from}).Parse(m[1]); err == nil {
@@ -71,7 +71,8 @@ func imports(from, content string) (paths []string) {
 	return paths
 }
 
-// TestRootWithAcceptJSON: a client that accepts only JSON gets a JSON error.
+// TestRootWithAcceptJSON checks that a client that accepts only JSON gets a JSON error instead of the
+// console.
 func TestRootWithAcceptJSON(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -83,7 +84,8 @@ func TestRootWithAcceptJSON(t *testing.T) {
 	}
 }
 
-// TestLanguages: the console has each of its texts in Spanish, and no others.
+// TestLanguages checks that every text of the console has a Spanish translation, and that no translation is
+// unused.
 func TestLanguages(t *testing.T) {
 	const text = `'((?:[^'\\]|\\.)*)'`
 	used, spanish := map[string]bool{}, map[string]bool{}

@@ -73,7 +73,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 	}
 }
 
-// TestLookalikesSucceed sends valid requests that resemble those mistakes.
+// TestLookalikesSucceed sends valid requests that resemble the mistakes in TestMistakesChangeNothing.
 func TestLookalikesSucceed(t *testing.T) {
 	t.Parallel()
 	f := newItemFixture(t)

@@ -18,7 +18,7 @@ func TestDocRoundTrip(t *testing.T) {
 	for i, scalar := range []string{`null`, `"text"`, `-0.0`, `false`, `[]`, `{}`} {
 		f.put("/v1/doc/c/1", scalar).want(t, 200, fmt.Sprintf(`{"id":"1","revision":%d,"doc":%s}`, i+2, scalar))
 	}
-	// An id may be any text but the empty one.
+	// An id may be any non-empty string.
 	for _, id := range []string{"a%2Fb", "a:b", "find", "%C3%B1", "a%22b", "%00"} {
 		if a := f.put("/v1/doc/c/"+id, `1`); a.status != 200 || f.get("/v1/doc/c/"+id).body != a.body {
 			t.Errorf("%s: %d %s", id, a.status, a.body)
@@ -31,7 +31,8 @@ func TestDocRoundTrip(t *testing.T) {
 	if !strings.Contains(a.body, `"message":"document not found"`) || a.header.Get("Kiss-Offset") == "" {
 		t.Errorf("%v %s", a.header, a.body)
 	}
-	// The revision continues, so that no revision means two documents.
+	// Revisions do not restart when a document is recreated, so a revision never refers to two different
+	// contents.
 	f.put("/v1/doc/c/1", `1`).want(t, 200, `{"id":"1","revision":8,"doc":1}`)
 }
 
@@ -44,7 +45,7 @@ func TestDocConditions(t *testing.T) {
 	f.put("/v1/doc/c/1?if_revision=1", `2`).want(t, 200, `{"id":"1","revision":2,"doc":2}`)
 	f.do("DELETE", "/v1/doc/c/1?if_revision=1", "", nil).want(t, 409, "revision_mismatch")
 	f.do("DELETE", "/v1/doc/c/1?if_revision=2", "", nil).want(t, 200, `{"deleted":true}`)
-	// It expires at once, but the response still has it.
+	// With a TTL of 0 the document expires at once, but the response to the write still contains it.
 	f.put("/v1/doc/c/2?ttl_ms=0", `{"a":"x"}`).contains(t, `{"id":"2","revision":1,"doc":{"a":"x"},"expires_at_ms":`)
 	f.get("/v1/doc/c/2").want(t, 404, "not_found")
 	f.do("DELETE", "/v1/doc/c/2", "", nil).want(t, 200, `{"deleted":false}`)
@@ -131,7 +132,7 @@ func (f *fixture) find(collection, body string) answer {
 	return f.post("/v1/doc/"+collection+"/find", body)
 }
 
-// ids returns what a find answered, such as "1 2 3 next 3".
+// ids summarizes the response to a find as its document ids and its cursor, such as "1 2 3 next 3".
 func (a answer) ids(t testing.TB) string {
 	t.Helper()
 	if a.status != 200 {
@@ -194,7 +195,8 @@ func TestDocFind(t *testing.T) {
 			t.Errorf("%s finds %q, want %q", c.body, got, c.ids)
 		}
 	}
-	// Written as a key, an id may be longer than a route lets it be, and is still paged over.
+	// A document that is written as a key may have an id longer than MAX_ID_LEN. Pagination must still get
+	// past it.
 	long := strings.Repeat("x", 200)
 	f.put("/v1/state/doc:long:"+long, `{"value":1}`)
 	f.put("/v1/doc/long/y", `1`)
@@ -247,7 +249,7 @@ func TestDocFindMissesNone(t *testing.T) {
 	}
 }
 
-// TestDocIndexKeys reads the index as keys, among the others.
+// TestDocIndexKeys reads the document index through its docidx: keys, which appear among the ordinary keys.
 func TestDocIndexKeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -310,13 +312,13 @@ func TestDocWritersShareAValue(t *testing.T) {
 	if n := len(strings.Fields(f.find("c", `{"filter":{"kind":"same"},"limit":100}`).ids(t))); n != clients*each {
 		t.Errorf("found %d", n)
 	}
-	// One event each, none for the index.
+	// Each write creates one event. Index updates create none.
 	if n := f.node.Offset(); n != clients*each {
 		t.Errorf("%d events", n)
 	}
 }
 
-// TestDocExpires sees a document leave the index by itself, with its event.
+// TestDocExpires checks that an expired document is removed from the index and produces an event.
 func TestDocExpires(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?ttl_ms=50", `{"a":"x"}`)
@@ -325,7 +327,7 @@ func TestDocExpires(t *testing.T) {
 	if n, _ := f.node.Docs.Stats(); n != 0 {
 		t.Errorf("%d documents", n)
 	}
-	// Only a filter for collections brings the document's events.
+	// The document's events are selected by the stream's collection parameter.
 	stream := f.listen("/v1/stream?collection=c", nil)
 	for _, want := range []string{`"data":{"collection":"c","expires_at_ms":`, `"data":{"collection":"c","id":"1","key":"doc:c:1","reason":"ttl"}`} {
 		if frame := stream.frame(); !strings.Contains(frame, want) {

@@ -26,7 +26,7 @@ func TestDocsNeedNoOtherHost(t *testing.T) {
 		t.Fatalf("the page loads %v", loads)
 	}
 	for _, m := range loads {
-		if !strings.HasPrefix(m[1], "docs/") { // a proxy may show the page below a path of its own
+		if !strings.HasPrefix(m[1], "docs/") { // URLs must be relative, because a proxy may add a path prefix.
 			t.Errorf("the page loads %s", m[1])
 			continue
 		}
@@ -49,7 +49,7 @@ func TestDocsNeedNoOtherHost(t *testing.T) {
 	}
 }
 
-// TestClientModule: a page that is open may import the client without a key.
+// TestClientModule checks that a page of any origin may import the JavaScript client without a key.
 func TestClientModule(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
@@ -71,7 +71,7 @@ func TestClientModule(t *testing.T) {
 	}
 }
 
-// cacheable checks that a client may keep what it got, and ask whether it is still good.
+// cacheable checks that a client may cache the response a and revalidate it with its ETag.
 func cacheable(t *testing.T, f *fixture, path string, a answer) {
 	t.Helper()
 	again := f.do("GET", path, "", headers{"If-None-Match": a.header.Get("Etag")})
@@ -80,7 +80,8 @@ func cacheable(t *testing.T, f *fixture, path string, a answer) {
 	}
 }
 
-// TestNothingIsCached: a proxy that cached a response would serve stale data.
+// TestNothingIsCached checks that API responses forbid caching, because a caching proxy would serve stale
+// data.
 func TestNothingIsCached(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -24,7 +24,7 @@ func TestDocPatch(t *testing.T) {
 		t.Errorf("%s, want %s", now, expires)
 	}
 	f.do("PATCH", "/v1/doc/c/1?if_revision=1", `{}`, nil).want(t, 409, "revision_mismatch")
-	// Each half is small enough, both together are not.
+	// Each patch is within the size limit, but the document with both patches is not.
 	half := strings.Repeat("x", 40<<10)
 	f.do("PATCH", "/v1/doc/c/1", `{"e":"`+half+`"}`, nil)
 	f.do("PATCH", "/v1/doc/c/1", `{"f":"`+half+`"}`, nil).want(t, 413, "payload_too_large")
@@ -39,7 +39,7 @@ func TestDocPatch(t *testing.T) {
 			`,{"id":"2","revision":1,"doc":{"a":1}},{"deleted":1}]}`)
 }
 
-// putMany writes documents 00000 and on: {"n":i%10}.
+// putMany writes n documents with the ids 00000, 00001 and so on. Document i is {"n": i%10}.
 func (f *fixture) putMany(collection string, n int) {
 	f.t.Helper()
 	for i := 0; i < n; {
@@ -88,7 +88,8 @@ func TestDeleteDocuments(t *testing.T) {
 	f.get("/v1/doc").want(t, 200, `{"collections":[{"collection":"a","count":1},{"collection":"a-b","count":1}]}`)
 }
 
-// TestDropTakesNoFilter: a client that sends one does not mean to delete everything.
+// TestDropTakesNoFilter checks that a request to drop a collection is rejected if it has a filter, because
+// its sender does not mean to delete everything.
 func TestDropTakesNoFilter(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)
@@ -171,12 +172,12 @@ func TestFindOptions(t *testing.T) {
 		want(t, 200, `{"documents":[{"id":"1","doc":{"name":"ann","home":{"city":"Quito"}},"revision":1},{"id":"2","doc":{"name":"bob"},"revision":1}],"count":5,"next":"2"}`)
 }
 
-// TestPagesDuringWrites reads sorted pages while others write. Each unchanged document
-// appears once, and in order.
+// TestPagesDuringWrites reads sorted pages during concurrent writes. Each unchanged document must appear
+// exactly once, and in order.
 func TestPagesDuringWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	const documents = 6000 // more than a segment has
+	const documents = 6000 // The documents span more than one index segment.
 	f.putMany("c", documents)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -187,7 +188,7 @@ func TestPagesDuringWrites(t *testing.T) {
 				return
 			default:
 			}
-			// Every third document moves, comes and goes.
+			// Every third document is repeatedly updated, deleted and recreated.
 			id := url.PathEscape(fmt.Sprintf("%05d", i*3%documents))
 			if i%5 == 0 {
 				f.do("DELETE", "/v1/doc/c/"+id, "", nil)

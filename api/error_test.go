@@ -14,8 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestEveryCodeHasAStatus fails when a code is added without its line in the
-// table, or in the description.
+// TestEveryCodeHasAStatus fails if a fault code is missing from the statuses table or from openapi.yaml.
 func TestEveryCodeHasAStatus(t *testing.T) {
 	described := loadSpec(t).Components.Schemas["ErrorCode"].Value.Enum
 	for _, code := range fault.Codes() {

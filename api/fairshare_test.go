@@ -16,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// putDocuments writes n documents to collection c, whose ids begin with a prefix.
+// putDocuments writes n copies of doc to the collection "c", with ids that begin with prefix.
 func (f *fixture) putDocuments(prefix string, n int, doc string) {
 	f.t.Helper()
 	for first := 0; first < n; first += 250 {
@@ -28,7 +28,7 @@ func (f *fixture) putDocuments(prefix string, n int, doc string) {
 	}
 }
 
-// must sends a request with the API key, which must succeed.
+// must sends a request with the API key, and fails the test unless the status is 200.
 func (f *fixture) must(method, path, body string) {
 	f.t.Helper()
 	if a := f.do(method, path, body, headers{"X-API-Key": signingKey}); a.status != 200 {
@@ -36,7 +36,8 @@ func (f *fixture) must(method, path, body string) {
 	}
 }
 
-// TestStreamsBesideLargeWrites: transactions that exceed the ring cost a connected stream nothing.
+// TestStreamsBesideLargeWrites checks that connected streams receive exactly their own events when a
+// transaction overflows the in-memory ring of events.
 func TestStreamsBesideLargeWrites(t *testing.T) {
 	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Events: event.Config{Ring: 64, SegmentBytes: 8 << 20, Retention: 8}})
@@ -66,7 +67,8 @@ func TestStreamsBesideLargeWrites(t *testing.T) {
 	window.want("state_deleted", "progress:6104")
 }
 
-// TestLargeTransactionsArriveWhole: a stream reads them from a file in parts, which its client does not notice.
+// TestLargeTransactionsArriveWhole checks that a client sees a large transaction as a whole, although the
+// stream reads it from a file in parts.
 func TestLargeTransactionsArriveWhole(t *testing.T) {
 	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Events: event.Config{Ring: 8, SegmentBytes: 8 << 20, Retention: 8}})
@@ -85,7 +87,8 @@ func TestLargeTransactionsArriveWhole(t *testing.T) {
 	f.listen("/v1/stream?progress=1&since=41&key_prefix=doc:c:0", nil).want("hello", "progress:80", "caught_up")
 }
 
-// TestStoredBytesAreCharged sends small writes that store much, under a rate that does not refill.
+// TestStoredBytesAreCharged checks that a small request which stores a lot of data is charged for that
+// data. The rate is too low to refill during the test.
 func TestStoredBytesAreCharged(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -125,7 +128,7 @@ func TestStoredBytesAreCharged(t *testing.T) {
 	f.do("POST", "/v1/sql/commit", `{"transaction":`+id+`}`, bearer)
 	isCharged("a commit", bearer, 100)
 
-	// What a request has sent is not counted twice.
+	// Bytes that a request both sends and stores are charged only once.
 	bearer = tokenOf(t, "put", access.Rate{Bytes: 100})
 	f.do("PUT", "/v1/state/a", `{"value":`+large+`}`, bearer)
 	if wait := f.do("GET", "/v1/state/a", "", bearer).header.Get("Retry-After"); len(wait) != 3 {
@@ -135,7 +138,8 @@ func TestStoredBytesAreCharged(t *testing.T) {
 	f.do("POST", "/v1/state/a/touch", strings.Repeat(" ", 2000)+`{"ttl_ms":60000}`, bearer).want(t, 429, "rate_limited")
 }
 
-// TestScansAreCharged repeats slow requests, from a nearly empty allowance, until they are refused.
+// TestScansAreCharged repeats slow scans with a token whose time budget is nearly used up, until they are
+// rejected.
 func TestScansAreCharged(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -164,7 +168,7 @@ func TestScansAreCharged(t *testing.T) {
 	f.do("POST", "/v1/doc/c/find", `{}`, bearer).want(t, 429, "rate_limited")
 	f.do("PUT", "/v1/state/a", `{"value":1}`, bearer).contains(t, `"revision":1`)
 
-	// A stream is slowed down instead, and stays alive.
+	// A stream is throttled instead of rejected, and stays connected.
 	f = newFixtureOn(t, f.node, func(c *Config) { c.APIKey, c.Keepalive = signingKey, 5*time.Millisecond })
 	bearer = tokenOf(t, "stream", access.Rate{Requests: 1e6})
 	limiter, token := f.server.router.limiter, f.verify(bearer)
@@ -178,7 +182,8 @@ func TestScansAreCharged(t *testing.T) {
 	}
 }
 
-// TestUndoneWorkIsCharged repeats writes that hold apply and are then refused.
+// TestUndoneWorkIsCharged checks that a token is charged for the time of expensive writes even if they fail
+// and are rolled back.
 func TestUndoneWorkIsCharged(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -217,7 +222,8 @@ func TestUndoneWorkIsCharged(t *testing.T) {
 	f.do("POST", "/v1/doc/c/find", `{"limit":1}`, bearer).contains(t, `"text"`)
 }
 
-// repeatUntilOwed repeats a request, each time with a nearly empty allowance of time, until it overdraws that.
+// repeatUntilOwed repeats a request until it overdraws the token's time budget for use. Each attempt starts
+// with a nearly empty budget.
 func (f *fixture) repeatUntilOwed(use access.Use, path, body string, bearer headers) {
 	f.t.Helper()
 	limiter, token := f.server.router.limiter, f.verify(bearer)
@@ -232,7 +238,9 @@ func (f *fixture) repeatUntilOwed(use access.Use, path, body string, bearer head
 			defer answered.Store(true)
 			f.do("POST", path, body, bearer)
 		}()
-		testenv.Until(f.t, func() bool { // a response in parts ends only when its debt is paid
+		// Poll while the request runs, because a streamed response waits for the budget to recover before
+		// it ends.
+		testenv.Until(f.t, func() bool {
 			ended := answered.Load()
 			overdrawn = overdrawn || owes()
 			return ended
@@ -269,11 +277,13 @@ func TestRateOfStreams(t *testing.T) {
 	testenv.Until(t, func() bool { return f.do("HEAD", "/v1/stream", "", bearer).status == 200 })
 }
 
-// TestConnsAreShared: a token without a rate opens all the streams that it can.
+// TestConnsAreShared checks that other clients still get connections after a token without rate limits has
+// opened as many streams as it can.
 func TestConnsAreShared(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey, c.MaxConns, c.SpareConns = signingKey, 8, 4 })
-	// open returns how many streams the bearer could open.
+	// open opens streams with the given credential until one is rejected, and returns how many were
+	// accepted.
 	open := func(authorization string) int {
 		for n := 0; ; n++ {
 			c := f.dial()
@@ -301,7 +311,8 @@ func TestConnsAreShared(t *testing.T) {
 			t.Errorf("%s: %d streams, want %d", step.name, got, step.want)
 		}
 	}
-	// The first may arrive before the node has closed the refused connection, and then takes one of Bob's.
+	// The count can vary: if the first stream arrives before the node has closed the previously rejected
+	// connection, it displaces one of Bob's streams.
 	if got := open("Bearer " + signingKey); got < 2 {
 		t.Errorf("the API key has opened %d streams", got)
 	}

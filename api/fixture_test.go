@@ -23,7 +23,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// fixture is a server in front of a real node of its own, over real TCP.
+// fixture is an API server with its own real node, reached over TCP.
 type fixture struct {
 	t      testing.TB
 	server *Server
@@ -114,8 +114,8 @@ func newFixtureOn(t testing.TB, n *node.Node, change func(*Config)) *fixture {
 	return f
 }
 
-// loadSpec returns the description. What it calls closed has no other members
-// today; clients must tolerate new ones, so the published schema allows them.
+// loadSpec returns the parsed openapi.yaml, changed so that schemas marked x-closed allow no additional
+// properties. The published schemas allow them, because clients must tolerate new fields.
 func loadSpec(t testing.TB) *openapi3.T {
 	t.Helper()
 	spec, err := parseSpec()
@@ -130,7 +130,7 @@ var parseSpec = sync.OnceValues(func() (*openapi3.T, error) {
 	return openapi3.NewLoader().LoadFromData(closed)
 })
 
-// answer is a response that was read whole.
+// answer is an HTTP response whose body has been read completely.
 type answer struct {
 	status int
 	header http.Header
@@ -139,8 +139,8 @@ type answer struct {
 
 type headers map[string]string
 
-// do sends a request and checks its answer against the description of the
-// API, whatever the test is about. The path is sent as it is written.
+// do sends a request and validates the response against openapi.yaml. The path is sent without further
+// encoding.
 func (f *fixture) do(method, path, body string, with headers) answer {
 	f.t.Helper()
 	req, err := http.NewRequest(method, "http://"+f.addr+path, strings.NewReader(body))
@@ -177,7 +177,7 @@ func (f *fixture) post(path, body string) answer {
 	return f.do("POST", path, body, nil)
 }
 
-// history returns a stream up to its caught_up.
+// history returns the text of an event stream up to its caught_up event.
 func (f *fixture) history(query string, with headers) string {
 	f.t.Helper()
 	req, _ := http.NewRequestWithContext(f.t.Context(), "GET", "http://"+f.addr+"/v1/stream?progress=1&"+query, nil)
@@ -196,7 +196,8 @@ func (f *fixture) history(query string, with headers) string {
 	return text.String()
 }
 
-// putDirectly writes a key without a request, which a short RequestTimeout could fail.
+// putDirectly writes a key without going through HTTP, so that a short RequestTimeout cannot fail the
+// write.
 func (f *fixture) putDirectly(key, value string) {
 	f.t.Helper()
 	if _, err := f.node.State.Put(f.t.Context(), record.StatePut{Key: []byte(key), Value: []byte(value)}, nil); err != nil {
@@ -243,8 +244,7 @@ func decodable(header http.Header) bool {
 	return strings.HasPrefix(contentType, "application/json") || strings.HasPrefix(contentType, "text/plain")
 }
 
-// pattern returns the route of a request as the description calls it, empty
-// when there is none.
+// pattern returns the path in openapi.yaml that matches req, or "" if no route matches.
 func (f *fixture) pattern(req *http.Request) string {
 	path := req.URL.EscapedPath()
 	ctx := chi.NewRouteContext()
@@ -254,10 +254,10 @@ func (f *fixture) pattern(req *http.Request) string {
 	return described(ctx.RoutePattern())
 }
 
-// described turns a pattern of the router into a path of the description.
+// described converts a router pattern to the corresponding path in openapi.yaml.
 func described(pattern string) string { return strings.Replace(pattern, "*", "{file}", 1) }
 
-// isError checks what no route answers.
+// isError checks that a, the response to a request that matches no route, is a well-formed error.
 func (f *fixture) isError(req *http.Request, a answer) {
 	f.t.Helper()
 	if a.status < 400 {
@@ -279,7 +279,8 @@ func (f *fixture) isError(req *http.Request, a answer) {
 	}
 }
 
-// want checks a status and, of an error, its code; else the body.
+// want checks the status of the response. It compares text with the error code if the response is an error,
+// and with the body otherwise.
 func (a answer) want(t testing.TB, status int, text string) {
 	t.Helper()
 	if a.status != status {
@@ -295,7 +296,7 @@ func (a answer) want(t testing.TB, status int, text string) {
 	}
 }
 
-// contains checks that the body contains a text.
+// contains checks that the body contains text.
 func (a answer) contains(t testing.TB, text string) {
 	t.Helper()
 	if !strings.Contains(a.body, text) {
@@ -303,7 +304,7 @@ func (a answer) contains(t testing.TB, text string) {
 	}
 }
 
-// raw sends bytes as they are and returns all that comes back.
+// raw writes request to a new TCP connection and returns everything that the server sends back.
 func (f *fixture) raw(request string) string {
 	f.t.Helper()
 	c, err := net.Dial("tcp", f.addr)

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// FuzzPutBody compares the two passes over a body with encoding/json: what
-// is accepted must be valid there, mean the same, and be compact.
+// FuzzPutBody compares the decoding of a PUT body with encoding/json. An accepted body must be valid for
+// encoding/json too, and its stored value must be equivalent and compact.
 func FuzzPutBody(f *testing.F) {
 	for _, seed := range []string{`{"value":1}`, `{"value": {"a" : [1, 2.50, "x\"\\\\"] } , "ttl_ms":5}`, `{"value":"\\"}`, `{"value":"\u00e9\ud83d\ude00","if_revision":0}`,
 		`{"value":[[[]]],"x":{"y":null}}`, `{}`, ` `, `{"value":1}x`, `{"value":{"a":1,"a":2}}`, `{"value":"\\\""}`, "{\"value\":\"\xff\"}"} {
@@ -107,7 +107,7 @@ func FuzzStreamParameters(f *testing.F) {
 	})
 }
 
-// FuzzExecBody: statements that are accepted survive encoding and decoding.
+// FuzzExecBody checks that accepted statements survive a round trip through the record encoding.
 func FuzzExecBody(f *testing.F) {
 	for _, seed := range []string{`{"sql":"SELECT 1"}`, `{"sql":"x","params":[null,true,1,-1.5e3,"a\n",{"blob":"AQI"},[]]}`, `{"statements":[{"sql":"a"},{"sql":"b","params":[{}]}]}`,
 		`{"statements":[],"sql":null}`, `{"sql":"","params":{"blob":1}}`, `{"sql":"SELECT :a, ?3","params":{"a":1,"3":null}}`,

@@ -20,8 +20,8 @@ import (
 
 const signingKey = "a key of thirty-two bytes, or more"
 
-// newKeyedFixture returns a server with a key, and data that holds the word hidden, or
-// shown where a token of shownOnly may read it.
+// newKeyedFixture returns a server that requires an API key and holds sample data. Items that the patterns
+// in shownOnly grant contain the word "shown"; all other items contain "hidden".
 func newKeyedFixture(t *testing.T) *fixture {
 	t.Helper()
 	n := openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}})
@@ -47,7 +47,7 @@ func newKeyedFixture(t *testing.T) *fixture {
 	return f
 }
 
-// token returns an Authorization header.
+// token returns an Authorization header value with a token that has the given permissions and lifetime.
 func token(t testing.TB, read, write []string, lasts time.Duration) string {
 	t.Helper()
 	text, err := access.Sign(signingKey, access.Claims{Read: read, Write: write,
@@ -60,7 +60,8 @@ func token(t testing.TB, read, write []string, lasts time.Duration) string {
 
 var shownOnly = []string{"state/shown:*", "doc/shown", "vector/shown"}
 
-// TestEveryRouteDeclaresItsResource: see grants.go for how.
+// TestEveryRouteDeclaresItsResource checks that the routes declare the permission that they need, as
+// grants.go describes.
 func TestEveryRouteDeclaresItsResource(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -71,14 +72,14 @@ func TestEveryRouteDeclaresItsResource(t *testing.T) {
 	}
 }
 
-// TestTokenSeesNothingElse walks all routes of the description with a token that may read
-// and write other things.
+// TestTokenSeesNothingElse requests every route in openapi.yaml with a token that grants only other
+// resources than the requested ones.
 func TestTokenSeesNothingElse(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour), "Idempotency-Key": "k"}
 	fill := strings.NewReplacer("{key}", "hidden:1", "{collection}", "hidden", "{id}", "1", "{file}", "swagger-ui.css")
-	bodies := map[string]string{ // of routes over many resources
+	bodies := map[string]string{ // These routes name their resources in the body.
 		"POST /v1/state/batch_get": `{"keys":["shown:1","hidden:1"]}`,
 		"POST /v1/state/batch_put": `{"operations":[{"key":"hidden:1","value":2}]}`,
 		"POST /v1/tx":              `{"operations":[{"op":"state.put","key":"shown:1","value":2},{"op":"state.check","key":"hidden:1","if_revision":7}]}`,
@@ -89,7 +90,7 @@ func TestTokenSeesNothingElse(t *testing.T) {
 			route := method + " " + path
 			switch body, overMany := bodies[route]; {
 			case isPublic(path) || strings.HasPrefix(path, "/docs/"):
-			case path == "/v1/stream" || path == "/v1/events": // TestTokenOnStreams
+			case path == "/v1/stream" || path == "/v1/events": // TestTokenOnStreams covers these routes.
 			case overMany:
 				if a := f.do(method, path, body, given); !strings.Contains(a.body, `"forbidden"`) || strings.Contains(a.body, "revision") {
 					t.Errorf("%s: %d %s", route, a.status, a.body)
@@ -112,12 +113,13 @@ func TestTokenSeesNothingElse(t *testing.T) {
 	}
 }
 
-// TestTokenGrants: a token grants what it names, and reading does not imply writing.
+// TestTokenGrants checks that a token grants the resources that it names, and that read access does not
+// imply write access.
 func TestTokenGrants(t *testing.T) {
 	f := newKeyedFixture(t)
 	tests := []struct {
 		method, path, body string
-		read, write        string // what a token needs
+		read, write        string // the patterns that a token needs for the request
 	}{
 		{"GET", "/v1/state/shown%3A1", "", "state/shown:1", ""},
 		{"PUT", "/v1/state/shown:1", `{"value":1}`, "", "state/shown:*"},
@@ -186,7 +188,8 @@ func TestTokenGrants(t *testing.T) {
 	}
 }
 
-// TestTokenInBatches: what is allowed of a batch is written, and of a transaction nothing.
+// TestTokenInBatches mixes allowed and forbidden writes. A batch must perform the allowed writes, whereas a
+// transaction must write nothing.
 func TestTokenInBatches(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -208,7 +211,8 @@ func TestTokenInBatches(t *testing.T) {
 	}
 }
 
-// TestTokenAndReplays: an answer is replayed only to the same bearer.
+// TestTokenAndReplays checks that the stored response for an Idempotency-Key is replayed only to the same
+// principal.
 func TestTokenAndReplays(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -227,7 +231,8 @@ func TestTokenAndReplays(t *testing.T) {
 	put(token(t, []string{"state/shown:1"}, nil, time.Hour)).want(t, 403, "forbidden")
 }
 
-// TestTokenOnLists compares pages of a token with the readable part of the whole list.
+// TestTokenOnLists checks that paging through the keys with a token returns exactly the keys that the token
+// may read.
 func TestTokenOnLists(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -271,7 +276,7 @@ func TestTokenOnStreams(t *testing.T) {
 	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string
-		want     int // events
+		want     int // the expected number of events
 	}{{[]string{"*"}, 12}, {shownOnly, 4}, {[]string{"sql"}, 1}, {[]string{"state/hidden:1"}, 3}, {nil, 0}} {
 		t.Run(strings.Join(test.patterns, " "), func(t *testing.T) {
 			t.Parallel()

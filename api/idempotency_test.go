@@ -14,8 +14,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// write is a request that writes, for every route that takes an
-// Idempotency-Key, and some that the store refuses.
+// write is a test case with a write request. The cases cover every route that accepts an Idempotency-Key,
+// and include writes that the store rejects.
 type write struct {
 	operation, method, path, body string
 	status                        int
@@ -71,9 +71,8 @@ var writeRequests = []write{
 	{"sqlExec", "POST", "/v1/sql/exec", `{"statements":[{"sql":"DELETE FROM t"},{"sql":"INSERT INTO t(id) VALUES (?)","params":[1]}]}`, 200},
 }
 
-// TestEveryWriteIsReplayed sends each write twice at once, and again after all
-// others: it is answered with the same status, body and offset, and creates no
-// event.
+// TestEveryWriteIsReplayed repeats each write immediately, and again after all other writes. Each
+// repetition must get the same status, body and offset, and create no event.
 func TestEveryWriteIsReplayed(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openSQLNode(t), func(c *Config) { c.APIKey = "secret" })
@@ -123,15 +122,15 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	}
 }
 
-// replicatedPart returns the part of a body that all nodes agree on: the bytes that a
-// vacuum reclaimed are local.
+// replicatedPart returns the part of body that is the same on all nodes. It cuts off reclaimed_bytes, which
+// a vacuum reports for the local node only.
 func replicatedPart(body string) string {
 	before, _, _ := strings.Cut(body, `"reclaimed_bytes"`)
 	return before
 }
 
-// describesKey checks that what may end without a known outcome, members and
-// leadership excepted, is described as a write that can be sent again.
+// describesKey checks that openapi.yaml documents Idempotency-Key for op if and only if op can end with an
+// unknown outcome (504). The cluster routes are exempt.
 func describesKey(t *testing.T, route string, op *openapi3.Operation, covered bool) {
 	t.Helper()
 	takes := op.Parameters.GetByInAndName("header", "Idempotency-Key") != nil
@@ -158,7 +157,7 @@ func TestIdempotencyKeyRefusals(t *testing.T) {
 	with := func(key string) headers { return headers{"Idempotency-Key": key} }
 	const ok = `{"key":"a","revision":1,"expires_at_ms":null}`
 
-	// What was refused before the log is not remembered.
+	// A request that fails validation does not use up its idempotency key.
 	f.do("PUT", "/v1/state/a", `{"value":`, with("k")).want(t, 400, "invalid_argument")
 	f.do("PUT", "/v1/state/a", `{}`, with("k")).want(t, 422, "unprocessable")
 	f.do("PUT", "/v1/state/a", `{"value":1}`, with("k")).want(t, 200, ok)
@@ -191,7 +190,7 @@ func TestIdempotencyKeyRefusals(t *testing.T) {
 	}
 }
 
-// TestRetryWhileInFlight sends one write many times at once.
+// TestRetryWhileInFlight sends many copies of one write concurrently.
 func TestRetryWhileInFlight(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -221,9 +220,9 @@ func TestRetryWhileInFlight(t *testing.T) {
 	}
 }
 
-// TestRetryAfterDisconnect sends writes through a connection that breaks after
-// each possible byte of the request, and of the answer. Each is sent again,
-// whole, until it is answered: it has run once.
+// TestRetryAfterDisconnect breaks the connection of a write at every possible byte of the request and of
+// the response. It then retries the write until it gets a response, and checks that the write has run
+// exactly once.
 func TestRetryAfterDisconnect(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -258,8 +257,7 @@ func TestRetryAfterDisconnect(t *testing.T) {
 	}
 }
 
-// cutConnection sends a request, reads so many bytes of its answer, and breaks
-// the connection.
+// cutConnection sends request, reads the given number of bytes of the response, and resets the connection.
 func cutConnection(t *testing.T, addr, request string, read int) {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -276,7 +274,7 @@ func cutConnection(t *testing.T, addr, request string, read int) {
 	if _, err := io.CopyN(io.Discard, bufio.NewReaderSize(c, 16), int64(read)); err != nil {
 		t.Fatalf("read %d bytes: %v", read, err)
 	}
-	if err := c.(*net.TCPConn).SetLinger(0); err != nil { // a reset, not an orderly end
+	if err := c.(*net.TCPConn).SetLinger(0); err != nil { // This makes Close send a TCP reset.
 		t.Fatal(err)
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"unicode/utf16"
 )
 
-// TestBodyEncodings: a byte order mark is ignored, and UTF-16 is named in the error.
+// TestBodyEncodings checks that a byte order mark is ignored, and that the error for a UTF-16 body names
+// the encoding.
 func TestBodyEncodings(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

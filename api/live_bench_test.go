@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// live is a server with streams, for benchmarks.
+// live is a server for the benchmarks of live views.
 type live struct {
 	b      *testing.B
 	url    string
@@ -49,8 +49,8 @@ func (l *live) put(path, body string) {
 	}
 }
 
-// follow opens a view of the documents that match, and calls take for each line of it until
-// take returns false or the stream ends. It returns after the snapshot.
+// follow opens a live view of the documents that match filter, and returns once the snapshot has arrived.
+// It calls take for each line of the stream until take returns false or the stream ends.
 func (l *live) follow(filter string, take func(line []byte) bool) {
 	res, err := l.client.Get(l.url + "/v1/stream?snapshot=1&collection=c&filter=" + url.QueryEscape(filter))
 	if err != nil {
@@ -74,7 +74,7 @@ func (l *live) follow(filter string, take func(line []byte) bool) {
 	<-open
 }
 
-// BenchmarkWritesBesideViews writes documents that no view shows.
+// BenchmarkWritesBesideViews measures document writes that match none of the open live views.
 func BenchmarkWritesBesideViews(b *testing.B) {
 	for _, views := range []int{0, 1000} {
 		b.Run(strconv.Itoa(views), func(b *testing.B) {
@@ -94,8 +94,7 @@ func BenchmarkWritesBesideViews(b *testing.B) {
 	}
 }
 
-// BenchmarkViews writes 200 documents per second, which 500 views show, and reports the
-// time until they do.
+// BenchmarkViews writes 200 documents per second, and reports how long they take to reach 500 live views.
 func BenchmarkViews(b *testing.B) {
 	l := newLive(b)
 	const marker = `"t":`

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestLongMembers checks that a member with very many elements takes memory in proportion to its text. It is not
-// parallel, because it measures the allocations of the process.
+// TestLongMembers checks that a JSON field with very many elements takes memory in proportion to its
+// encoded size. The test is not parallel, because it measures the allocations of the process.
 func TestLongMembers(t *testing.T) {
 	f := newFixtureOn(t, openSQLNode(t), nil)
 	f.put("/v1/doc/c/1", `{"a":"b"}`)

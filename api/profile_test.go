@@ -44,7 +44,7 @@ func TestProfiles(t *testing.T) {
 	f.do("GET", "/debug/pprof/heap", "", nil).want(t, 401, "unauthorized")
 }
 
-// TestProfilesWithoutKey: only for this machine.
+// TestProfilesWithoutKey checks that a node without an API key serves profiles only to local clients.
 func TestProfilesWithoutKey(t *testing.T) {
 	f := newFixture(t, nil)
 	if a := f.get("/debug/pprof/heap"); a.status != 200 {

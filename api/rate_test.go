@@ -37,7 +37,8 @@ func TestRates(t *testing.T) {
 	f.do("GET", "/v1/state/refused", "", key).want(t, 404, "not_found")
 	f.do("GET", "/v1/metrics", "", key).contains(t, "kissvdb_rate_limited_total 3\n")
 
-	// A stream is slowed down, stays alive, and leaves the requests of its bearer alone.
+	// A stream that exceeds the byte rate is throttled but stays connected, and does not affect other
+	// requests with the same token.
 	bearer := tokenOf(t, "stream", access.Rate{Bytes: 100})
 	l := f.listenNow("/v1/stream?since=now", bearer)
 	f.do("PUT", "/v1/state/first", large, key)

@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// ruled returns the headers of a token with rules, each as access.ParseRule takes it.
+// ruled returns request headers with a token that has the given read patterns and rules. The rules use the
+// syntax of access.ParseRule.
 func ruled(t *testing.T, read []string, rules ...string) headers {
 	t.Helper()
 	claims := access.Claims{Read: read, RegisteredClaims: jwt.RegisteredClaims{ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour))}}
@@ -30,7 +31,7 @@ func ruled(t *testing.T, read []string, rules ...string) headers {
 	return headers{"Authorization": "Bearer " + text}
 }
 
-// TestRulesShowNothingElse walks all routes of the description with rules that match no item.
+// TestRulesShowNothingElse requests every route in openapi.yaml with a token whose rules match no item.
 func TestRulesShowNothingElse(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -120,7 +121,8 @@ func TestRuledWrites(t *testing.T) {
 		{dropBox, "POST", "/v1/tx", `{"operations":[{"op":"state.add","key":"doc:cards:n"}]}`, 403, "forbidden"},
 		{dropBox, "POST", "/v1/doc/cards/find", `{}`, 403, "forbidden"},
 		{split, "POST", "/v1/doc/cards/find", `{"count":true}`, 200, `{"owner":"bob","n":2},"revision":4}],"count":2`},
-		{split, "PATCH", "/v1/doc/cards/a", `{"owner":"cat"}`, 403, "forbidden"}, // one rule must match both
+		// A single rule must match the document both before and after the update.
+		{split, "PATCH", "/v1/doc/cards/a", `{"owner":"cat"}`, 403, "forbidden"},
 		{admin, "PATCH", "/v1/doc/cards/a", `{"owner":"bob"}`, 200, ""},
 		{ruled(t, nil, "doc/* create"), "PUT", "/v1/state/doc:no%20name:", `{"value":1}`, 200, ""},
 	} {
@@ -133,7 +135,8 @@ func TestRuledWrites(t *testing.T) {
 	}
 }
 
-// TestAmbiguousPathsAreRefused: a rule reads the member "from.id", and programs read id in from.
+// TestAmbiguousPathsAreRefused covers items with a field that is literally named "from.id". A rule would
+// check that field, whereas programs would read the field "id" nested in "from".
 func TestAmbiguousPathsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -164,8 +167,8 @@ func TestAmbiguousPathsAreRefused(t *testing.T) {
 	}
 }
 
-// TestWritesConcealHiddenItems: a bearer that cannot take any id gets the same answers for an item that
-// it may not read as for one that does not exist.
+// TestWritesConcealHiddenItems checks that a write gets the same response for an item that the token may
+// not read as for a missing item, provided that the token may not create an item with that id.
 func TestWritesConcealHiddenItems(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -212,7 +215,8 @@ func TestWritesConcealHiddenItems(t *testing.T) {
 	}
 }
 
-// TestRulesBesideSQL: a transaction with slow SQL is applied a second time, from a queue.
+// TestRulesBesideSQL checks a token's rules in a transaction that also contains slow SQL. Such a
+// transaction is queued and applied a second time.
 func TestRulesBesideSQL(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -229,7 +233,7 @@ func TestRulesBesideSQL(t *testing.T) {
 	f.do("POST", "/v1/sql/query", `{"sql":"SELECT count(*) n FROM hidden"}`, headers{"X-API-Key": signingKey}).contains(t, `"n":1`)
 }
 
-// TestRulesAndReplays: a token with other rules is another bearer.
+// TestRulesAndReplays checks that tokens with different rules do not share idempotency keys.
 func TestRulesAndReplays(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)

@@ -34,7 +34,7 @@ func newSQLFixture(t testing.TB) *fixture {
 	return f
 }
 
-// TestSQLWalk exercises both routes, and then checks the events.
+// TestSQLWalk exercises /v1/sql/exec and /v1/sql/query, and then checks the events.
 func TestSQLWalk(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -114,7 +114,8 @@ func TestSQLValues(t *testing.T) {
 	f.post(queryPath, `{"sql":"SELECT 9e999 AS a, -9e999 AS b, 9e999 - 9e999 AS c"}`).want(t, 200, `{"rows":[{"a":null,"b":null,"c":null}],"columns":["a","b","c"]}`)
 	f.post(queryPath, `{"sql":"SELECT ? = 9e999 AS a, ? = -9e999 AS b","params":[1e999,-1e999],"infinity":"numbers"}`).want(t, 200, `{"rows":[{"a":1,"b":1}],"columns":["a","b"]}`)
 	infinite := []record.SQLValue{{Type: record.SQLReal, Real: math.Inf(1)}, {Type: record.SQLReal, Real: math.Inf(-1)}}
-	if got := (rowFormat{Arrays: true, Infinity: true}).appendRow(nil, nil, infinite); string(got) != "[9e999,-9e999]" { // which the fixture cannot parse
+	// Call appendRow directly, because the fixture cannot parse a response that contains 9e999.
+	if got := (rowFormat{Arrays: true, Infinity: true}).appendRow(nil, nil, infinite); string(got) != "[9e999,-9e999]" {
 		t.Errorf("infinity is %s", got)
 	}
 	f.post(queryPath, `{"sql":"SELECT CAST(x'61ff62' AS TEXT) AS v"}`).want(t, 200, `{"rows":[{"v":"a`+"\uFFFD"+`b"}],"columns":["v"]}`)
@@ -188,7 +189,8 @@ func TestSQLRefused(t *testing.T) {
 	a.wantOffset(t, "1")
 }
 
-// TestSQLClientsAreIsolated: no client is affected by that of another: a transaction, a setting, or a query that never ends.
+// TestSQLClientsAreIsolated checks that one client's transaction, setting or endless query does not affect
+// other clients.
 func TestSQLClientsAreIsolated(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// TestMigrationTools sends what is in testdata/sql, as its README says.
+// TestMigrationTools sends the requests in testdata/sql. The README there describes the file format.
 func TestMigrationTools(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/sql/*.sql")
@@ -31,8 +31,8 @@ func TestMigrationTools(t *testing.T) {
 	}
 }
 
-// requests cuts a file at the lines that say how one is sent. Other comments between
-// them are for people.
+// requests splits a test file into requests, each of which begins with a directive such as "-- exec". It
+// ignores other comments between the requests.
 func requests(text string) (all []string) {
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
 		switch first, _, _ := strings.Cut(paragraph, "\n"); {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// drafted sends a statement that follows a position, and may be a draft.
+// drafted executes sql with Kiss-Step set to after, and allows the node to respond before the statement is
+// replicated.
 func (tx sqlTx) drafted(after, sql string) answer {
 	return tx.f.do("POST", "/v1/sql/exec", tx.body(sql), headers{stepHeader: after, draftsHeader: "allow"})
 }
@@ -22,7 +23,8 @@ func TestStepHeaders(t *testing.T) {
 	if invalid := tx.drafted(last, "INSERT INTO"); invalid.status != 400 || invalid.header.Get(stepHeader) != "" {
 		t.Errorf("a statement that did not run has %d %v", invalid.status, invalid.header)
 	}
-	tx.drafted(refused.header.Get(stepHeader), "INSERT INTO t VALUES (2)").has(t, 200, `"rows_affected":1`) // by a proxy
+	// Send the same statement again, as a retrying proxy would.
+	tx.drafted(refused.header.Get(stepHeader), "INSERT INTO t VALUES (2)").has(t, 200, `"rows_affected":1`)
 	f.do("POST", "/v1/sql/redo", tx.body("INSERT INTO t VALUES (2)"), headers{stepHeader: last}).has(t, 200, "")
 	f.do("POST", "/v1/sql/query", tx.body(listT), headers{stepHeader: last}).has(t, 200, `"1,2"`)
 

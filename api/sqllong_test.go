@@ -29,7 +29,8 @@ func TestStatementTimeout(t *testing.T) {
 
 	tx := f.begin(`{"timeout_ms":60000}`)
 	tx.must("INSERT INTO t VALUES (7)")
-	f.do("POST", "/v1/sql/exec", body("INSERT INTO t VALUES (8)"), short).has(t, 400, timeoutPassed) // waits for the lock
+	// This statement times out while it waits for the write lock.
+	f.do("POST", "/v1/sql/exec", body("INSERT INTO t VALUES (8)"), short).has(t, 400, timeoutPassed)
 	f.do("POST", "/v1/sql/exec", tx.body(insertForever), short).has(t, 400, timeoutPassed)
 	tx.end("commit").has(t, 409, "transaction_ended")
 

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestRowFormats: the details of rows that tools need.
+// TestRowFormats checks the row format options that database tools rely on.
 func TestRowFormats(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -44,7 +44,7 @@ func TestRowFormats(t *testing.T) {
 	}
 }
 
-// TestScript runs one in both forms.
+// TestScript runs an SQL script, sent both as JSON and as application/sql.
 func TestScript(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -70,7 +70,7 @@ func TestScript(t *testing.T) {
 	f.post(queryPath, `{"sql":"SELECT count(*) AS n FROM t"}`).want(t, 200, `{"rows":[{"n":2}],"columns":["n"]}`)
 }
 
-// lines asks for the rows of a query one by one.
+// lines sends a query and requests its rows as NDJSON.
 func (f *fixture) lines(t *testing.T, body string) *http.Response {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+f.addr+queryPath, strings.NewReader(body))
@@ -87,8 +87,8 @@ func (f *fixture) lines(t *testing.T, body string) *http.Response {
 	return res
 }
 
-// TestRowsAsLines: more rows than an answer may have, and errors before and after the
-// first.
+// TestRowsAsLines checks NDJSON results that exceed the row limit of a JSON response, and errors before and
+// after the first row.
 func TestRowsAsLines(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -119,8 +119,8 @@ func TestRowsAsLines(t *testing.T) {
 	}
 }
 
-// TestSlowReaderOfRows: a client that disconnects frees its query; one that reads slowly
-// sees a consistent snapshot, while others write.
+// TestSlowReaderOfRows checks that a query ends when its client disconnects, and that a slow reader sees a
+// consistent snapshot during concurrent writes.
 func TestSlowReaderOfRows(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// sqlTx is an SQL transaction of a test.
+// sqlTx is a test's handle for an open SQL transaction.
 type sqlTx struct {
 	f  *fixture
 	id string
@@ -42,7 +42,7 @@ func (tx sqlTx) must(statements ...string) {
 	}
 }
 
-// has checks the status, and that the body contains a text.
+// has checks that the response has the given status and that its body contains text.
 func (a answer) has(t testing.TB, status int, text string) {
 	t.Helper()
 	if a.status != status || !strings.Contains(a.body, text) {
@@ -135,7 +135,7 @@ func TestSQLTransactionEnds(t *testing.T) {
 func TestSQLTransactionTimesOut(t *testing.T) {
 	f := newSQLTxFixture(t, nil)
 	tx := f.begin(`{"timeout_ms":1}`)
-	f.execSQL("INSERT INTO t VALUES (1)").has(t, 200, "") // waits for the lock
+	f.execSQL("INSERT INTO t VALUES (1)").has(t, 200, "") // This waits for the lock until tx times out.
 	tx.exec("DELETE FROM t").has(t, 409, "transaction_ended")
 }
 
@@ -143,7 +143,8 @@ func TestSQLWriterWaitsTooLong(t *testing.T) {
 	f := newSQLTxFixture(t, func(c *Config) { c.RequestTimeout = 3 * time.Second })
 	tx := f.begin(`{"timeout_ms":60000}`)
 	var a answer
-	testenv.Until(t, func() bool { a = f.execSQL("INSERT INTO t VALUES (1)"); return a.status != 504 }) // 504 on a machine that stalls
+	// Retry after a 504, which can occur if the machine stalls.
+	testenv.Until(t, func() bool { a = f.execSQL("INSERT INTO t VALUES (1)"); return a.status != 504 })
 	a.has(t, 503, "overloaded")
 	tx.end("commit").has(t, 200, "")
 	f.querySQL(listT).has(t, 200, `"l":null`)
@@ -205,7 +206,8 @@ func TestExpectRows(t *testing.T) {
 	f.post("/v1/sql/exec", insert).has(t, 200, `"rows_affected":1`)
 }
 
-// TestSlowSQLInTransaction: the other operations are decided when the statement has run.
+// TestSlowSQLInTransaction checks that in a /v1/tx request with a slow SQL statement, the other operations
+// are evaluated only after the statement has run.
 func TestSlowSQLInTransaction(t *testing.T) {
 	f := newSQLTxFixture(t, nil)
 	const body = `{"operations":[{"op":"sql.exec","sql":"INSERT OR IGNORE INTO t SELECT random() FROM generate_series(1, 30000)"},` +

@@ -106,7 +106,7 @@ func TestStateLimits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxKeyLen, c.MaxJSONBytes, c.MaxBodyBytes = 6, 10, 200 })
 	t.Run("key", func(t *testing.T) {
 		f.t = t
-		full, over := url.PathEscape("ñññ"), url.PathEscape("ñññx") // 6 and 7 bytes
+		full, over := url.PathEscape("ñññ"), url.PathEscape("ñññx") // The keys have 6 and 7 bytes.
 		if a := f.put("/v1/state/"+full, `{"value":1}`); a.status != 200 {
 			t.Errorf("%d %s", a.status, a.body)
 		}
@@ -123,8 +123,9 @@ func TestStateLimits(t *testing.T) {
 	})
 	t.Run("value", func(t *testing.T) {
 		f.t = t
-		f.put("/v1/state/v", `{"value": [ 1, 2, "ñx" ] }`).want(t, 413, "payload_too_large") // [1,2,"ñx"] is 11 bytes
-		if a := f.put("/v1/state/v", `{"value": [ 1, 2, "xx" ] }`); a.status != 200 {        // 10 bytes
+		// The compact value [1,2,"ñx"] has 11 bytes.
+		f.put("/v1/state/v", `{"value": [ 1, 2, "ñx" ] }`).want(t, 413, "payload_too_large")
+		if a := f.put("/v1/state/v", `{"value": [ 1, 2, "xx" ] }`); a.status != 200 {        // The compact value has 10 bytes.
 			t.Errorf("%d %s", a.status, a.body)
 		}
 	})

@@ -68,8 +68,8 @@ func (l *eventReader) frame() string {
 	}
 }
 
-// want checks the next frames by their pattern: a word is the name of an
-// event, one with a colon also its id.
+// want checks the next events of the stream. Each argument is an event name, or "name:id" to check the id
+// too.
 func (l *eventReader) want(frames ...string) {
 	l.f.t.Helper()
 	for _, want := range frames {
@@ -85,8 +85,8 @@ func (l *eventReader) want(frames ...string) {
 	}
 }
 
-// wantAbort reads until the server has ended the stream: as a failure would, so
-// that every client reconnects soon.
+// wantAbort reads the stream to its end, and checks that the server has dropped the connection instead of
+// ending the response normally. That makes every client reconnect.
 func (l *eventReader) wantAbort() {
 	l.f.t.Helper()
 	b, err := io.ReadAll(l.body)
@@ -95,7 +95,7 @@ func (l *eventReader) wantAbort() {
 	}
 }
 
-// TestStreamBytes checks the framing to the byte.
+// TestStreamBytes checks the exact bytes of the server-sent events.
 func TestStreamBytes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -122,8 +122,8 @@ func TestStreamBytes(t *testing.T) {
 	}
 }
 
-// TestStreamNow writes while the header of a stream is on its way: the stream
-// begins at the offset that the header names.
+// TestStreamNow writes a key while the response header of a stream is being sent. The stream must begin at
+// the offset in that header.
 func TestStreamNow(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -210,12 +210,12 @@ func TestStreamBadInput(t *testing.T) {
 func TestStreamFilters(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	f.put("/v1/state/a:1", `{"value":1}`)      // 1
-	f.put("/v1/state/b:1", `{"value":1}`)      // 2
-	f.put("/v1/state/doc:c:1", `{"value":1}`)  // 3
-	f.do("DELETE", "/v1/state/a:1", "", nil)   // 4
-	f.put("/v1/state/doc:cc:1", `{"value":1}`) // 5
-	f.put("/v1/state/end", `{"value":1}`)      // 6
+	f.put("/v1/state/a:1", `{"value":1}`)      // offset 1
+	f.put("/v1/state/b:1", `{"value":1}`)      // offset 2
+	f.put("/v1/state/doc:c:1", `{"value":1}`)  // offset 3
+	f.do("DELETE", "/v1/state/a:1", "", nil)   // offset 4
+	f.put("/v1/state/doc:cc:1", `{"value":1}`) // offset 5
+	f.put("/v1/state/end", `{"value":1}`)      // offset 6
 	for _, c := range []struct{ path, ids string }{
 		{"/v1/stream?types=state_deleted,nonsense", "4"},
 		{"/v1/stream?types=%20state_updated%20,state_deleted", "1 2 3 4 5 6"},
@@ -246,7 +246,7 @@ func TestStreamFilters(t *testing.T) {
 	}
 }
 
-// TestStreamGap reads a log that holds fewer events than there were.
+// TestStreamGap checks that a stream reports a gap if the event log no longer holds the oldest events.
 func TestStreamGap(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
@@ -258,7 +258,7 @@ func TestStreamGap(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	l.want("state_updated:7", "state_updated:8", "state_updated:9", "state_updated:10")
-	// The gap ignores filters, and its id is where a client resumes.
+	// The gap event is sent regardless of filters, and a client can resume from its id.
 	f.listen("/v1/stream?types=state_deleted", nil).want("gap:6")
 	f.listen("/v1/stream", headers{"Last-Event-ID": "6"}).want("state_updated:7")
 	f.listen("/v1/stream?since=oldest", nil).want("state_updated:7")
@@ -282,7 +282,7 @@ func TestStreamForeignID(t *testing.T) {
 	}
 	l := f.listen("/v1/stream?progress=1", headers{"Last-Event-ID": "11"})
 	l.want("hello", "gap:6", "state_updated:7", "state_updated:8", "state_updated:9", "state_updated:10", "caught_up")
-	f.listen("/v1/stream?since=10", nil) // the head itself is not foreign
+	f.listen("/v1/stream?since=10", nil) // The newest offset is still a valid position.
 }
 
 func TestStreamKeepalive(t *testing.T) {
@@ -370,8 +370,8 @@ func TestStreamEndsOnDrain(t *testing.T) {
 	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 0 })
 }
 
-// TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
-// is aborted when it has waited for as long as a request may take.
+// TestStreamWaits checks that a stream which cannot begin yet responds with 200, sends keepalives, and is
+// aborted after the request timeout.
 func TestStreamWaits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive, c.RequestTimeout = 20*time.Millisecond, 500*time.Millisecond })
 	f.putDirectly("k", "1")
@@ -389,8 +389,8 @@ func TestStreamWaits(t *testing.T) {
 	f.listen("/v1/stream?min_offset=99&wait_ms=1", nil).wantAbort()
 }
 
-// TestStreamOfStuckClient has a client that never reads: it must cost the
-// writers nothing, and neither a drain nor the write deadline may wait for it.
+// TestStreamOfStuckClient checks that a client which never reads does not slow down writers, and that its
+// stream is ended by a drain or by the write deadline.
 func TestStreamOfStuckClient(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -409,7 +409,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 			fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: x\r\n\r\n")
 			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 1 })
 			value := strings.Repeat("v", 60000)
-			for i := range 200 { // 12 MB, more than the kernel holds for a connection
+			for i := range 200 { // Write 12 MB, which is more than the socket buffers hold.
 				f.put("/v1/state/k"+strconv.Itoa(i), `{"value":"`+value+`"}`)
 			}
 			if c.name == "drain" {
@@ -420,7 +420,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 	}
 }
 
-// TestStreamOutlivesTheRequestTimeout keeps one open well beyond it.
+// TestStreamOutlivesTheRequestTimeout keeps a stream open for much longer than the request timeout.
 func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.RequestTimeout, c.Keepalive = 50*time.Millisecond, 30*time.Millisecond })
 	l := f.listen("/v1/stream", nil)
@@ -439,7 +439,7 @@ func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
 	}
 }
 
-// TestAfterDone: the function has returned when stop does.
+// TestAfterDone checks that stop waits for a running callback to return.
 func TestAfterDone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	entered, release, over := make(chan struct{}), make(chan struct{}), false

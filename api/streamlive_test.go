@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// wantFrames checks the next frames to the byte; "..." stands for a time.
+// wantFrames checks the exact bytes of the next frames. "..." matches any timestamp.
 func (l *eventReader) wantFrames(frames ...string) {
 	l.f.t.Helper()
 	for _, want := range frames {
@@ -52,7 +52,8 @@ func TestStreamSnapshot(t *testing.T) {
 	f.get("/v1/stream?snapshot=yes").want(t, 400, "invalid_argument")
 }
 
-// TestStreamSnapshotInsteadOfGap resumes after events that are gone, or that never were.
+// TestStreamSnapshotInsteadOfGap checks that a live view gets a new snapshot when it resumes from an offset
+// that is no longer retained or never existed.
 func TestStreamSnapshotInsteadOfGap(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
@@ -67,25 +68,25 @@ func TestStreamSnapshotInsteadOfGap(t *testing.T) {
 	f.listen("/v1/stream?snapshot=1", headers{"Last-Event-ID": "8"}).want("state_updated:9", "state_updated:10")
 }
 
-// TestStreamFilter follows the documents that match, and the vectors.
+// TestStreamFilter checks a stream whose filter selects documents by content and vectors by metadata.
 func TestStreamFilter(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	f.post("/v1/vector/c", `{"dim":1,"metric":"dot"}`)                            // 1
-	f.put("/v1/doc/c/open", `{"state":"open"}`)                                   // 2
-	f.put("/v1/doc/c/done", `{"state":"done"}`)                                   // 3
-	f.post("/v1/vector/c/add", `{"id":"v","vector":[1],"meta":{"state":"open"}}`) // 4
+	f.post("/v1/vector/c", `{"dim":1,"metric":"dot"}`)                            // offset 1
+	f.put("/v1/doc/c/open", `{"state":"open"}`)                                   // offset 2
+	f.put("/v1/doc/c/done", `{"state":"done"}`)                                   // offset 3
+	f.post("/v1/vector/c/add", `{"id":"v","vector":[1],"meta":{"state":"open"}}`) // offset 4
 	query := "&collection=c&filter=" + url.QueryEscape(`{"state": "open"}`)
 	l := f.listen("/v1/stream?snapshot=1"+query, nil)
 	l.want("snapshot", "state_updated", "vector_collection_created", "vector_upserted", "caught_up:4")
-	f.put("/v1/doc/c/done", `{"state":"dead"}`)             // 5: matched neither before nor after
-	f.put("/v1/doc/c/open", `{"state":"done"}`)             // 6
-	f.post("/v1/vector/c/update", `{"id":"v","meta":null}`) // 7
-	f.do("DELETE", "/v1/doc/c/open", "", nil)               // 8
-	f.put("/v1/doc/c/done", `{"state":"open"}`)             // 9
-	f.post("/v1/vector/c/delete", `{"id":"v"}`)             // 10
-	f.do("DELETE", "/v1/doc/c/done", "", nil)               // 11
-	f.do("DELETE", "/v1/vector/c", "", nil)                 // 12
+	f.put("/v1/doc/c/done", `{"state":"dead"}`)             // offset 5, outside the filter before and after
+	f.put("/v1/doc/c/open", `{"state":"done"}`)             // offset 6
+	f.post("/v1/vector/c/update", `{"id":"v","meta":null}`) // offset 7
+	f.do("DELETE", "/v1/doc/c/open", "", nil)               // offset 8
+	f.put("/v1/doc/c/done", `{"state":"open"}`)             // offset 9
+	f.post("/v1/vector/c/delete", `{"id":"v"}`)             // offset 10
+	f.do("DELETE", "/v1/doc/c/done", "", nil)               // offset 11
+	f.do("DELETE", "/v1/vector/c", "", nil)                 // offset 12
 	unmatched := []string{
 		"event: state_deleted\nid: 6\ndata: {\"offset\":6,\"ts_ms\":...,\"type\":\"state_deleted\",\"data\":{\"collection\":\"c\",\"id\":\"open\",\"key\":\"doc:c:open\",\"reason\":\"unmatched\"}}",
 		"event: vector_deleted\nid: 7\ndata: {\"offset\":7,\"ts_ms\":...,\"type\":\"vector_deleted\",\"data\":{\"collection\":\"c\",\"id\":\"v\",\"reason\":\"unmatched\"}}",
@@ -104,7 +105,8 @@ func TestStreamFilter(t *testing.T) {
 	}
 }
 
-// TestTokenOnSnapshots has a token see only its own part of a snapshot.
+// TestTokenOnSnapshots checks that the snapshot of a live view contains only the items that the token may
+// read.
 func TestTokenOnSnapshots(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -130,7 +132,7 @@ func TestStreamOfTables(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}}), nil)
 	exec := func(sql string) { f.post("/v1/sql/exec", `{"sql":"`+sql+`"}`) }
-	exec("CREATE TABLE a(x)") // 1
+	exec("CREATE TABLE a(x)") // offset 1
 	exec("CREATE TABLE b(k PRIMARY KEY) WITHOUT ROWID")
 	l := f.listen("/v1/stream?snapshot=1&tables=A,%20none", nil)
 	l.want("snapshot", "caught_up:2")
@@ -156,7 +158,7 @@ func TestStreamOfTables(t *testing.T) {
 	f.get("/v1/stream?tables=,").want(t, 400, "invalid_argument")
 }
 
-// TestStreamOfText follows the documents with some words.
+// TestStreamOfText checks a stream whose filter selects documents by the words that they contain.
 func TestStreamOfText(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -169,7 +171,8 @@ func TestStreamOfText(t *testing.T) {
 	l.want("state_updated:3", "state_deleted:4")
 }
 
-// TestLiveViewBeyondTheLimitOfWork: after a 200, its client could only reconnect for ever.
+// TestLiveViewBeyondTheLimitOfWork checks that a live view whose filter is too expensive gets a 400. If it
+// failed after a 200, its client would reconnect forever.
 func TestLiveViewBeyondTheLimitOfWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the limit takes minutes to reach with the race detector")
@@ -187,7 +190,7 @@ func TestLiveViewBeyondTheLimitOfWork(t *testing.T) {
 	}
 	f.do("GET", view, "", bearer).want(t, 400, "invalid_argument")
 	f.must("DELETE", "/v1/doc/c/large", "")
-	bearer = tokenOf(t, "bob", access.Rate{Requests: 1e6}) // the first may still owe its time
+	bearer = tokenOf(t, "bob", access.Rate{Requests: 1e6}) // Ann's time budget may still be overdrawn.
 	for l := f.listen(view, bearer); !strings.Contains(l.frame(), "caught_up"); {
 	}
 }

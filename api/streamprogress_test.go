@@ -37,8 +37,8 @@ func TestProgressEndsTransactions(t *testing.T) {
 		l.want("state_updated:1", "state_updated:3")
 		l.wantFrames("event: progress\nid: 4\ndata: {\"offset\":4}")
 	}
-	f.putAll("", "b", "b")  // not shown
-	f.putAll("", "b", "a1") // shown to its end
+	f.putAll("", "b", "b")  // The filter excludes this whole transaction.
+	f.putAll("", "b", "a1") // The stream includes the last event of this transaction.
 	f.putAll("", "a1", "b")
 	f.putAll("", "a1")
 	rest := []string{"state_updated:8", "state_updated:9", "progress:10", "state_updated:11"}
@@ -51,8 +51,8 @@ func TestProgressEndsTransactions(t *testing.T) {
 	f.listen("/v1/stream?key_prefix=a&since=3", all).want("state_updated:8", "state_updated:9", "state_updated:11")
 }
 
-// TestProgressEndsTransactionsOnDisk replays transactions that exceed the blocks of the
-// files and the batches of a cursor.
+// TestProgressEndsTransactionsOnDisk replays transactions that span several blocks of the event files and
+// several batches of a cursor.
 func TestProgressEndsTransactionsOnDisk(t *testing.T) {
 	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Events: event.Config{Ring: 7, SegmentBytes: 1 << 20, Retention: 8}})

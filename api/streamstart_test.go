@@ -13,7 +13,8 @@ func (l *eventReader) wantPosition(id string) {
 	}
 }
 
-// listenNow opens a stream whose path has since=now, and skips its position.
+// listenNow opens a stream whose path has since=now, and skips the first frame, which holds only the
+// starting offset.
 func (f *fixture) listenNow(path string, with headers) *eventReader {
 	f.t.Helper()
 	l := f.listen(path, with)

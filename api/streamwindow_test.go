@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestWindow checks the bytes of a view of the first two documents.
+// TestWindow checks the exact events of a live view that is limited to two documents.
 func TestWindow(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -34,7 +34,7 @@ func TestWindow(t *testing.T) {
 	l.wantFrames("event: snapshot\nid:\ndata: {\"offset\":2}", updated(2, "b", 1, 2, 0), updated(2, "a", 1, 1, 1), "event: caught_up\nid: 2\ndata: {\"head\":2}")
 	f.put("/v1/doc/c/c", `{"n":3}`)
 	l.wantFrames(deleted(3, "a", "unmatched"), updated(3, "c", 1, 3, 0), "event: progress\nid: 3\ndata: {\"offset\":3}")
-	f.put("/v1/doc/c/a", `{"n":0}`) // stays outside
+	f.put("/v1/doc/c/a", `{"n":0}`) // This document stays outside the window.
 	f.do("DELETE", "/v1/doc/c/c", "", nil)
 	l.wantFrames(deleted(5, "c", "explicit"), updated(5, "a", 2, 0, 1), "event: progress\nid: 5\ndata: {\"offset\":5}")
 
@@ -73,7 +73,8 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestWindowUnderRules gives no place to documents that the bearer may not read.
+// TestWindowUnderRules checks that documents which the token may not read do not count toward the limit of
+// a live view.
 func TestWindowUnderRules(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = signingKey })
@@ -99,8 +100,8 @@ func TestWindowUnderRules(t *testing.T) {
 	want("a@2")
 }
 
-// TestWindowFindsRarely passes events to a window when the store is ahead. Only a find moves the
-// window beyond them.
+// TestWindowFindsRarely checks that a window queries the store only when it has to be refilled. The store
+// is ahead of the events, so each query shows up as a jump in the window's offset.
 func TestWindowFindsRarely(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -117,10 +118,10 @@ func TestWindowFindsRarely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.put("/v1/doc/c/c", `{}`)             // 2 is beyond the window
-	f.put("/v1/doc/c/a", `{}`)             // 3 enters it
-	f.do("DELETE", "/v1/doc/c/a", "", nil) // 4 leaves it
-	f.do("DELETE", "/v1/doc/c/b", "", nil) // 5 is covered by the same find
+	f.put("/v1/doc/c/c", `{}`)             // At offset 2, c is outside the window.
+	f.put("/v1/doc/c/a", `{}`)             // At offset 3, a enters the window.
+	f.do("DELETE", "/v1/doc/c/a", "", nil) // At offset 4, a leaves, which forces a query.
+	f.do("DELETE", "/v1/doc/c/b", "", nil) // That query already reflects offset 5.
 	cursor := f.node.Events().Cursor(1)
 	for _, want := range []struct {
 		offset  uint64
@@ -136,13 +137,13 @@ func TestWindowFindsRarely(t *testing.T) {
 	}
 }
 
-// windowCopy is what a client makes of a view with a window.
+// windowCopy reconstructs the rows of a windowed live view from its events, as a client would.
 type windowCopy struct {
 	events *eventReader
-	rows   []string // id@revision
+	rows   []string // the documents in order, each as "id@revision"
 }
 
-// next applies the next group or snapshot, and returns its offset.
+// next applies the next snapshot or group of changes, and returns its offset.
 func (c *windowCopy) next() uint64 {
 	t := c.events.f.t
 	var placed []func()
@@ -157,7 +158,7 @@ func (c *windowCopy) next() uint64 {
 			}
 		}
 		if _, data, ok := strings.Cut(frame, "data: "); !ok || json.Unmarshal([]byte(data), &e) != nil {
-			continue // a keepalive
+			continue // Skip keepalives.
 		}
 		row := fmt.Sprint(e.Data.ID, "@", e.Data.Revision)
 		i := slices.IndexFunc(c.rows, func(r string) bool { return strings.HasPrefix(r, e.Data.ID+"@") })
@@ -181,10 +182,11 @@ func (c *windowCopy) next() uint64 {
 	}
 }
 
-// TestWindowEqualsFind compares views with what finds have returned at the same offsets.
+// TestWindowEqualsFind checks that a windowed live view equals the result of a find request at the same
+// offset.
 func TestWindowEqualsFind(t *testing.T) {
 	t.Parallel()
-	f := newFixtureOn(t, openNode(t, 8), nil) // a drop exceeds the history
+	f := newFixtureOn(t, openNode(t, 8), nil) // Dropping the collection overflows this small event buffer.
 	const where = `{"k":{"$gt":0}}`
 	random := rand.New(rand.NewPCG(1, 2))
 	operation := func() string {
@@ -197,7 +199,7 @@ func TestWindowEqualsFind(t *testing.T) {
 	}
 	view := &windowCopy{events: f.listen("/v1/stream?snapshot=1&collection=c&sort=-n,k&limit=4&filter="+url.QueryEscape(where), nil)}
 	view.next()
-	found := map[uint64][]string{} // the view may be at any of these offsets
+	found := map[uint64][]string{} // the result of the find at each offset that the view may report
 	find := func() (offset uint64) {
 		a := f.post("/v1/doc/c/find", `{"sort":["-n","k"],"limit":4,"filter":`+where+`}`)
 		var page struct {

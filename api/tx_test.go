@@ -16,7 +16,7 @@ func (f *fixture) tx(operations string) answer {
 	return f.post("/v1/tx", `{"operations":[`+operations+`]}`)
 }
 
-// newTxFixture is a fixture with a collection of points and a key.
+// newTxFixture returns a fixture that has a vector collection and one stored key.
 func newTxFixture(t *testing.T) *fixture {
 	f := newFixture(t, nil)
 	f.post("/v1/vector/docs", `{"dim":2,"metric":"dot"}`).want(t, 200, `{"collection":"docs","dim":2,"metric":"dot"}`)
@@ -24,7 +24,8 @@ func newTxFixture(t *testing.T) *fixture {
 	return f
 }
 
-// TestTx: each operation answers what its route does, and the next ones see it.
+// TestTx checks that each operation returns the same result as its standalone route, and that later
+// operations see its effect.
 func TestTx(t *testing.T) {
 	t.Parallel()
 	f := newTxFixture(t)
@@ -55,7 +56,8 @@ func TestTx(t *testing.T) {
 	f.post("/v1/doc/notes/find", `{"filter":{"tag":"x"}}`).want(t, 200, `{"documents":[{"id":"n:1","doc":{"tag":"x","vector":[1]},"revision":1}]}`)
 }
 
-// TestTxOrderOfMembers: a member is found after one that had white space in it.
+// TestTxOrderOfMembers checks that a JSON field is decoded correctly when it follows a value that contains
+// white space.
 func TestTxOrderOfMembers(t *testing.T) {
 	t.Parallel()
 	f := newTxFixture(t)
@@ -63,8 +65,8 @@ func TestTxOrderOfMembers(t *testing.T) {
 	f.get("/v1/vector/docs/get?id=p").want(t, 200, `{"id":"p","vector":[1,2],"meta":{"n":[1,2],"s":"}"}}`)
 }
 
-// TestTxRefusals: the first operation that fails answers as its route would,
-// with its index, whichever layer refuses it; and the others have no effect.
+// TestTxRefusals checks that a failed transaction has no effect, and returns the index and the usual error
+// of its first failing operation, whichever layer rejects it.
 func TestTxRefusals(t *testing.T) {
 	t.Parallel()
 	f := newTxFixture(t)
@@ -129,7 +131,8 @@ func TestTxRefusals(t *testing.T) {
 			t.Errorf("%s: %s does not name operation 2", c.operation, a.body)
 		}
 	}
-	// What is refused before the log comes first, and of that the first.
+	// Validation errors take precedence over errors that depend on the data, and the first validation error
+	// is reported.
 	a := f.tx(fine + `{"op":"state.check","key":"a","if_revision":9},{"op":"state.put","key":"","value":1},{"op":"none"}`)
 	a.want(t, 400, "invalid_argument")
 	if !strings.Contains(a.body, `"operation":3}`) {
@@ -142,8 +145,8 @@ func TestTxRefusals(t *testing.T) {
 	f.get("/v1/vector/docs/get?id=x").want(t, 404, "not_found")
 }
 
-// TestTxSQL: statements take part, see what was done before them, also to the
-// tables, and are rolled back with the rest.
+// TestTxSQL checks that SQL statements in a transaction see the effects of earlier statements, including
+// schema changes, and are rolled back with the other operations.
 func TestTxSQL(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -215,8 +218,8 @@ func TestTxShapes(t *testing.T) {
 	f.do("GET", "/v1/tx", "", nil).want(t, 405, "method_not_allowed")
 }
 
-// TestTxStream: the events name their transaction, and a client that was cut
-// off inside one resumes with the rest.
+// TestTxStream checks that events identify their transaction, and that a client which is disconnected in
+// the middle of a transaction resumes with its remaining events.
 func TestTxStream(t *testing.T) {
 	t.Parallel()
 	f := newTxFixture(t)
@@ -235,8 +238,8 @@ func TestTxStream(t *testing.T) {
 	l.want("caught_up")
 }
 
-// FuzzTxBody compares the fast and the slow path for a body with vectors, and
-// checks that its records decode: a node stops at one that does not.
+// FuzzTxBody compares the fast and the slow path for a body with vectors. It also checks that the resulting
+// log records can be decoded, because an undecodable record would stop the node.
 func FuzzTxBody(f *testing.F) {
 	for _, seed := range []string{`{"operations":[{"op":"state.put","key":"a","value":{"x":1},"ttl_ms":5,"vector":[1]},{"op":"vector.upsert","collection":"c","id":"p","vector":[1,2.5],"meta":{}}]}`,
 		`{"operations":[{"vector":[1],"op":"vector.delete","id":"p","collection":"c"},{"op":"vector.upsert","id":"p","vector_b64":"AACAPw==","collection":"c"}]}`,
@@ -307,7 +310,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 		"vector.delete_matching": `"collection":"c","filter":{"a":1}`,
 		"sql.exec":               `"sql":"DELETE FROM t"`,
 	}
-	produced := map[record.Kind]bool{record.KindSQLExpect: true} // sql.exec with expect_rows
+	produced := map[record.Kind]bool{record.KindSQLExpect: true} // sql.exec produces this kind with expect_rows.
 	for name, entry := range newOperationTable(t) {
 		op, err := entry.decode(txInput{object: []byte("{" + samples[name] + "}"), vectors: &vectors{maxDim: 1}})
 		if err != nil {

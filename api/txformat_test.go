@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestTxOrderLines: a statement sees the counters of the one before it.
+// TestTxOrderLines checks that last_insert_rowid() and changes() reflect the previous statement of the
+// transaction.
 func TestTxOrderLines(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -16,7 +17,7 @@ func TestTxOrderLines(t *testing.T) {
 	f.tx(line).want(t, 200, `{"results":[{"rows_affected":1,"last_insert_id":2,"rows":[{"parent":0,"n":0}]}]}`)
 }
 
-// TestTxRowFormats: the options of an operation override those of the transaction.
+// TestTxRowFormats checks that an operation's row format options override the transaction's options.
 func TestTxRowFormats(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -46,7 +47,8 @@ func TestTxKeepTTL(t *testing.T) {
 	}
 }
 
-// TestAtomicWritesAreTransactions: a view must be able to apply their events together.
+// TestAtomicWritesAreTransactions checks that the events of an atomic write are marked as one transaction,
+// so that a live view can apply them together.
 func TestAtomicWritesAreTransactions(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/wire"
 )
 
-// TestUnknownNames: undeclared names are reported, and refused in a
-// strict request.
+// TestUnknownNames checks that unknown parameters and fields are listed in Kiss-Ignored, and rejected in
+// strict mode.
 func TestUnknownNames(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -53,7 +53,8 @@ func TestUnknownNames(t *testing.T) {
 	f.get("/v1/state?strict=yes").want(t, 400, "invalid_argument")
 }
 
-// TestBothSpellings: names that differ between routes work on all of them.
+// TestBothSpellings checks that synonyms, such as filter and filters, work on every route that accepts
+// either name.
 func TestBothSpellings(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -95,7 +96,7 @@ func TestRoutesMatchDescription(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, rt := range f.server.router.routes {
 		if rt.method == "HEAD" {
-			continue // it is a copy of GET
+			continue // A HEAD route is a copy of its GET route.
 		}
 		op := f.spec.Paths.Value(described(rt.pattern)).GetOperation(rt.method)
 		var inQuery []string
@@ -116,7 +117,7 @@ func TestRoutesMatchDescription(t *testing.T) {
 	}
 }
 
-// sameInner compares the shapes of the objects inside a body with their description.
+// sameInner compares the fields of the objects nested in a request body with their schemas in openapi.yaml.
 func sameInner(t *testing.T, rt *route, outer *wire.Shape, described *openapi3.Schema) {
 	t.Helper()
 	for name, inner := range outer.Inner {
@@ -135,7 +136,7 @@ func sameInner(t *testing.T, rt *route, outer *wire.Shape, described *openapi3.S
 		}
 		for _, operation := range object.OneOf {
 			op := property(operation.Value, "op").Enum[0].(string)
-			if inner.ByOp[op] != nil { // the others refuse unknown members themselves
+			if inner.ByOp[op] != nil { // Operations without a shape reject unknown fields themselves.
 				same(t, rt, op, inner.ByOp[op].Members, properties(operation.Value))
 			}
 		}
@@ -154,7 +155,7 @@ func property(s *openapi3.Schema, name string) *openapi3.Schema {
 	return nil
 }
 
-// properties returns the names that an object may have, whichever of several shapes it takes.
+// properties returns the property names of s, including the names in its allOf, anyOf and oneOf schemas.
 func properties(s *openapi3.Schema) (names []string) {
 	for name := range s.Properties {
 		names = append(names, name)

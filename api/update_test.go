@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// step is a POST and what its answer contains.
+// step is a POST request with its expected status and a text that the response must contain.
 type step struct {
 	path, body string
 	status     int
@@ -169,7 +169,8 @@ func TestExpectDocuments(t *testing.T) {
 	}
 }
 
-// TestLimitOfWorkOnOneItem: every request with a filter is refused alike.
+// TestLimitOfWorkOnOneItem checks that all routes reject a filter in the same way if it is too expensive to
+// evaluate on one item.
 func TestLimitOfWorkOnOneItem(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxJSONBytes = 1 << 20 })

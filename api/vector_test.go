@@ -13,14 +13,14 @@ const (
 	deleted = `{"deleted":true}`
 )
 
-// vectors returns a fixture with a collection docs of 3 dimensions.
+// newVectorFixture returns a fixture with a three-dimensional vector collection named docs.
 func newVectorFixture(t testing.TB, change func(*Config)) *fixture {
 	f := newFixture(t, change)
 	f.post("/v1/vector/docs", `{"dim":3,"metric":"cosine"}`).want(t, 200, `{"collection":"docs","dim":3,"metric":"cosine"}`)
 	return f
 }
 
-// wantOffset checks which offset an answer reflects.
+// wantOffset checks the Kiss-Offset header of the response.
 func (a answer) wantOffset(t testing.TB, offset string) {
 	t.Helper()
 	if got := a.header.Get("Kiss-Offset"); got != offset {
@@ -99,7 +99,7 @@ func TestVectorWalk(t *testing.T) {
 	}
 }
 
-// isRecord checks a frame of a stream against the description.
+// isRecord validates the data of a stream event against its schema in openapi.yaml.
 func (f *fixture) isRecord(frame string) {
 	f.t.Helper()
 	_, data, _ := strings.Cut(frame, "\ndata: ")
@@ -113,7 +113,7 @@ func (f *fixture) isRecord(frame string) {
 	}
 }
 
-// TestVectorLimits is at the limits, where all is allowed.
+// TestVectorLimits checks that values exactly at the configured limits are accepted.
 func TestVectorLimits(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) {
@@ -140,7 +140,7 @@ func TestVectorBase64(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/one", `{"dim":1,"metric":"dot"}`)
 	for i, c := range []struct{ path, body string }{
-		{"docs", `"vector_b64":"AACAPwAAAMDNzMw9"`},               // 12 bytes need no padding
+		{"docs", `"vector_b64":"AACAPwAAAMDNzMw9"`},               // Twelve bytes need no base64 padding.
 		{"docs", `"vector":null,"vector_b64":"AACAPwAAAMDNzMw9"`}, //
 		{"docs", `"vector_b64":"AACAPwAA\u0041MDNzMw9"`},
 		{"one", `"vector_b64":"zczMPQ=="`},

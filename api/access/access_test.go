@@ -19,7 +19,7 @@ func in(d time.Duration) jwt.RegisteredClaims {
 	return jwt.RegisteredClaims{ExpiresAt: jwt.NewNumericDate(time.Now().Add(d))}
 }
 
-// reader returns a token that may read what patterns select.
+// reader returns a token that may read the resources that match patterns.
 func reader(t testing.TB, patterns ...string) *Token {
 	t.Helper()
 	text, err := Sign(key, Claims{Read: patterns, RegisteredClaims: in(time.Hour)})
@@ -86,7 +86,7 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-// TestKeys compares the spans of a token with what it says about each key.
+// TestKeys checks that the ranges from Token.Keys contain exactly the keys that the token may read.
 func TestKeys(t *testing.T) {
 	keys := []string{"", "a", "a\x00", "ab", "b", "d", "dn", "do", "doc", "doc:", "doc:a", "doc:a:", "doc:a:1", "doc:ab:1", "doc:b:1", "doc;", "docidx",
 		"docidx:", "docidx:a", "docidx:a:f:v", "docidx:ab:f:v", "docidx;", "docs", "e", "ñ", "\U0010ffff"}
@@ -178,7 +178,8 @@ func TestRefusedTokens(t *testing.T) {
 	}
 }
 
-// TestPrincipal: a renewed token has the same bearer, one with other rights has not.
+// TestPrincipal checks that a renewed token keeps its principal, and that a token with other permissions
+// gets a different principal.
 func TestPrincipal(t *testing.T) {
 	v := NewVerifier(key)
 	principal := func(claims Claims) string {

@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// verifyWith verifies a token that may read doc/a for an hour, with some claims replaced.
+// verifyWith signs and verifies a token that may read doc/a for an hour. The claims in changed override
+// these defaults.
 func verifyWith(t *testing.T, audience string, changed jwt.MapClaims) (*Token, error) {
 	t.Helper()
 	claims := jwt.MapClaims{"exp": time.Now().Unix() + 3600, "read": []string{"doc/a"}}
@@ -31,7 +32,7 @@ func TestClaims(t *testing.T) {
 	for _, tt := range []struct {
 		audience string
 		claims   jwt.MapClaims
-		refusal  string // empty = the token is valid
+		refusal  string // the expected error text, or empty if the token is valid
 	}{
 		{"", jwt.MapClaims{"exp": now * 1000}, "exp must be in seconds"},
 		{"", jwt.MapClaims{"exp": 1e12}, "exp must be in seconds"},
@@ -75,7 +76,8 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// TestNumericSubjects checks subjects that are equal as float64.
+// TestNumericSubjects checks that two numeric subjects stay distinct even if they round to the same
+// float64.
 func TestNumericSubjects(t *testing.T) {
 	a, errA := verifyWith(t, "", jwt.MapClaims{"sub": uint64(1 << 60)})
 	b, errB := verifyWith(t, "", jwt.MapClaims{"sub": uint64(1<<60 + 1)})

@@ -59,7 +59,7 @@ func TestLimiter(t *testing.T) {
 		want(l.Admit(ann, Request{}), 0)
 	}
 	want(l.Admit(ann, Request{}), 250)
-	now = 0.25 // the refusal was not counted
+	now = 0.25 // The rejected request was not charged.
 	want(l.Admit(ann, Request{Bytes: 3071}), 0)
 	l.Charge(ann, 1024)
 	want(l.Admit(ann, Request{}), 3000)
@@ -86,7 +86,7 @@ func TestTimeIsOwed(t *testing.T) {
 	l := NewLimiter()
 	l.now = func() float64 { return now }
 	ann := &Token{Rate: Rate{Bytes: 1000}, account: newAccountID("ann", nil)}
-	for range 1000 { // a fifth of the time
+	for range 1000 { // Scanning for a fifth of the time stays within the budget.
 		now += 0.5
 		l.ChargeTime(ann, Requests, 100*time.Millisecond)
 		if wait := l.Admit(ann, Request{Scans: true}); wait != 0 {
@@ -94,7 +94,8 @@ func TestTimeIsOwed(t *testing.T) {
 		}
 	}
 	now += 10
-	l.ChargeTime(ann, Requests, 3*time.Second) // it has earned 0.75 s meanwhile, and had 1 s
+	// The budget covers 1.75 s of these 3 s: the burst of 1 s, plus 0.75 s earned during the scan.
+	l.ChargeTime(ann, Requests, 3*time.Second)
 	if wait := l.Admit(ann, Request{Scans: true}); wait.Round(time.Millisecond) != 5*time.Second {
 		t.Errorf("a scan waits %v", wait)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestBatchesLikeSQLite runs random batches here and, statement by statement, on SQLite.
+// TestBatchesLikeSQLite runs random batches through Hrana and, statement by statement, on plain SQLite, and
+// compares the results.
 func TestBatchesLikeSQLite(t *testing.T) {
 	c := connect(t)
 	db, err := sqlite3.Open(":memory:")
@@ -73,7 +74,7 @@ func randomStatement(random *rand.Rand) string {
 	return others[random.IntN(len(others))]
 }
 
-// runOn returns the summary of a statement.
+// runOn runs sql directly on db and returns the outcome in the format of the summary function.
 func runOn(db *sqlite3.Conn, sql string) string {
 	var values []string
 	stmt, _, err := db.Prepare(sql)
@@ -143,7 +144,7 @@ func TestSequence(t *testing.T) {
 	c.want("SELECT v FROM t ORDER BY id", "; aa")
 }
 
-// TestForeignKeysOff replaces a parent table in the ways of migration tools.
+// TestForeignKeysOff replaces a parent table with foreign keys turned off, as migration tools do.
 func TestForeignKeysOff(t *testing.T) {
 	c := connect(t)
 	c.must("CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 'a')", "INSERT INTO child VALUES (1)")
@@ -165,7 +166,7 @@ func TestForeignKeysOff(t *testing.T) {
 	c.want("SELECT count(*) FROM child", "0")
 }
 
-// TestForeignKeysOffAfterBegin is a migration of Drizzle.
+// TestForeignKeysOffAfterBegin turns foreign keys off inside a transaction, as Drizzle's migrations do.
 func TestForeignKeysOffAfterBegin(t *testing.T) {
 	c := connect(t)
 	c.must("CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 'a')", "INSERT INTO child VALUES (1)")
@@ -190,7 +191,8 @@ func TestBatchesThatReadAndWriteDoNotConflict(t *testing.T) {
 	c.want("SELECT count(*) FROM t", "40")
 }
 
-// TestDraftsEndWithThePipeline: the next request may reach a node that has only the log.
+// TestDraftsEndWithThePipeline checks that all statements of an open transaction are in the log when a
+// pipeline ends, because the next request may reach another node.
 func TestDraftsEndWithThePipeline(t *testing.T) {
 	c := connect(t)
 	c.send(execute("BEGIN IMMEDIATE"), execute("INSERT INTO t DEFAULT VALUES"), execute("INSERT INTO t DEFAULT VALUES"))

@@ -22,7 +22,7 @@ type conn struct {
 	baton *string
 }
 
-// connect opens a node with the table t.
+// connect starts a node, creates a table named t, and returns a stream to the node.
 func connect(t testing.TB) *conn {
 	t.Helper()
 	n := nodetest.Open(t, func(s *nodetest.Settings) { s.Dir, s.PeerAddress, s.SQL.Open = "", "", true })
@@ -69,7 +69,7 @@ func summary(result json.RawMessage, f *failure) string {
 		return cmp.Or(f.ExtendedCode, f.Code)
 	}
 	var res struct{ Rows [][]struct{ Value any } }
-	_ = json.Unmarshal(result, &res) // some requests have none
+	_ = json.Unmarshal(result, &res) // Some requests have no result.
 	var values []string
 	for _, row := range res.Rows {
 		for _, v := range row {
@@ -79,7 +79,8 @@ func summary(result json.RawMessage, f *failure) string {
 	return strings.Join(values, " ")
 }
 
-// want sends a request, or executes a string, and checks the summary.
+// want sends request, which is a request object or an SQL string, and checks that the summary of its result
+// equals want.
 func (c *conn) want(request any, want string) {
 	c.t.Helper()
 	if sql, ok := request.(string); ok {
@@ -117,13 +118,13 @@ func chain(statements ...string) (steps []object) {
 	return steps
 }
 
-// atomic returns the steps of batch() in @libsql/client.
+// atomic returns the steps that batch() in @libsql/client sends to run statements in one transaction.
 func atomic(statements ...string) []object {
 	steps := chain(append(append([]string{"BEGIN DEFERRED"}, statements...), "COMMIT")...)
 	return append(steps, object{"stmt": object{"sql": "ROLLBACK"}, "condition": object{"type": "not", "cond": ok(len(steps) - 1)}})
 }
 
-// batch returns the summary of each step; "-" if it was skipped.
+// batch runs steps and returns the summary of each step, or "-" for a step that was skipped.
 func (c *conn) batch(steps []object) (summaries []string) {
 	c.t.Helper()
 	var res struct {

@@ -119,7 +119,7 @@ func TestStoredSQL(t *testing.T) {
 func TestLargeResults(t *testing.T) {
 	c := connect(t)
 	const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT %d) SELECT %s FROM n"
-	many := fmt.Sprintf(numbers, 10_001, "1") // more than node.SQL.Query returns
+	many := fmt.Sprintf(numbers, 10_001, "1") // This exceeds the row limit of node.SQL.Query.
 	c.want(many, strings.Repeat("1 ", 10_000)+"1")
 	c.must("BEGIN")
 	c.want(many, strings.Repeat("1 ", 10_000)+"1")
@@ -157,7 +157,8 @@ func TestMalformed(t *testing.T) {
 	check(`{"requests":[`+strings.Repeat(`{"type":"close"},`, maxElements)+`{"type":"close"}]}`, "65536 elements")
 }
 
-// FuzzParse checks that nothing panics on an accepted request or baton, up to the database.
+// FuzzParse checks that an accepted request or baton causes no panic in the code that runs before the
+// database is called.
 func FuzzParse(f *testing.F) {
 	for body := range malformed {
 		f.Add([]byte(body), []byte(`{"n":1}`))

@@ -52,7 +52,8 @@ func TestPragmas(t *testing.T) {
 	c.must("CREATE TABLE child (id REFERENCES t)", "BEGIN", "PRAGMA defer_foreign_keys=ON", "INSERT INTO child VALUES (1)", "INSERT INTO t VALUES (1, 'a')", "COMMIT")
 }
 
-// TestEndedTransaction checks that the rest of a transaction does not run outside of it.
+// TestEndedTransaction checks that after a transaction has ended unexpectedly, its remaining statements do
+// not run in autocommit mode.
 func TestEndedTransaction(t *testing.T) {
 	c := connect(t)
 	for _, leave := range []func(){func() { c.must("ROLLBACK") }, func() { c.wantAutocommit(true) }} {
@@ -90,7 +91,7 @@ func TestRights(t *testing.T) {
 	reader.wantBatch(atomic("SAVEPOINT a", "WITH a AS (SELECT 1) SELECT * FROM a", "PRAGMA defer_foreign_keys=ON"), "||1|FORBIDDEN|-|")
 	reader.wantBatch(atomic("SELECT 1"), "|1||-")
 
-	// A baton is of no use to another principal.
+	// Another principal cannot use the transaction, even with its baton.
 	c.must("BEGIN", "INSERT INTO t VALUES (1, 'a')")
 	for _, sql := range []string{"SELECT v FROM t", "DELETE FROM t", "COMMIT"} {
 		other := *c

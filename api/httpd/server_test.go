@@ -62,7 +62,7 @@ func (f *fixture) await(condition func(*limiter) bool) {
 	})
 }
 
-// client is one connection.
+// client sends requests over a single TCP connection.
 type client struct {
 	net.Conn
 	r *bufio.Reader
@@ -97,8 +97,8 @@ func (f *fixture) want(c *client, path string, status int) {
 	}
 }
 
-// TestSilentClientsAreEvicted: a connection that is idle, or has sent nothing within the
-// grace period, makes room for a new one.
+// TestSilentClientsAreEvicted checks that a new connection evicts a connection that is idle or has sent
+// nothing within the grace period.
 func TestSilentClientsAreEvicted(t *testing.T) {
 	const maxConns = 8
 	f := newFixture(t, maxConns, 4)
@@ -118,8 +118,8 @@ func TestSilentClientsAreEvicted(t *testing.T) {
 	f.await(func(l *limiter) bool { return l.clients <= maxConns })
 }
 
-// TestIdleSpareStaysSpare: a spare connection that is kept alive, as after a preflight or
-// with HTTP/2, frees no place of a client when it is evicted.
+// TestIdleSpareStaysSpare checks that evicting an idle spare connection does not free a regular client
+// slot. A spare connection can become idle after a preflight request, or with HTTP/2.
 func TestIdleSpareStaysSpare(t *testing.T) {
 	f := newFixture(t, 1, 1)
 	f.want(f.dial(), "/stream", 200)
@@ -131,8 +131,8 @@ func TestIdleSpareStaysSpare(t *testing.T) {
 	f.await(func(l *limiter) bool { return l.clients == 1 && l.busySpare.Len() == 0 })
 }
 
-// TestManyPendingConns: connections without a request evict only each other, and lock
-// nobody out.
+// TestManyPendingConns checks that connections which send no request evict only each other, and do not lock
+// out other clients.
 func TestManyPendingConns(t *testing.T) {
 	f := newFixture(t, 0, 4)
 	served := f.dial()
@@ -140,7 +140,7 @@ func TestManyPendingConns(t *testing.T) {
 	first := f.dial()
 	for i := range maxPending + 50 {
 		if _, err := io.WriteString(f.dial(), "GET /v1/state/a HT"); err != nil {
-			t.Logf("connection %d: %v", i, err) // it is already evicted
+			t.Logf("connection %d: %v", i, err) // The connection has already been evicted.
 		}
 	}
 	if err := first.SetReadDeadline(time.Now().Add(headerTimeout / 2)); err != nil {
@@ -158,7 +158,7 @@ func TestManyPendingConns(t *testing.T) {
 	}
 }
 
-// TestDisconnectCancelsRequest: a handler that waits ends when its client has gone.
+// TestDisconnectCancelsRequest checks that a waiting handler returns when its client disconnects.
 func TestDisconnectCancelsRequest(t *testing.T) {
 	f := newFixture(t, 0, 1)
 	c := f.dial()
@@ -167,7 +167,8 @@ func TestDisconnectCancelsRequest(t *testing.T) {
 	f.await(func(l *limiter) bool { return l.clients == 0 })
 }
 
-// TestOnlyCannedErrorsAreReplaced passes texts that resemble net/http's own responses.
+// TestOnlyCannedErrorsAreReplaced checks that output which only resembles net/http's own error responses is
+// left unchanged.
 func TestOnlyCannedErrorsAreReplaced(t *testing.T) {
 	for _, text := range []string{"", "H", "HTTP/1.1 ", "HTTP/1.1 400\r\n", "HTTP/1.1 200 OK" + string(cannedHeaders),
 		"HTTP/1.1 400 Bad Request\r\nDate: x" + string(cannedHeaders)} {
@@ -182,7 +183,8 @@ type fullConn struct{ net.Conn }
 
 func (fullConn) Read(b []byte) (int, error) { return len(b), nil }
 
-// TestReadsDoNotAllocate: every request reads its connection several times.
+// TestReadsDoNotAllocate checks that conn.Read does not allocate, because it is called several times for
+// every request.
 func TestReadsDoNotAllocate(t *testing.T) {
 	c, b := &conn{Conn: fullConn{}}, make([]byte, 4096)
 	allocs := testing.AllocsPerRun(100, func() {
