@@ -73,7 +73,7 @@ func (b *bodyReader) discard(r *http.Request) {
 	if r.ContentLength != 0 && r.Header.Get("Expect") == "" {
 		b.w.setReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.CopyN(io.Discard, r.Body, lingerBytes); err != nil && !errors.Is(err, io.EOF) {
-			b.w.log.Debug("discard body", "error", err)
+			b.w.log.Debug("cannot discard the request body", "error", err)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestBodyEncodings(t *testing.T) {
 		{"UTF-8 with a mark", "\uFEFF" + spanish + "\r\n", ""},
 		{"UTF-16 as Windows saves it", wide("\uFEFF"+spanish, false), "looks like UTF-16"},
 		{"UTF-16, big-endian, without a mark", wide(spanish, true), "looks like UTF-16"},
-		{"Windows-1252", "{\"value\":\"ma\xf1ana\"}", "must be UTF-8, and has bytes that are not"},
+		{"Windows-1252", "{\"value\":\"ma\xf1ana\"}", "must be UTF-8, but contains invalid bytes"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := f.put("/v1/state/a", tt.body)

@@ -96,7 +96,7 @@ func (m *meter) admit(r *request, rt *route) error {
 	isSmall := r.ContentLength >= 0 && size <= maxRenewalBytes && r.Header["Content-Encoding"] == nil
 	request := access.Request{Bytes: size, Scans: c.scans, Writes: writes, Renews: c.renews && isSmall}
 	if wait := m.limiter.Admit(m.token, request); wait > 0 {
-		return m.refuse(wait, "the rate of the token is exceeded")
+		return m.refuse(wait, "the token has exceeded its rate limit")
 	}
 	m.paid.Store(size)
 	return nil
@@ -186,7 +186,7 @@ func (m *meter) BeginScan(ctx context.Context) error {
 	m.EndScan()
 	if m.awaitScan(ctx) != nil {
 		return m.refuse(m.limiter.TimeOwed(m.token, access.Requests),
-			"the filters of the token have taken too much time")
+			"the token has exceeded its time limit for filters")
 	}
 	return nil
 }

@@ -179,7 +179,7 @@ func (w *response) send(status int, contentType []string, body []byte) {
 	}
 	w.WriteHeader(status)
 	if err := w.end(body); err != nil {
-		w.log.Debug("write response", "request_id", w.requestID, "error", err)
+		w.log.Debug("cannot write the response", "request_id", w.requestID, "error", err)
 	}
 }
 
@@ -213,7 +213,7 @@ func (w *response) flush() error {
 func (w *response) setReadDeadline(t time.Time) {
 	err := http.NewResponseController(w.ResponseWriter).SetReadDeadline(t)
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
-		w.log.Debug("read deadline", "error", err)
+		w.log.Debug("cannot set the read deadline", "error", err)
 	}
 }
 
@@ -222,7 +222,7 @@ func (w *response) setReadDeadline(t time.Time) {
 func (w *response) setWriteDeadline(t time.Time) {
 	err := http.NewResponseController(w.ResponseWriter).SetWriteDeadline(t)
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
-		w.log.Debug("write deadline", "error", err)
+		w.log.Debug("cannot set the write deadline", "error", err)
 	}
 }
 

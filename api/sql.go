@@ -96,7 +96,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		out.appendLine(newErrorBody(f, w.requestID))
 	default:
 		// The usual cause is that the client has disconnected.
-		w.log.Debug("rows ended", "request_id", w.requestID, "cause", err)
+		w.log.Debug("row stream aborted", "request_id", w.requestID, "cause", err)
 		panic(http.ErrAbortHandler)
 	}
 	return out.end()

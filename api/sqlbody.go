@@ -99,7 +99,7 @@ func (b *execBody) exec() (x exec, err error) {
 	case x.several && (bool(script) || !wire.IsNull(b.SQL)):
 		err = wire.Unprocessable("statements cannot be combined with sql or script")
 	case (x.several || bool(script)) && b.ExpectRows.Set:
-		err = wire.Unprocessable("expect_rows belongs to a single statement")
+		err = wire.Unprocessable("expect_rows can only be set on a single statement")
 	case x.several:
 		x.Statements, err = decodeStatements(b.Statements)
 	case bool(script):
@@ -118,7 +118,7 @@ func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, e
 	values, n := wire.Split(array, node.MaxStatements)
 	if n == 0 || n > node.MaxStatements {
 		return nil, fault.New(fault.InvalidArgument,
-			"statements has %d, it must have from 1 to %d; a script may have more", n, node.MaxStatements)
+			"statements has %d elements, but must have 1 to %d; a script may have more", n, node.MaxStatements)
 	}
 	statements = make([]record.SQLStatement, n)
 	for i, v := range values {
@@ -157,7 +157,7 @@ const maxParams = 32766
 
 func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
 	if array.Kind() != '[' {
-		return nil, wire.Unprocessable("params must be an array, or an object of names")
+		return nil, wire.Unprocessable("params must be an array, or an object of named parameters")
 	}
 	var params []record.SQLValue
 	for v := range wire.Elements(array) {

@@ -68,7 +68,7 @@ func decodeStep(header http.Header, tx *node.SQLTransaction) error {
 		var ok bool
 		if tx.After, ok = parsePosition(text); !ok {
 			return fault.New(fault.InvalidArgument,
-				"%s is %q, it must be that of a response in the transaction", stepHeader, wire.Clip(text))
+				"%s is %q, but must be copied from a response in the same transaction", stepHeader, wire.Clip(text))
 		}
 	}
 	switch text := header.Get(draftsHeader); {

@@ -60,7 +60,7 @@ func TestScript(t *testing.T) {
 		"INSERT INTO t VALUES (9, 9);\nINSERT INTO t VALUES (1, 1);": `"message":"statement 2, INSERT INTO t VALUES (1, 1): UNIQUE constraint failed: t.id"`,
 		"SELECT 1; INSERT INTO t VALUES (9, 9) oops":                 `"message":"statement 2, INSERT INTO t VALUES (9, 9) oops: near \"oops\": syntax error"`,
 		"-- nothing": "the script has no statement",
-		"SELECT '\xe9t\xe9 sans accents, ou presque'":      "has bytes that are not",
+		"SELECT '\xe9t\xe9 sans accents, ou presque'":      "contains invalid bytes",
 		"DELETE FROM t; PRAGMA foreign_keys=OFF; SELECT ?": "the statement takes 1 parameters, 0 are given",
 	} {
 		if a := f.do("POST", execPath, text, headers{"Content-Type": "application/sql"}); a.status != 400 || !strings.Contains(a.body, want) {

@@ -70,7 +70,7 @@ func (r *Rule) parse() (parsed rule, err error) {
 		parsed.allow |= verbs[name]
 	}
 	if len(r.Allow) == 0 || slices.ContainsFunc(r.Allow, func(name string) bool { return verbs[name] == 0 }) {
-		return rule{}, fmt.Errorf("allow must list some of read, create, update and delete, not %q", r.Allow)
+		return rule{}, fmt.Errorf("allow must list one or more of read, create, update and delete, not %q", r.Allow)
 	}
 	if r.Where == nil {
 		return parsed, nil
@@ -115,7 +115,7 @@ func parseRules(claim []Rule) (rs rules, err error) {
 			continue
 		}
 		if rs[i].readable, err = parseWhere(where); err != nil {
-			return nil, errInvalid("rules: together, %v", err)
+			return nil, errInvalid("rules: the combined filter is invalid: %v", err)
 		}
 	}
 	return rs, nil

@@ -152,7 +152,7 @@ var errExpired = fault.New(fault.Unauthorized, "the token has expired")
 
 func (v *Verifier) parse(text string) (*Token, error) {
 	if len(v.keys.Keys) == 0 {
-		return nil, errInvalid("this node has no key of %d bytes or more that signs tokens", MinKey)
+		return nil, errInvalid("this node has no signing key of at least %d bytes", MinKey)
 	}
 	var content payload
 	parsed, err := v.parser.ParseWithClaims(text, &content, func(*jwt.Token) (any, error) { return v.keys, nil })

@@ -31,7 +31,8 @@ type database struct {
 
 // errDraftsLost replaces fault.DraftsMissing. That error asks the client to resend its statements, which
 // Hrana clients cannot do.
-var errDraftsLost = fault.New(fault.TransactionEnded, "the transaction has lost statements with a node that failed")
+var errDraftsLost = fault.New(fault.TransactionEnded,
+	"statements of the transaction were lost when a node failed")
 
 func (d *database) response(body []byte) *Response {
 	d.totals.Body = body

@@ -159,7 +159,7 @@ func ErrNotUTF8(text []byte) error {
 		return fault.New(fault.InvalidArgument,
 			"the body must be UTF-8, and looks like %s: save or convert it as UTF-8", encoding)
 	}
-	return fault.New(fault.InvalidArgument, "the body must be UTF-8, and has bytes that are not")
+	return fault.New(fault.InvalidArgument, "the body must be UTF-8, but contains invalid bytes")
 }
 
 // CheckObject returns an error if v is not an object.
