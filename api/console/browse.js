@@ -18,15 +18,16 @@ const BATCH_SIZE = 100;
  * @param {object} options
  * @param {string} options.param the URL parameter that holds the open item
  * @param {Pick<import('./table.js').Options, 'heading' | 'columns' | 'sort'>} options.table
- * @param {Child} options.caption shown above the table
+ * @param {Child} options.caption the content to show above the table
  * @param {(signal: AbortSignal) => AsyncIterable<T> | Iterable<T>} options.items
  * @param {(item: T) => Row} options.row
  * @param {() => Child} options.empty
  * @param {(name: string) => import('./editor.js').Entry} options.entry
  * @param {(name: string, now: import('./editor.js').Stored) => T | false} options.edited returns the item after
  *   an edit, or false if the table must be reloaded
- * @param {false | ((names: string[]) => Promise<any>)} options.remove false = the user may delete nothing
- * @param {Child} [options.actions] for the selected items
+ * @param {false | ((names: string[]) => Promise<any>)} options.remove deletes the named items; it is false if the user
+ *   may not delete
+ * @param {Child} [options.actions] the buttons that act on the selected items
  */
 export function browse(page, { param, table: columns, caption, items, row, empty, entry, edited, remove, actions }) {
   const count = h('output');
@@ -52,7 +53,7 @@ export function browse(page, { param, table: columns, caption, items, row, empty
     table.load(items(listing.signal), row, { signal: listing.signal, empty });
   }
 
-  /** @param {string | null} name null = nothing */
+  /** @param {string | null} name the item to open, or null to close the editor */
   function open(name) {
     page.set({ [param]: name });
     editing.abort();

@@ -60,7 +60,7 @@ export const inline = value => h('code', {}, highlight(brief(value)));
 /**
  * Creates an editor with colors: a transparent text area above a colored copy of its text.
  * @param {keyof SYNTAXES} language
- * @param {Record<string, any>} props of the text area
+ * @param {Record<string, any>} props the attributes of the text area
  */
 export function codeEditor(language, props) {
   const colored = h('pre', { 'aria-hidden': 'true' });

@@ -5,7 +5,8 @@ import { t } from './i18n.js';
 
 /** @typedef {Record<string, any>} Filter */
 
-/** The maximum number of names in a path. Each name doubles the conditions, and a filter may have 1,024. */
+/** The maximum number of segments in a path. Each segment doubles the number of conditions, and a filter may have at
+ *  most 1,024. */
 const MAX_NAMES = 9;
 
 /**
@@ -34,15 +35,15 @@ export function allOf(filters) {
 }
 
 /**
- * Returns the filter for the documents that a facet counts for a value. A facet counts an array only where that array
- * is an element of another.
+ * Returns a filter for the documents that the facet at `path` counts under `value`. A facet value is an array only if
+ * it is nested in another array, so such a value needs `$contains`.
  * @type {(path: string, value: any) => Filter}
  */
 export const facetFilter = (path, value) => comparison(path, Array.isArray(value) ? '$contains' : '$eq', value);
 
 /**
- * Returns a filter that compares the values at a path, which passes through arrays as the path of a facet does.
- * One matching value is enough, but a negation must hold for all values.
+ * Returns a filter that compares the values at `path` with `value`. As in a facet, the path descends into arrays. One
+ * matching value is enough, but a negation must hold for all values.
  * @type {(path: string, operator: string, value: any) => Filter}
  */
 export function comparison(path, operator, value) {

@@ -17,12 +17,12 @@ import { vectors } from './views/vectors.js';
  * @typedef {object} Page the argument of a view's open function
  * @property {HTMLElement} root
  * @property {HTMLElement} tools the toolbar next to the title
- * @property {URLSearchParams} params of the URL
+ * @property {URLSearchParams} params the parameters in the URL
  * @property {AbortSignal} signal aborts when another view is opened
  * @property {(values: Record<string, string | null>) => void} set changes parameters; null or '' removes one
  * @property {(values: Record<string, string>) => void} go reopens the view with these parameters
- * @property {(loss: () => string | undefined) => void} guard makes leaving the view ask first, whenever `loss`
- *   describes something that it would end
+ * @property {(loss: () => string | undefined) => void} guard asks the user before leaving the view whenever the
+ *   callback `loss` returns a description of what would be lost
  */
 
 /** A view is offered if the user may read a resource that begins with `reads`.
@@ -50,7 +50,7 @@ const unsaved = h('nav', { class: 'unsaved', 'aria-label': t('Not saved') });
 const keyed = 'keyed' in document.documentElement.dataset;
 let closing = new AbortController();
 let prompting = false;
-/** The URL of the open view, and what leaving it would end.
+/** The URL of the open view, and a callback that describes what would be lost by leaving it.
  *  @type {{hash: string, loss?: () => string | undefined}} */ let current = { hash: '' };
 
 /** Opens the view that the URL names, unless the user chooses to stay. */
@@ -126,13 +126,13 @@ function start() {
   open();
 }
 
-/** Removes the key and everything else that the tab has stored. The browser asks first if there are drafts. */
+/** Removes the key and all else that the tab has stored. The browser asks first if there are unsaved edits. */
 function forget() {
   sessionStorage.clear();
   location.reload();
 }
 
-/** Returns what keeps the page from working, the most general statement first.
+/** Returns messages about the problems that keep the page from working, the most general first.
  *  @returns {string[]} */
 function failures() {
   const { view, error, whyLeaderless } = status;
@@ -148,7 +148,7 @@ function consoleLink(name, url) {
   return h('a', { href: `${url}/${location.hash}`, target: '_blank' }, t('Open {name}', { name }));
 }
 
-/** Shows the failures, and tells if the page has moved to another node.
+/** Shows the messages in `failed`, and tells the user if the page has failed over to another node.
  *  @param {string[]} failed */
 function showBanner(failed) {
   const { view, error } = status;
@@ -161,7 +161,8 @@ function showBanner(failed) {
   }
   banner.hidden = !content.hasChildNodes();
   banner.classList.toggle('bad', failed.length > 0);
-  if (!content.isEqualNode(banner.firstChild)) show(banner, content); // keeps a selection, and is announced once
+  // Leave an unchanged banner alone, so that selected text stays selected and screen readers announce it once.
+  if (!content.isEqualNode(banner.firstChild)) show(banner, content);
 }
 
 /** Shows the cluster's status. */
@@ -184,12 +185,12 @@ function showStatus() {
     h('small', {}, leader ? t('{name} leads', { name: leader }) : t('Nobody leads')));
 }
 
-/** Links to the drafts. */
+/** Shows a link to each unsaved edit. */
 function showDrafts() {
   const discard = async (/** @type {string} */ name) => {
     if (!await confirmDiscard(name)) return;
     drafts.set(name);
-    navigate(); // the open view may show it
+    navigate(); // Reload the open view, which may be showing the discarded edit.
   };
   unsaved.hidden = !drafts.all.size;
   show(unsaved, h('small', {}, t('Not saved')), ...[...drafts.all].map(([name, { href }]) => h('div', {},

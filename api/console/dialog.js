@@ -4,7 +4,7 @@ import { t } from './i18n.js';
 /** @typedef {import('./dom.js').Child} Child */
 
 /**
- * Opens a modal dialog, and returns the values of its form, or undefined if it was cancelled.
+ * Opens a modal dialog, and returns the values of its form, or undefined if it was canceled.
  *
  * @param {object} question
  * @param {string} question.title
@@ -117,7 +117,7 @@ export function download(name, data) {
 }
 
 /**
- * Creates the content of a view without data, which offers the first step.
+ * Creates the placeholder for a view that has no data yet. It suggests how to get started.
  * @param {import('./dom.js').Icon} symbol
  * @param {string} title
  * @param {string} text

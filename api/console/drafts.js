@@ -4,22 +4,22 @@ import { t } from './i18n.js';
 /**
  * @typedef {object} Draft
  * @property {string} text
- * @property {string} href the view that shows it
- * @property {string} [ttl] the field for the expiry, if it was changed
- * @property {number | string} [revision] of the stored value on which the text is based
+ * @property {string} href the URL of the view that shows the draft
+ * @property {string} [ttl] the content of the expiry field, if it was changed
+ * @property {number | string} [revision] the revision of the stored value on which the text is based
  */
 
 /**
- * Unsaved edits, by the name of what they change. They are kept in sessionStorage, so they outlast a reload.
+ * Unsaved edits, keyed by the name of the edited item. They are kept in sessionStorage, so they survive a reload.
  *
- * Dispatches `change` when one is added or removed.
+ * Dispatches `change` when a draft is added or removed.
  */
 class Drafts extends EventTarget {
   /** @type {Map<string, Draft>} */ all = new Map(JSON.parse(sessionStorage.getItem('drafts') ?? '[]'));
 
   /**
    * @param {string} name
-   * @param {Draft} [draft] undefined removes it
+   * @param {Draft} [draft] the new draft, or undefined to remove the draft
    */
   set(name, draft) {
     const { size } = this.all;
@@ -27,7 +27,7 @@ class Drafts extends EventTarget {
     else if (!this.all.delete(name)) return;
     try {
       sessionStorage.setItem('drafts', JSON.stringify([...this.all]));
-    } catch { // over the quota: they stay in memory, and the page warns before it is unloaded
+    } catch { // The storage is full. The drafts stay in memory, and the page warns before it is unloaded.
       sessionStorage.removeItem('drafts');
     }
     if (size !== this.all.size) this.dispatchEvent(new Event('change'));

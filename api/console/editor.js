@@ -16,16 +16,16 @@ import { duration, t } from './i18n.js';
 /**
  * @typedef {object} Entry a key, a document or a vector
  * @property {string} name
- * @property {string} path unique among all entries
- * @property {string} resource for which the user needs access
- * @property {boolean} [derived] it cannot be written
- * @property {any} [template] the value from which a new one starts
+ * @property {string} path an identifier that is unique among all entries
+ * @property {string} resource the resource to which the user needs access
+ * @property {boolean} [derived] whether the entry is computed from other data, and so is read-only
+ * @property {any} [template] the initial value of a new entry
  * @property {(db: KissVDB) => Promise<Stored | undefined>} read
  * @property {(value: any, options: {if_revision: any, ttl_ms?: number, keep_ttl?: boolean}) =>
  *   Promise<Stored | undefined>} write
  * @property {(options: {if_revision: any}) => Promise<any>} remove
- * @property {import('../client.js').Selection} selection a stream that includes its changes
- * @property {(data: any) => boolean} concerns tells whether an event of that stream may have changed it
+ * @property {import('../client.js').Selection} selection selects a stream that includes the entry's changes
+ * @property {(data: any) => boolean} concerns tells whether an event of that stream may have changed the entry
  */
 
 /**
@@ -46,18 +46,18 @@ export const keyEntry = key => ({
 });
 
 /**
- * An editor for a value. It follows concurrent changes, never overwrites one without asking, and keeps edits as
+ * An editor for a value. It shows concurrent changes, never overwrites them without asking, and keeps unsaved edits as
  * a draft.
  */
 export class Editor {
   #entry;
   #owner;
   #href = location.hash;
-  /** The stored version; undefined = it does not exist.
+  /** The stored version, or undefined if the item does not exist.
    *  @type {Stored | undefined} */ #stored;
-  /** The revision on which the text is based; 0 = none.
+  /** The revision on which the text is based, or 0 for a new item.
    *  @type {any} */ #base = 0;
-  /** The contents of the fields without edits. */
+  /** The contents of the input fields before any edits. */
   #clean = { text: '', ttl: '' };
   /** @type {Promise<void> | undefined} */ #saving;
   #code = codeEditor('json', {
@@ -129,16 +129,17 @@ export class Editor {
       seen = db.offset;
       const base = this.#base;
       const now = await entry.read(db);
-      if (base !== this.#base) continue; // a save has overtaken the read
+      if (base !== this.#base) continue; // A save has completed during the read, so the result is stale.
       this.#observe(now, data.reason === 'other_cluster');
     }
   }
 
   /** Shows the stored version, unless it would replace edits.
    *  @param {Stored | undefined} now
-   *  @param {boolean} [otherCluster] it is from another cluster, so an equal revision means nothing */
+   *  @param {boolean} [otherCluster] whether `now` is from another cluster, whose revisions are not comparable */
   #observe(now, otherCluster) {
-    if ((now?.revision ?? 0) === this.#base && !(now && otherCluster)) { // only its expiry may have changed
+    // If the revision is the same, only the expiry can have changed.
+    if ((now?.revision ?? 0) === this.#base && !(now && otherCluster)) {
       if ((now?.expires_at_ms ?? 0) !== (this.#stored?.expires_at_ms ?? 0)) this.#owner.changed(now);
       this.#rebase(now);
     } else if (!this.#edited) {
@@ -157,7 +158,7 @@ export class Editor {
     this.#owner.changed(now);
   }
 
-  /** Replaces the fields with a version.
+  /** Replaces the contents of the input fields with the version `now`.
    *  @param {Stored | undefined} now */
   #accept(now) {
     this.#code.text = pretty(now ? now.value : this.#entry.template);
@@ -165,7 +166,7 @@ export class Editor {
     this.#rebase(now);
   }
 
-  /** Makes a version the one that the edits change.
+  /** Makes `now` the version on which the edits are based.
    *  @param {Stored | undefined} now */
   #rebase(now) {
     const ttl = now?.expires_at_ms ? `${Math.max(0, Math.round((now.expires_at_ms - Date.now()) / 1000))}` : '';
@@ -217,7 +218,7 @@ export class Editor {
       const now = await this.#entry.write(parse(text), { if_revision: this.#base, ...expiry });
       this.#clean.ttl = ttl;
       if (this.#code.text === text && this.#ttl.value === ttl) this.#accept(now);
-      else this.#rebase(now); // edited meanwhile
+      else this.#rebase(now); // The user has kept editing during the save.
       notify(t('Saved'));
       this.#owner.changed(now);
     } catch (/** @type {any} */ error) {

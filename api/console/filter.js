@@ -39,8 +39,9 @@ function rowFilter(row) {
 }
 
 /**
- * Creates a filter builder, which also shows the filter as editable JSON. Conditions narrow the JSON that the user has
- * written, and an edit of the JSON replaces them. `current` returns the filter, and throws if it is malformed.
+ * Creates a filter builder, which also shows the filter as editable JSON. The builder's conditions are added to the
+ * JSON that the user has written, and editing the JSON replaces these conditions. In the result, `current` returns the
+ * filter, and throws if it is malformed.
  * @param {string} written the initial JSON
  * @param {(json: string) => void} changed
  */

@@ -1,19 +1,21 @@
 import { t } from './i18n.js';
 
 /**
- * @typedef {'read' | 'create' | 'update' | 'delete' | 'write'} Action `write` is all of them, and is granted by no rule
+ * @typedef {'read' | 'create' | 'update' | 'delete' | 'write'} Action `write` includes all other actions, and cannot be
+ *   granted by a rule
  */
 /** @typedef {{resource: string, allow: string[], where?: any}} Rule */
 /** @typedef {{sub?: string, read?: string[], write?: string[], rules?: Rule[]}} Claims */
 
-/** The names of collections. */
+/** The pattern of a valid collection name. */
 export const COLLECTION = '[A-Za-z0-9_\\-][A-Za-z0-9_.\\-]*';
 
 /**
- * What a credential allows, so that the page offers only that. The nodes decide: they also apply the `where` of rules.
+ * The permissions of a key or token, which the page uses to offer only allowed actions. The nodes enforce the
+ * permissions, including the `where` filters of rules.
  */
 export class Grants {
-  /** Those of a token; undefined for the API key.
+  /** The claims of the token, or undefined for the API key.
    *  @type {Claims | undefined} */ claims;
 
   /** @param {string} credential */
@@ -24,7 +26,7 @@ export class Grants {
         char => char.charCodeAt(0));
       const claims = JSON.parse(new TextDecoder().decode(bytes));
       if (claims.exp) this.claims = claims;
-    } catch { // not a token
+    } catch { // The credential is not a token.
     }
   }
 
@@ -66,7 +68,7 @@ function parsePattern(pattern) {
   }
 }
 
-/** Returns a pattern of resources. It throws for one that matches nothing, as `kissvdb token` does.
+/** Validates and returns a resource pattern. Like `kissvdb token`, it throws if the pattern cannot match anything.
  *  @type {(pattern: string) => string} */
 export function checkPattern(pattern) {
   if (pattern.slice(0, -1).includes('*')) {

@@ -4,9 +4,10 @@ import { isObject } from './json.js';
 
 /** @typedef {{text: string, match: boolean}} Fragment */
 
-/** The names of the fields that are taken for a title, the best first. */
+/** The names of the fields that can serve as the title of a hit, in order of preference. */
 const TITLES = ['title', 'name', 'headline', 'subject', 'label'];
-/** The characters of a snippet before its first match, those whose matches are compared, and all. */
+/** Snippet sizes in characters. LEAD is the context before the first match, WINDOW is the span in which matches are
+ *  scored, and LENGTH is the maximum length from the first match on. */
 const LEAD = 40;
 const WINDOW = 120;
 const LENGTH = 400;
@@ -29,7 +30,7 @@ export function summary(hit) {
 const marked = parts => parts.map(({ text, match }) => (match ? h('mark', {}, text) : text));
 
 /**
- * Returns the part of a string in which the distinct matches are longest, because long words tend to be the rare ones.
+ * Returns the passage whose distinct matching words have the greatest total length, because long words tend to be rare.
  * @param {Fragment[]} all
  */
 function passage(all) {

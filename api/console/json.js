@@ -1,6 +1,6 @@
 import { t } from './i18n.js';
 
-/** In browsers since 2025: preserves numbers that JavaScript would round. */
+/** JSON.rawJSON preserves numbers that JavaScript would round. Browsers have supported it since 2025. */
 const { rawJSON, isRawJSON } = /** @type {any} */ (JSON);
 
 /**

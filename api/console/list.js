@@ -30,7 +30,7 @@ export function fill(body, items, row, { signal, empty }) {
         }
         end.before(row(value));
       }
-      observer.observe(end); // fires at once if the end is still near
+      observer.observe(end); // The observer fires at once if the end of the list is still near the viewport.
     } catch (/** @type {any} */ error) {
       show(note, h('span', { class: 'error', role: 'alert' }, error.message));
     }

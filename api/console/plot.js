@@ -3,7 +3,7 @@ import { toNumber } from './json.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** In the units of the picture. Labels have a monospaced font. */
+/** These sizes are in SVG units. Labels use a monospaced font. */
 const HALF_WIDTH = 115;
 const HALF_HEIGHT = 100;
 const RADIUS = 2;
@@ -15,10 +15,10 @@ const DESCENT = 2;
 /** @typedef {{left: number, right: number, top: number, bottom: number}} Box */
 
 /**
- * Plots vectors along their first two principal components, so that similar ones are close together.
+ * Plots vectors along their first two principal components, so that similar vectors are close together.
  * @param {Point[]} points
  * @param {number[]} target the query vector
- * @param {string} metric only for `euclidean` does the length of a vector matter
+ * @param {string} metric the metric of the collection; the length of a vector matters only for `euclidean`
  */
 export function plot(points, target, metric) {
   const rows = [...points.map(({ vector }) => vector), target].map(vector => vector.map(toNumber))
@@ -61,7 +61,7 @@ function element(name, attributes, text = '') {
 /** Returns a free place for the label of a point: above, below or beside it. It returns undefined if there is none.
  *  @type {(x: number, y: number, text: string, taken: Box[]) => Box | undefined} */
 function placeLabel(x, y, text, taken) {
-  const wide = text.match(/[^\0-\u2e7f]/gu)?.length ?? 0; // such as Chinese characters
+  const wide = text.match(/[^\0-\u2e7f]/gu)?.length ?? 0; // Wide characters, as in Chinese, count twice.
   const width = LETTER_WIDTH * (text.length + wide);
   const gap = RADIUS + 1;
   const centered = Math.max(-HALF_WIDTH, Math.min(x - width / 2, HALF_WIDTH - width));
@@ -84,7 +84,7 @@ function unit(vector) {
   return vector.map(value => value / length);
 }
 
-/** Returns the principal component of rows that is orthogonal to others, by power iteration.
+/** Uses power iteration to find the principal component of `rows` that is orthogonal to the vectors in `others`.
  *  @type {(rows: number[][], others: number[][]) => number[]} */
 function principalComponent(rows, others) {
   let result = unit(rows[0].map((_, i) => Math.sin(i + 1 + others.length)));

@@ -5,7 +5,7 @@ const DOCUMENTS = 100;
 /** The length up to which a string can be a category. */
 const CATEGORY_LENGTH = 40;
 
-/** What the first documents of a collection tell about its top-level fields. It reads them once, when it is asked. */
+/** Describes the top-level fields of a collection, based on its first documents, which it reads on first use. */
 export class Sample {
   #collection;
   /** @type {Promise<Map<string, any[]>> | undefined} */ #values;
@@ -13,8 +13,8 @@ export class Sample {
   /** @param {string} collection */
   constructor(collection) { this.#collection = collection; }
 
-  /** Returns the fields whose values are short words or booleans that repeat, those that repeat most first.
-   *  Numbers are left out, because most are measurements. */
+  /** Returns the fields whose values are repeating short strings or booleans, the most repetitive field first. Numbers
+   *  are left out, because most are measurements. */
   async categories() {
     const ranked = [];
     for (const [field, values] of await this.#read()) {
@@ -32,7 +32,7 @@ export class Sample {
   #read() { return this.#values ??= valuesByField(this.#collection); }
 }
 
-/** Returns the values other than null in the first documents.
+/** Returns the non-null values of each field in the first documents of the collection.
  *  @param {string} collection */
 async function valuesByField(collection) {
   /** @type {Map<string, any[]>} */ const values = new Map();
@@ -42,7 +42,7 @@ async function valuesByField(collection) {
         if (value !== null) values.set(field, [...values.get(field) ?? [], value]);
       }
     }
-  } catch { // the request that follows reports what is wrong
+  } catch { // Ignore the error, because the next request reports it.
   }
   return values;
 }

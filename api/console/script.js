@@ -1,11 +1,11 @@
 /**
  * @typedef {object} Control what a statement does to the transaction
  * @property {'begin' | 'commit' | 'rollback' | 'savepoint' | 'release' | 'rollback_to' | 'other' | 'invalid'} verb
- * @property {'deferred' | 'immediate'} [mode] of `begin`
- * @property {string} [name] of the savepoint, without quotes and with ASCII letters in lower case
+ * @property {'deferred' | 'immediate'} [mode] the transaction mode, if the verb is `begin`
+ * @property {string} [name] the name of the savepoint, without quotes and with ASCII letters in lower case
  */
 
-/** @typedef {Control & {sql: string}} Step one statement, or for `other` any number */
+/** @typedef {Control & {sql: string}} Step one control statement, or a run of statements with the verb `other` */
 
 /** Matches a comment, a quoted text or name, a word, or any other character but space. */
 export const TOKEN =
@@ -49,7 +49,8 @@ export function* statements(text) {
   if (tokens.length) yield { tokens, start, end: text.length };
 }
 
-/** Parses a result of `statements`. api/client/testdata/transaction_control.json has the cases.
+/** Determines from its tokens how a statement affects the transaction. The test cases are in
+ *  api/client/testdata/transaction_control.json.
  *  @type {(tokens: string[]) => Control} */
 export function control(tokens) {
   const words = tokens.join(' ');
@@ -70,7 +71,8 @@ function unquote(name) {
   return '\'"`'.includes(quote) ? name.slice(1, -1).split(quote + quote).join(quote) : name;
 }
 
-/** Splits a text at the statements that control a transaction. Invalid ones count as `other`: the node refuses them.
+/** Splits `text` at the statements that control a transaction. An invalid control statement counts as `other`, and is
+ *  left for the node to reject.
  *  @param {string} text */
 export function steps(text) {
   /** @type {Step[]} */ const all = [];

@@ -78,14 +78,14 @@ export function searchBox(page, collection, sample, count, changed) {
   function toggle(choice) {
     const others = chosen.filter(other => !same(other, choice));
     chosen = others.length < chosen.length ? others : [...chosen, choice];
-    facets.focus(); // the button is about to be replaced
+    facets.focus(); // Move the focus, because the clicked button is about to be replaced.
     update();
   }
 
   /**
    * Returns the hits, which are fetched in pages, and shows their facets. It returns undefined if the box is empty.
    * @param {() => Filter | undefined} filter may throw
-   * @param {string[]} [sort] of hits that it orders alike, the best come first
+   * @param {string[]} [sort] the fields to sort by; ties are ordered by relevance
    */
   function search(filter, sort) {
     const id = ++latest;
@@ -120,7 +120,8 @@ export function searchBox(page, collection, sample, count, changed) {
           show(facets, ...facetList(found.facets ?? {}, chosen, toggle));
           show(count, t('Matches: {count}', { count: found.count }));
         }
-        yield* found.hits.filter(({ id }) => !seen.has(id) && seen.add(id)); // a write may shift the pages
+        // Skip duplicates, because a concurrent write may shift the pages.
+        yield* found.hits.filter(({ id }) => !seen.has(id) && seen.add(id));
         offset += found.hits.length;
         total = found.hits.length && found.count;
       }
@@ -139,7 +140,8 @@ export function searchBox(page, collection, sample, count, changed) {
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /**
- * Creates a row of buttons for each facet. A chosen value has one even if nothing matches, so that it can be undone.
+ * Creates a row of buttons for each facet. A selected value keeps its button even if nothing matches, so that the user
+ * can deselect it.
  * @param {Record<string, {value: any, count: number}[]>} facets
  * @param {Choice[]} chosen
  * @param {(choice: Choice) => void} toggle

@@ -11,12 +11,12 @@ const { dataset } = document.documentElement;
 /** The URL of the node that has served the page, without a trailing slash. */
 export const HOME = new URL('..', import.meta.url).href.slice(0, -1);
 
-/** The members that the node has named in the page. Its security policy allows connections to no others.
+/** The cluster members that the node has listed in the page. The Content-Security-Policy allows no other hosts.
  *  @type {{id: string, urls: string[]}[]} */
 export const MEMBERS = JSON.parse(dataset.members ?? '[]');
 
 /**
- * Makes a client report its requests.
+ * Makes the client `db` report each of its requests to `record`.
  * @param {KissVDB} db
  * @param {(request: Request) => (error?: string) => void} record
  * @returns {KissVDB}
@@ -55,7 +55,8 @@ function observe(db, record) {
  * Dispatches `request` when the last request changes, and `denied` when the key is missing or wrong.
  */
 class Session extends EventTarget {
-  /** All clients derive from this one, so they fail over together. A token may not allow it to ask for MEMBERS. */
+  /** All other clients derive from this client, so they fail over together. It is given MEMBERS, because a token may
+   *  not be allowed to query them. */
   #root = new KissVDB(undefined, {
     parse, retry_ms: 5_000, membership: { cluster: dataset.cluster ?? '', members: MEMBERS },
   });
@@ -66,9 +67,9 @@ class Session extends EventTarget {
   /** @type {Request | undefined} */ last;
   /** The URL of the node in use. */
   url = HOME;
-  /** For the user's actions. */
+  /** The client for requests that the user triggers. */
   db = this.#root;
-  /** For the page's own requests. */
+  /** The client for requests that the page makes by itself. */
   background = this.#root;
   grants = new Grants('');
 
@@ -96,12 +97,12 @@ class Session extends EventTarget {
    *  @param {string} key */
   async verify(key) {
     const db = this.#root.with({ key });
-    // Even a node that waits answers /v1/cluster.
+    // Prefer /v1/cluster, which a node answers even while it cannot serve data yet.
     if (new Grants(key).may('read', 'cluster')) await db.call('GET', '/v1/cluster');
-    else await db.call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid one
+    else await db.call('GET', '/v1/state', { query: { limit: 1 } }); // Every valid token may list keys.
   }
 
-  /** The consistency of reads; undefined = they reflect what this page has seen. */
+  /** The consistency level of reads. If it is undefined, reads are at least as recent as what the page has seen. */
   get consistency() { return this.#consistency; }
   set consistency(consistency) {
     this.#consistency = consistency;
@@ -136,7 +137,8 @@ class Session extends EventTarget {
     this.dispatchEvent(new Event('request'));
   }
 
-  /** Fetches the metrics of the node in use. The result returns the sum of a metric's samples, if it has any. */
+  /** Fetches the metrics of the node in use. Returns a function that sums the samples of a named metric, or gives
+   *  undefined if the metric has no samples. */
   async metrics() {
     /** @type {string} */ const text = await this.background.with({ parse: text => text }).call('GET', '/v1/metrics');
     return (/** @type {string} */ name) => text.split('\n').filter(line => line.split(/[ {]/, 1)[0] === name)

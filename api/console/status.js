@@ -30,7 +30,8 @@ const MAX_SAMPLES = 60;
  *  A node that has not joined a cluster lists no members. */
 /** @typedef {{at: number, offset: number, lag: number, ms: number}} Sample */
 
-/** Asks a node why it knows no leader. Its view has that as a warning only after a while, and only if it is a member.
+/** Asks a node's /readyz why it knows no leader. /v1/cluster reports the reason only after a delay, and only if the
+ *  node is a member.
  *  @type {(node: string) => Promise<string | undefined>} */
 async function askWhyLeaderless(node) {
   const signal = /** @type {any} */ (AbortSignal).timeout(READY_TIMEOUT);
@@ -41,11 +42,11 @@ async function askWhyLeaderless(node) {
 
 /** Polls the cluster while the page is visible, until the key is refused. Dispatches `change`. */
 class Status extends EventTarget {
-  /** The latest view. While no node answers, all its members are unreachable.
+  /** The latest response of /v1/cluster. While no node answers, all members are marked as unreachable.
    *  @type {View | undefined} */ view;
   /** The error of the latest poll, if it failed.
    *  @type {any} */ error;
-  /** Why the view has no leader, if its node has said so.
+  /** The reason why the node knows no leader, if it has given a reason.
    *  @type {string | undefined} */ whyLeaderless;
   /** @type {Sample[]} */ samples = [];
   /** The leaders since the page was opened.
@@ -75,7 +76,7 @@ class Status extends EventTarget {
       .catch(reason => { error = reason; });
     const ms = performance.now() - start;
     const why = answer?.leader === null ? await askWhyLeaderless(answer.node).catch(() => undefined) : undefined;
-    if (poll !== this.#polls) return; // superseded by a later poll
+    if (poll !== this.#polls) return; // A later poll has superseded this poll.
     this.error = error;
     this.whyLeaderless = why;
     if (!allowed) {

@@ -10,18 +10,18 @@ import { t } from './i18n.js';
  * @typedef {object} Row
  * @property {string} name
  * @property {Child} [label] shown in place of the name
- * @property {Child[]} [cells] of the fixed columns
- * @property {[field: string, content: Child][]} [fields] each gets a column when it first appears
+ * @property {Child[]} [cells] the contents of the fixed columns
+ * @property {[field: string, content: Child][]} [fields] further cells; a field gets a column when it first appears
  * @property {() => void} [enter] makes the row a folder, which cannot be selected
  */
 
 /**
  * @typedef {object} Options
- * @property {string} heading of the names
+ * @property {string} heading the heading of the name column
  * @property {Record<string, string>} [columns] the headings of the fixed columns, by their class
  * @property {(name: string) => void} open
  * @property {() => void} selected is called when the selection changes
- * @property {(field: string) => void} [sort] is called for a click on a heading; that of the names is `$id`
+ * @property {(field: string) => void} [sort] is called when a heading is clicked, with `$id` for the name column
  */
 
 /** The maximum number of columns for fields, and of characters in a cell. */
@@ -93,7 +93,7 @@ export class Table {
   }
 
   /** Shows the order of the rows.
-   *  @param {string} order a field, after `-` if descending; empty = none */
+   *  @param {string} order the sort field, prefixed with `-` if descending, or empty if the rows are not sorted */
   showOrder(order) {
     this.#order = order;
     for (const heading of this.#head.querySelectorAll('th')) this.#showOrder(heading);
@@ -112,7 +112,7 @@ export class Table {
   #heading(field, label) {
     const { sort } = this.#options;
     const text = h('bdi', {}, label);
-    // The API has no way to name the other fields in a sort.
+    // Some field names, such as names with a comma, cannot be expressed in a sort.
     const sortable = field === '$id' || /^[^\s$,-]([^,]*[^\s,])?$/.test(field);
     const heading = h('th', {},
       sort && sortable ? h('button', { value: field, onclick: () => sort(field) }, text) : text);

@@ -13,8 +13,8 @@ const LIFETIME = 300_000;
 /**
  * The SQL transaction of a view, if there is one, and the notice that shows its state.
  *
- * A transaction that ends without COMMIT or ROLLBACK is lost. Nothing runs until the user has acknowledged that:
- * statements that were meant for it would take effect on their own.
+ * A transaction that ends without COMMIT or ROLLBACK counts as lost. No statement runs until the user has acknowledged
+ * the loss, because statements meant for the transaction would otherwise be committed individually.
  */
 export class Transaction {
   element = h('div', { class: 'transaction', role: 'status', hidden: true });
@@ -27,7 +27,7 @@ export class Transaction {
   #committed;
 
   /**
-   * @param {AbortSignal} signal rolls back
+   * @param {AbortSignal} signal rolls back the transaction when it aborts
    * @param {() => void} committed is called after each commit
    */
   constructor(signal, committed) {
@@ -42,7 +42,8 @@ export class Transaction {
   /**
    * Runs the statements of a text up to the first error, and returns the last result, with the sum of the changed rows.
    * @param {string} text
-   * @param {(sql: string, transaction?: string) => Promise<Result>} execute runs those that control no transaction
+   * @param {(sql: string, transaction?: string) => Promise<Result>} execute runs all statements other than transaction
+   *   control
    * @returns {Promise<Result | undefined>}
    */
   run(text, execute) {
@@ -128,7 +129,8 @@ export class Transaction {
     const began = Date.now();
     const body = { mode, timeout_ms: TIMEOUT };
     const { transaction } = await session.db.call('POST', '/v1/sql/begin', { body }).catch(error => {
-      this.#end(t('The transaction could not begin.'), true); // its statements may be waiting already
+      // Mark the transaction as lost, because statements for it may already be queued.
+      this.#end(t('The transaction could not begin.'), true);
       throw error;
     });
     this.#open = { id: transaction, began, abandon: session.beacon('/v1/sql/rollback', { transaction }) };
@@ -137,7 +139,7 @@ export class Transaction {
     this.#showOpen();
   }
 
-  /** Shows that the transaction is open, if it is, until it times out. */
+  /** If a transaction is open, shows a notice about it until it times out. */
   #showOpen() {
     if (!this.#open) return;
     const deadline = Math.min(Date.now() + TIMEOUT, this.#open.began + LIFETIME);

@@ -8,7 +8,7 @@ import { t } from './i18n.js';
 /** @typedef {{id: string, doc: any, expires_at_ms?: number}} Document */
 /** @typedef {Document & {place: string}} Imported `place` names its line or element */
 
-/** The documents in a request, and the characters after which it gets no more. */
+/** The limits of one import request: the number of documents, and the length in characters at which it is full. */
 const BATCH_SIZE = 100;
 const BATCH_LENGTH = 1_000_000;
 
@@ -38,12 +38,12 @@ export async function exportDocuments(collection, documents) {
 
 /**
  * Asks for a file and imports its documents. It returns the collection, or undefined if nothing was sent.
- * @param {string} [collection] the one to suggest
+ * @param {string} [collection] the collection to suggest
  */
 export async function importDocuments(collection = '') {
   const name = field(t('Collection'), { name: 'collection', required: true, pattern: COLLECTION, value: collection });
   const progress = h('progress', { hidden: true });
-  /** Read once, so that a second attempt gives rows the same new ids.
+  /** The file is read only once, so that a retry uses the same generated ids.
    *  @type {Imported[] | undefined} */ let documents;
   /** @type {string | undefined} */ let target;
   const file = h('input', {
@@ -85,7 +85,7 @@ export async function importDocuments(collection = '') {
 }
 
 /**
- * Reads all documents of a file, so that a malformed one is refused before anything is written.
+ * Reads all documents of a file, so that a malformed file is rejected before anything is written.
  * @param {File} file
  * @returns {Promise<Imported[]>}
  */
@@ -105,7 +105,7 @@ async function read(file) {
   return rows.map(([place, row]) => ({ place, ...at(place, () => toDocument(row)) }));
 }
 
-/** Returns whether a file is one object without an id that holds its records, or their columns.
+/** Returns whether `text` is a single JSON object that has no id and seems to wrap many records or columns.
  *  @param {string} text */
 function isOneObjectOfRecords(text) {
   let whole;
@@ -118,7 +118,7 @@ function isOneObjectOfRecords(text) {
   return Object.values(whole).some(value => isObject(value) || (Array.isArray(value) && typeof value[0] === 'object'));
 }
 
-/** Calls `work`, and puts the place before the message of its error.
+/** Calls `work`. If it throws, `place` is prepended to the error message.
  *  @type {<T>(place: string, work: () => T) => T} */
 function at(place, work) {
   try {
@@ -131,7 +131,7 @@ function at(place, work) {
 /** @type {(row: any) => Document} */
 function toDocument(row) {
   if (!isObject(row)) throw new Error(t('It is not an object.'));
-  if (isObject(row._id)) throw new Error(useCommand()); // mongoexport
+  if (isObject(row._id)) throw new Error(useCommand()); // The file comes from mongoexport.
   const { _id, _doc, _expires_at_ms, ...fields } = row;
   const given = _id ?? fields.id ?? newID();
   const id = typeof given === 'string' ? given : JSON.stringify(given);

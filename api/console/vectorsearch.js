@@ -104,7 +104,7 @@ async function toRequest(collection, dim, query) {
   const { target, text, syntax, weight, k } = query;
   if (!Number.isInteger(k) || k < 1) throw new Error(t('The number of hits must be a positive integer.'));
   const request = { k, filter: parseFilter(query.filter), ...(text && { text, syntax }) };
-  // A search needs a vector. No score of the zero vector reaches min_score, so only the words rank.
+  // The API requires a vector. The zero vector never reaches min_score, so the hits are ranked by text alone.
   if (!target) return { ...request, vector: Array(dim).fill(0), min_score: 1 };
   if (text && !(weight >= 0 && weight <= 1)) throw new Error(t('The text weight must be a number from 0 to 1.'));
   return { ...request, vector: await targetVector(collection, query), ...(text && { text_weight: weight }) };
@@ -140,6 +140,6 @@ export async function* search({ collection, dim, metric }, query, { caption, pic
   }));
 }
 
-/** Formats a score, which is undefined if its ranking lacks the hit.
+/** Formats a vector score or a text score. The score is undefined if the hit does not appear in that ranking.
  *  @type {(score: any) => string} */
 const formatScore = score => (score === undefined ? '–' : toNumber(score).toFixed(4));

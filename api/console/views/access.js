@@ -8,7 +8,7 @@ import { t } from '../i18n.js';
 /** The minimum length of a signing key, in bytes. */
 const MIN_KEY_BYTES = 32;
 
-/** The fields of the form, without the key. They outlast the view.
+/** The values of the form fields, except the key. They are kept when the user leaves the view.
  *  @type {Record<string, string>} */
 let values = { read: '', write: '', rules: '', sub: '', hours: '12' };
 
@@ -25,7 +25,7 @@ export function access(page) {
   const key = h('input', { type: 'password', autocomplete: 'off', placeholder: t('the API key') });
   const oninput = () => {
     values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-    show(token); // The form no longer describes the token.
+    show(token); // Clear the displayed token, because it no longer matches the form.
     show(same, h('p', {}, t('The same on the command line:')), copyable(command()));
   };
   const onsubmit = async (/** @type {Event} */ event) => {
@@ -92,7 +92,7 @@ function rule(line) {
   let where;
   try {
     where = filter && parse(filter);
-  } catch { // reported below
+  } catch { // An invalid filter is reported below.
   }
   if (!resource || (filter && !isObject(where))) {
     throw new Error(

@@ -52,7 +52,7 @@ export async function backup(page) {
 }
 
 /**
- * Starts a full backup to the destination of the continuous one, and refreshes the list until it ends.
+ * Starts a full backup to the destination of the continuous backup, and refreshes the list until it is done.
  * @param {HTMLButtonElement} button
  * @param {Element} saved
  * @param {AbortSignal} signal

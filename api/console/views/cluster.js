@@ -10,7 +10,7 @@ import { bytes, number, t, time } from '../i18n.js';
 /** How often the size of the data is polled, in ms. */
 const SIZE_INTERVAL = 10_000;
 
-/** The parts of the data, and last the logs, with the metrics of their sizes.
+/** The rows of the size panel, with the metrics that give each size. The logs come last.
  *  @type {[label: string, where: string, ...metrics: string[]][]} */
 const PARTS = [
   [t('Keys and documents'), t('in memory and on disk'), 'kissvdb_key_bytes'],
@@ -135,7 +135,7 @@ function card(id) {
     role.textContent = !reachable ? t('not reachable') : halted ? t('halted')
       : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
     role.className = `role ${!reachable || halted ? 'bad' : leads ? 'leader' : ''}`;
-    if (url) link.textContent = url.replace(/^https?:\/\//, ''); // only a reachable node reports it
+    if (url) link.textContent = url.replace(/^https?:\/\//, ''); // Only a reachable node reports its URL.
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
     /** @type {[string, string | number | undefined][]} */
     const rows = [
@@ -161,7 +161,7 @@ function card(id) {
   return { element, update };
 }
 
-/** Creates the list of what takes the memory of a node, the largest part first. It omits empty parts. */
+/** Creates the breakdown of a node's memory use, with the largest part first. It omits empty parts. */
 function memoryParts() {
   const list = h('ul');
   const element = h('section', { class: 'memory-parts' }, h('h3', {}, t('Parts of the memory')), list);

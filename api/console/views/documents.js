@@ -90,7 +90,7 @@ export async function documents(page) {
 }
 
 /**
- * Says that nothing matches, and which equalities of the filter fail because their field holds arrays.
+ * Creates the "no matches" message. It points out equality conditions that fail because their field holds arrays.
  * @param {string} collection
  * @param {Record<string, any>} [filter]
  */
@@ -115,9 +115,9 @@ const introduction = (page, collection) => firstStep('documents', t('No document
   ...creators(page, collection));
 
 /**
- * Returns the buttons that add documents, if the user may.
+ * Returns the buttons that add documents, if the user is allowed to add any.
  * @param {Page} page
- * @param {string} [collection] the one to suggest
+ * @param {string} [collection] the collection to suggest
  */
 function creators(page, collection = '') {
   const create = async () => {
@@ -148,7 +148,7 @@ const documentEntry = (collection, id) => ({
 });
 
 /**
- * Yields the documents that match, and shows their number. Without a filter, they include those that are not objects.
+ * Yields the matching documents and shows their number. Without a filter, non-object documents are included.
  * @param {string} collection
  * @param {() => import('../conditions.js').Filter | undefined} currentFilter may throw
  * @param {string[] | undefined} sort
@@ -158,7 +158,7 @@ const documentEntry = (collection, id) => ({
 async function* list(collection, currentFilter, sort, count) {
   const filter = currentFilter();
   const label = h('span');
-  show(count, label); // A later listing detaches the label.
+  show(count, label); // A later listing replaces this label, so a stale count is never shown.
   yield* find('doc', collection, { filter, sort }, total => {
     label.textContent = t(filter ? 'Matches: {count}' : 'Documents: {count}', { count: total });
   });

@@ -12,7 +12,7 @@ import { duration, number, t } from '../i18n.js';
 const PAGE_SIZE = 100;
 /** Sorts after every other character. */
 const LAST = '\u{10FFFF}';
-/** The folders of documents, which have their own view. */
+/** These key prefixes are hidden, because they belong to documents, which have their own view. */
 const HIDDEN = ['doc:', 'docidx:'];
 
 /** @param {import('../console.js').Page} page */

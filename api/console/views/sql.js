@@ -28,7 +28,7 @@ const MAX_HISTORY = 30;
 
 /**
  * Creates the editor and its history. The editor starts with text that has not been run, or else with the last
- * statement if that was a query. A statement that may write returns only when the user picks it from the history.
+ * statement if that was a query. A statement that may write is restored only if the user picks it from the history.
  * @param {() => void} run
  */
 function statementEditor(run) {
@@ -69,7 +69,7 @@ function statementEditor(run) {
 function store(name, text) {
   try {
     sessionStorage.setItem(name, text);
-  } catch { // a script may exceed the quota, and must run nevertheless
+  } catch { // A script that is too large for the storage must still run.
   }
 }
 
@@ -101,7 +101,7 @@ export function sql(page) {
         : transaction.within(id => how(statement, id)));
       if (signal.aborted) return;
       const ms = Math.round(performance.now() - start);
-      if (!outcome) { // only BEGIN and the like
+      if (!outcome) { // The text had only transaction control, such as BEGIN.
         facts.textContent = t('Done · {ms} ms', { ms });
         return show(result);
       }

@@ -101,8 +101,8 @@ async function createCollection(page) {
 }
 
 /**
- * Returns the entry of a vector. Vectors have no revisions, so its JSON serves as one, and is compared just
- * before a write.
+ * Returns the editor entry for a vector. Vectors have no revisions, so the vector's JSON stands in for the revision,
+ * and is compared just before a write.
  * @type {(collection: string, id: string) => import('../editor.js').Entry}
  */
 function vectorEntry(collection, id) {
