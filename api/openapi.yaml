@@ -10,12 +10,14 @@ info:
 
     **Retries.** A write with an `Idempotency-Key` takes effect once, however often it is sent and to whichever node.
 
-    **Unknown names.** A route ignores parameters and fields that it does not know, and names them in `Kiss-Ignored`. With `?strict=1` or
-    `Kiss-Strict: 1` they are a 400, which suggests the nearest known name; in the elements of a batch or transaction, only misspellings
-    are. A condition that a write cannot honor is always a 400: `if_revision`, `If-Match`, `If-None-Match`, and on a delete `filter`.
+    **Unknown names.** A route ignores parameters and fields that it does not know, and lists them in `Kiss-Ignored`. With `?strict=1` or
+    `Kiss-Strict: 1` they cause a 400, which suggests the nearest known name. Inside the elements of a batch or transaction, only likely
+    misspellings cause a 400. A condition that a write cannot honor always causes a 400: this applies to `if_revision`, `If-Match`,
+    `If-None-Match`, and `filter` on a delete.
 
-    **Offsets.** An offset numbers each change of the store and is the same on every node. `Kiss-Offset` is the one that an answer
-    reflects. Send it as `Kiss-Min-Offset` to any node, and the node first waits until it has applied it.
+    **Offsets.** Each change to the store has a sequence number, its offset, which is the same on every node. The `Kiss-Offset` header gives
+    the offset that a response reflects. If you send that offset as `Kiss-Min-Offset` to any node, the node waits until it has applied the
+    change before it responds.
 
     **CORS.** `OPTIONS` on any path answers 200 without a key. Answers carry `Access-Control-Allow-Origin` if the origin is allowed.
 servers:
@@ -32,7 +34,7 @@ tags:
   - name: vector
     description: Vectors in collections, searched by similarity
   - name: tx
-    description: Several changes at once, or none
+    description: Atomic transactions over several operations
   - name: stream
     description: Every change, in order
   - name: cluster
@@ -42,7 +44,7 @@ tags:
   - name: sql
     description: One SQLite database; needs SQLITE_ENABLED
   - name: libsql
-    description: The SQL database for the clients of libSQL, whose protocol is Hrana; needs SQLITE_ENABLED
+    description: Access to the SQL database for libSQL clients, through the Hrana protocol; needs SQLITE_ENABLED
 
 paths:
   /v1/state:
@@ -61,7 +63,7 @@ paths:
           schema: {type: string}
         - name: limit
           in: query
-          description: The most items to return. Values over 1000 count as 1000.
+          description: The maximum number of items to return. Values over 1000 count as 1000.
           schema: {type: integer, minimum: 1, default: 100}
         - name: after
           in: query
@@ -96,7 +98,7 @@ paths:
     head:
       tags: [state]
       operationId: headStateList
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -142,7 +144,7 @@ paths:
     head:
       tags: [state]
       operationId: headState
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -172,7 +174,7 @@ paths:
             schema: {$ref: '#/components/schemas/Put'}
       responses:
         '200':
-          description: Written, on a majority of the voters and on this node.
+          description: The write is stored on a majority of the voters and applied on this node.
           headers:
             ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -206,7 +208,7 @@ paths:
       parameters:
         - name: if_revision
           in: query
-          description: Delete only if this is the current revision. 0 = only if there is none.
+          description: Delete only if this is the current revision. 0 requires that the item does not exist.
           schema: {$ref: '#/components/schemas/Uint64'}
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
@@ -248,8 +250,8 @@ paths:
       operationId: addState
       summary: Add to a counter
       description: |
-        An absent key counts as 0. A sum past `min`, `max` or 64 bits is refused with `out_of_range`, and a value that is not an integer with
-        `wrong_type`. Unknown parameters and members are always refused.
+        A missing key counts as 0. A sum that is below `min`, above `max` or too large for 64 bits is refused with `out_of_range`. A stored
+        value that is not an integer is refused with `wrong_type`. Unknown parameters and fields are always refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -260,7 +262,7 @@ paths:
             schema: {$ref: '#/components/schemas/Add'}
       responses:
         '200':
-          description: The item with the sum.
+          description: The item with its new value.
           headers:
             ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -295,7 +297,7 @@ paths:
       operationId: touchState
       summary: Set the expiry of an item
       description: |
-        The value and the revision stay. The event is `state_touched`. Unknown parameters and members are always refused.
+        The value and the revision do not change. The event is `state_touched`. Unknown parameters and fields are always refused.
       parameters:
         - name: if_revision
           in: query
@@ -387,8 +389,9 @@ paths:
       operationId: batchPutState
       summary: Write several items
       description: |
-        Operations run in order and succeed or fail independently. With `atomic`, the first failure answers with its own status and with
-        `operation`, its index from 0, and nothing is written. The other methods on this path access the item with the key `batch_put`.
+        Operations run in order and succeed or fail independently. With `atomic`, nothing is written if an operation fails: the response is
+        then the error of the first failing operation, with its zero-based index in `operation`. The other methods on this path access the
+        item with the key `batch_put`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -456,7 +459,7 @@ paths:
     head:
       tags: [doc]
       operationId: headDocCollections
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -469,11 +472,11 @@ paths:
       operationId: insertDoc
       summary: Write a document under a generated id
       description: |
-        The id is a UUID of version 7. Ids ascend in the order of the writes. A repeat with the same `Idempotency-Key` gets the same id.
+        The id is a UUIDv7. Ids increase in the order of the writes. A retry with the same `Idempotency-Key` gets the same id.
       parameters:
         - name: ttl_ms
           in: query
-          description: The document expires after so many milliseconds.
+          description: The document expires after this many milliseconds.
           schema: {$ref: '#/components/schemas/Uint64'}
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -515,8 +518,8 @@ paths:
       operationId: dropDocs
       summary: Delete a collection with all its documents
       description: |
-        Up to 10,000 documents are deleted at once, and more in steps, between which others can read and write. If the request ends with 504,
-        some of them may be left: repeat it. A body or an unknown parameter is refused.
+        Up to 10,000 documents are deleted atomically. A larger collection is deleted in steps, between which other clients can read and
+        write. If the request ends with 504, some documents may be left, so repeat the request. A body or an unknown parameter is refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -553,8 +556,8 @@ paths:
         in: path
         required: true
         description: |
-          Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_ID_LEN bytes when decoded. For the ids `.` and `..` use `/v1/tx`, as
-          for keys.
+          Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_ID_LEN bytes when decoded. Many clients cannot send the ids `.` and
+          `..` in a path; use `/v1/tx` for these ids.
         schema: {type: string}
     get:
       tags: [doc]
@@ -594,7 +597,7 @@ paths:
     head:
       tags: [doc]
       operationId: headDoc
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -608,7 +611,7 @@ paths:
       parameters:
         - name: if_revision
           in: query
-          description: Write only if this is the current revision. 0 = only if the document does not exist.
+          description: Write only if this is the current revision. 0 requires that the document does not exist.
           schema: {$ref: '#/components/schemas/Uint64'}
         - name: ttl_ms
           in: query
@@ -623,10 +626,10 @@ paths:
         required: true
         content:
           application/json:
-            schema: {nullable: true, description: Any JSON; at most MAX_JSON_BYTES when compact and 128 deep.}
+            schema: {nullable: true, description: 'Any JSON value of at most MAX_JSON_BYTES in compact form, nested at most 128 levels deep.'}
       responses:
         '200':
-          description: Written, on a majority of the voters and on this node.
+          description: The write is stored on a majority of the voters and applied on this node.
           headers:
             ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -658,11 +661,11 @@ paths:
       operationId: patchDoc
       summary: Change some fields of a document
       description: |
-        The body is a JSON merge patch (RFC 7396): its fields replace those of the document, null removes a field, and objects are merged. The
-        other fields keep their order and their text, and the expiry stays. If the document does not exist, the answer is 404.
+        The body is a JSON merge patch (RFC 7396): its fields replace the document's fields, null removes a field, and objects are merged.
+        All other fields keep their order and their text, and the expiry does not change. If the document does not exist, the status is 404.
 
-        JSON Patch (RFC 6902) is refused: as `application/json-patch+json` with 415, and as `application/json` with 400. That is an array
-        which is empty or has an object with `op` and `path`.
+        A JSON Patch (RFC 6902) is refused with 415 if it is sent as `application/json-patch+json`, and with 400 if it is sent as
+        `application/json`. A body counts as a JSON Patch if it is an array that is empty or contains an object with `op` and `path`.
       parameters:
         - name: if_revision
           in: query
@@ -676,10 +679,10 @@ paths:
         required: true
         content:
           application/json:
-            schema: {nullable: true, description: Any JSON; at most MAX_JSON_BYTES when compact and 128 deep.}
+            schema: {nullable: true, description: 'Any JSON value of at most MAX_JSON_BYTES in compact form, nested at most 128 levels deep.'}
       responses:
         '200':
-          description: Written, on a majority of the voters and on this node.
+          description: The write is stored on a majority of the voters and applied on this node.
           headers:
             ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -713,7 +716,7 @@ paths:
       parameters:
         - name: if_revision
           in: query
-          description: Delete only if this is the current revision. 0 = only if there is none.
+          description: Delete only if this is the current revision. 0 requires that the item does not exist.
           schema: {$ref: '#/components/schemas/Uint64'}
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
@@ -762,8 +765,8 @@ paths:
         $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{}` matches every object. Without a filter, documents that are not
         objects are returned as well. `$id` is the path of the id.
 
-        `{"$text": "word other"}` matches documents in whose strings all of these words occur, whatever their accents and case.
-        `"word oth*"` stands for all words that begin with `oth`.
+        `{"$text": "word other"}` matches documents whose strings contain all of these words, ignoring accents and case. In `"word oth*"`,
+        `oth*` matches any word that begins with `oth`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -848,8 +851,8 @@ paths:
       operationId: updateDocs
       summary: Change the first documents that match a filter
       description: |
-        Selects and changes the documents in one step: all of them, or none. They keep their expiry. Unknown parameters and members are always
-        refused. The other methods on this path access the document with the id `update`.
+        Selects and changes the documents atomically. They keep their expiry. Unknown parameters and fields are always refused. The other
+        methods on this path access the document with the id `update`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -860,7 +863,7 @@ paths:
             schema: {$ref: '#/components/schemas/DocUpdate'}
       responses:
         '200':
-          description: The documents as they are afterwards; none if nothing matches. One that the bearer may not read has no `doc`.
+          description: The updated documents, or an empty list if nothing matches. `doc` is omitted for a document that the token may not read.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
@@ -894,8 +897,8 @@ paths:
       operationId: deleteDocs
       summary: Delete the documents that match a filter
       description: |
-        Deletes up to 10,000 documents at once, those with the lowest ids first. If `more` is true, repeat the request for the others. Unknown
-        parameters and members are always refused. The other methods on this path access the document with the id `delete`.
+        Deletes up to 10,000 documents at once, starting with the lowest ids. If `more` is true, repeat the request to delete the rest.
+        Unknown parameters and fields are always refused. The other methods on this path access the document with the id `delete`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -943,7 +946,7 @@ paths:
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The collections. Figures about files, segments and graphs are those of this node.
+          description: The collections. Figures about files, segments and graphs refer to this node.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -964,7 +967,7 @@ paths:
     head:
       tags: [vector]
       operationId: headCollections
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -1005,7 +1008,7 @@ paths:
     head:
       tags: [vector]
       operationId: headCollection
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -1099,7 +1102,7 @@ paths:
             schema: {$ref: '#/components/schemas/Point'}
       responses:
         '200':
-          description: Written, on a majority of the voters and on this node.
+          description: The write is stored on a majority of the voters and applied on this node.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
@@ -1143,7 +1146,7 @@ paths:
             schema: {$ref: '#/components/schemas/Point'}
       responses:
         '200':
-          description: Written, on a majority of the voters and on this node.
+          description: The write is stored on a majority of the voters and applied on this node.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
@@ -1349,8 +1352,8 @@ paths:
       operationId: deleteMatchingPoints
       summary: Delete the points whose metadata match a filter
       description: |
-        Deletes up to 10,000 points at once, those with the lowest ids first. If `more` is true, repeat the request for the others. Unknown
-        parameters and members are always refused.
+        Deletes up to 10,000 points at once, starting with the lowest ids. If `more` is true, repeat the request to delete the rest. Unknown
+        parameters and fields are always refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -1427,7 +1430,7 @@ paths:
     head:
       tags: [vector]
       operationId: headPoint
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -1440,8 +1443,8 @@ paths:
       operationId: listPoints
       summary: Read all points
       description: |
-        Each line is a point, in byte order of the ids. They are the points at `Kiss-Offset`; one that is changed or deleted meanwhile may
-        be sent as it is then, or be missing. If an error occurs, the response breaks off without its proper end.
+        Each line is a point, in byte order of the ids. The set of ids is fixed at `Kiss-Offset`. A point that changes during the download
+        may be sent in its new state, and a point that is deleted may be missing. If an error occurs, the connection is aborted.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1471,7 +1474,7 @@ paths:
     head:
       tags: [vector]
       operationId: headPoints
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -1528,14 +1531,15 @@ paths:
       operationId: searchPoints
       summary: Find the points nearest to a vector
       description: |
-        Returns `k` hits, or all matching points if there are fewer. Only groups can leave some out.
+        Returns `k` hits, or all matching points if there are fewer. With `group_by`, the limit per group can reduce the number of hits.
 
-        The score is the cosine similarity, from -1 to 1, the inner product, or the negative Euclidean distance. With the first two, a zero
-        vector scores 0. With `exact`, the vector is compared with every point, and hits and scores are the same on every node.
+        Depending on the collection's metric, the score is the cosine similarity (from -1 to 1), the inner product, or the negative
+        Euclidean distance. A zero vector has a cosine similarity and an inner product of 0. With `exact`, the vector is compared with every
+        point, and hits and scores are the same on every node.
 
         `filters` is an object of dotted paths into the metadata and expected values, or operators: `$eq $ne $gt $gte $lt $lte $in $nin
-        $exists $contains $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{"$text": "word other"}` matches metadata in whose
-        strings all of these words occur, whatever their accents and case.
+        $exists $contains $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{"$text": "word other"}` matches metadata whose
+        strings contain all of these words, ignoring accents and case.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1576,9 +1580,10 @@ paths:
     post:
       tags: [vector]
       operationId: searchPointsBatch
-      summary: Answer several searches
+      summary: Run several searches
       description: |
-        All searches see the same state, that of `Kiss-Offset`. If one is invalid, the whole request fails, and `operation` is its index.
+        All searches see the data as of `Kiss-Offset`. If a search is invalid, the whole request fails, and `operation` is the index of that
+        search.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1620,13 +1625,13 @@ paths:
       tags: [vector]
       operationId: vacuumCollection
       summary: Free the space of deleted points
-      description: Does not change any data. 504 means that it takes longer than the request may, and continues.
+      description: Does not change any data. 504 means that the vacuum has outlasted the request timeout and continues in the background.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
         '200':
-          description: This node has finished, and its file is shorter by this many bytes. The other nodes continue by themselves.
+          description: This node has finished, and its file has shrunk by `reclaimed_bytes`. The other nodes finish independently.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
@@ -1654,14 +1659,14 @@ paths:
     post:
       tags: [tx]
       operationId: transact
-      summary: Run several operations, all or none
+      summary: Run several operations atomically
       description: |
-        Each operation has the fields of its own route and returns the same result. It sees the effects of the earlier ones. Readers see
-        the whole transaction or nothing of it, on any node.
+        Each operation takes the same fields and returns the same result as the equivalent standalone route. It sees the effects of the
+        earlier operations. On every node, readers see either the whole transaction or none of it.
 
-        If an operation fails, the answer is its error, with `operation`, its index from 0, and nothing is written. `state.check` fails
-        with 409 unless the key is at that revision; 0 = it must not exist. `last_insert_rowid()` and `changes()` carry over from one
-        `sql.exec` to the next.
+        If an operation fails, nothing is written, and the response is the error of that operation, with its zero-based index in
+        `operation`. `state.check` fails with 409 unless the key has the revision `if_revision`, where 0 means that the key must not exist.
+        `last_insert_rowid()` and `changes()` carry over from one `sql.exec` to the next.
 
         The events of a transaction carry `tx`, its first and last offset, and are sent together.
       parameters:
@@ -1709,36 +1714,40 @@ paths:
         Server-sent events. Each has its type as `event`, its offset as `id`, and a record as `data` (schema `Record`). Offsets and bytes
         are the same on every node, so a client can resume on any of them with `Last-Event-ID`.
 
-        If events after the start are no longer kept, `event: gap` (schema `Gap`) comes first. Its id is that of the last missing event. A
-        position after everything that the cluster has belongs to another history: a gap says so, and the stream starts with the oldest
-        event.
+        If some of the requested events are no longer retained, the stream begins with `event: gap` (schema `Gap`), whose id is the offset
+        of the last missing event. A starting position beyond the cluster's newest offset must come from another history. The stream then
+        also sends a gap, and starts with the oldest event.
 
-        With `since=now`, the stream first sends its position as an `id` without an event. With `progress=1` that id is on `hello`, unless
-        the query has `strict`: then it precedes `hello`.
+        With `since=now`, the stream first sends its position as an `id` without an event. With `progress=1`, the id is part of the `hello`
+        event instead, unless the query has the parameter `strict`, in which case the id precedes `hello`.
 
-        If no leader is known or this node is behind, the stream answers 200 at once and waits. It breaks off after `wait_ms`, by default
-        REQUEST_TIMEOUT_SECS, and when the node stops. Reconnect then, preferably to another node.
+        If no leader is known or this node is behind, the stream responds with 200 at once and waits. The connection is dropped if the wait
+        exceeds `wait_ms` (by default REQUEST_TIMEOUT_SECS), or when the node stops. The client should then reconnect, preferably to another
+        node.
 
         `: keepalive` is sent after 15 seconds of silence. `progress=1` adds `hello` (schema `Hello`) at the start, `caught_up` (schema
         `CaughtUp`) after all existing events, and every 15 seconds `progress` (schema `Progress`) with an id, so that a client with a
         narrow filter has a recent position.
 
-        With `progress=1` or `snapshot=1`, a stream that has sent events of a transaction but leaves out its last one sends `progress` with
-        that offset at once. So does one that resumes inside the transaction.
+        With `progress=1` or `snapshot=1`, a client can always tell where a transaction ends. If the stream has sent some events of a
+        transaction but filters out its last event, it immediately sends `progress` with the offset of that event. The same applies to a
+        stream that resumes in the middle of the transaction.
 
-        With `snapshot=1` the stream is a view that is always right. It begins with `snapshot` (schema `Snapshot`): forget what you have.
-        Then follow all items that the parameters select, as the usual events without an id, then `caught_up` with an id, then the changes.
-        With a `Last-Event-ID` it resumes; where a `gap` would come, another `snapshot` does. Keys are shown as `state_updated`, vectors as
-        `vector_upserted`. A snapshot has no SQL rows: `tables` selects only later changes.
+        With `snapshot=1` the stream is a live view, from which a client can maintain a copy of the selected data. It begins with `snapshot`
+        (schema `Snapshot`), which tells the client to discard its copy. All selected items follow as ordinary events without an id, then
+        `caught_up` with an id, and then the changes. A live view resumes from a `Last-Event-ID`, and sends a new `snapshot` instead of a
+        `gap`. In a snapshot, keys appear as `state_updated` and vectors as `vector_upserted`. A snapshot has no SQL rows: `tables` selects
+        only later changes.
 
-        With `limit`, the view has only the first documents of a collection, and each `state_updated` has their `position`. Changes come in
-        groups without ids: deletions, updates by ascending position, and then `progress` with the offset at which the view equals a find.
-        Every resume begins with a snapshot.
+        With `limit`, the view contains only the first documents of a collection, and each `state_updated` has the document's `position`.
+        Changes arrive in groups of events without ids: first deletions, then updates by ascending position. Each group ends with
+        `progress`, which gives the offset at which the view equals the result of a find. Such a view always resumes with a new snapshot.
 
         A `Last-Event-ID` that is not a number is ignored. REQUEST_TIMEOUT_SECS does not end a stream.
 
-        With a token, the stream has only what the token may read; a `collection` or `tables` that it may not read is a 403. When the token
-        expires, `event: expired` follows and the stream ends. With a token of other rights, do not resume a view: begin with a snapshot.
+        With a token, the stream contains only what the token may read, and asking for a `collection` or `tables` that it may not read
+        causes a 403. When the token expires, the stream sends `event: expired` and ends. If the next token has different permissions, begin
+        a live view with a new snapshot instead of resuming it.
       parameters:
         - name: Last-Event-ID
           in: header
@@ -1747,7 +1756,7 @@ paths:
         - $ref: '#/components/parameters/StreamCluster'
         - name: lastEventId
           in: query
-          description: The same as the header, for clients that cannot set one. The header overrides it.
+          description: The same as the header `Last-Event-ID`, for clients that cannot set headers. The header takes precedence.
           schema: {type: string}
         - name: access_token
           in: query
@@ -1755,11 +1764,11 @@ paths:
           schema: {type: string}
         - name: since
           in: query
-          description: Start after this offset. `now` = after the newest event, `oldest` = with the oldest event kept.
+          description: Start after this offset. `now` starts after the newest event, and `oldest` starts with the oldest retained event.
           schema: {type: string, default: "0", pattern: '^([0-9]+|now|oldest)$'}
         - name: types
           in: query
-          description: Only these event types, separated by commas. At least one must exist.
+          description: Only these event types, separated by commas. At least one of them must be a known type.
           schema: {type: string}
         - name: key_prefix
           in: query
@@ -1776,8 +1785,9 @@ paths:
         - name: filter
           in: query
           description: |
-            With `collection`: only documents, and vectors by their metadata, that match. A filter in JSON as in a find. An item that no
-            longer matches comes as its deletion with the reason `unmatched`. After a resume, so may items that never matched.
+            A filter in JSON, as in a find. It requires `collection`, and selects documents by their content and vectors by their metadata.
+            An item that stops matching is reported as deleted, with the reason `unmatched`. After a resume, such deletions may also be
+            reported for items that never matched.
           schema: {type: string}
         - name: filters
           in: query
@@ -1785,23 +1795,23 @@ paths:
           schema: {type: string}
         - name: tables
           in: query
-          description: Only SQL events that have changed one of these tables, separated by commas. With `collection` or `key_prefix`, the events of both.
+          description: Only SQL events that have changed one of these tables, separated by commas. Events selected by `collection` or `key_prefix` are sent as well.
           schema: {type: string}
         - name: snapshot
           in: query
-          description: 1 = begin with what there is. Not together with `since`.
+          description: If 1, begin with a snapshot of the current data. Cannot be combined with `since`.
           schema: {type: string, enum: ["0", "1"], default: "0"}
         - name: limit
           in: query
-          description: With `snapshot=1` and `collection`, the number of documents in the view, at most MAX_DOC_FIND. Not together with `types`, `key_prefix` or `tables`.
+          description: The number of documents in the view, at most MAX_DOC_FIND. Requires `snapshot=1` and `collection`. Cannot be combined with `types`, `key_prefix` or `tables`.
           schema: {type: integer, minimum: 1}
         - name: sort
           in: query
-          description: With `limit`, the order as in a find, but not by `$score`. Paths separated by commas, or a JSON array. By default, by id.
+          description: The sort order as in a find, except `$score`, given as comma-separated paths or a JSON array. Requires `limit`. The default order is by id.
           schema: {type: string}
         - name: progress
           in: query
-          description: 1 = also send `hello`, `caught_up` and `progress`.
+          description: If 1, also send `hello`, `caught_up` and `progress`.
           schema: {type: string, enum: ["0", "1"], default: "0"}
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1820,7 +1830,7 @@ paths:
     head:
       tags: [stream]
       operationId: headStream
-      summary: The headers of GET, without a stream
+      summary: Like GET, but return only the headers and open no stream
       responses:
         '200': {$ref: '#/components/responses/StreamHead'}
         default: {$ref: '#/components/responses/Head'}
@@ -1838,7 +1848,7 @@ paths:
         - $ref: '#/components/parameters/StreamCluster'
         - name: lastEventId
           in: query
-          description: The same as the header, for clients that cannot set one. The header overrides it.
+          description: The same as the header `Last-Event-ID`, for clients that cannot set headers. The header takes precedence.
           schema: {type: string}
         - name: access_token
           in: query
@@ -1898,7 +1908,7 @@ paths:
     head:
       tags: [stream]
       operationId: headEvents
-      summary: The headers of GET, without a stream
+      summary: Like GET, but return only the headers and open no stream
       deprecated: true
       responses:
         '200': {$ref: '#/components/responses/StreamHead'}
@@ -1968,8 +1978,8 @@ paths:
         A script is a text of many statements, such as a dump. Send it as `sql` with `"script": true`, or as the body with the type
         `application/sql`. `PRAGMA foreign_keys=OFF` holds until the end of the request, when all rows are checked.
 
-        While a transaction or a slow statement writes, the request waits for its turn. Within a `transaction`, a single statement may
-        also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys hold until the commit.
+        While another transaction or a slow statement holds the write lock, the request waits. Within a `transaction`, a single statement
+        may also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys stay in effect until the commit.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2030,7 +2040,7 @@ paths:
         - $ref: '#/components/parameters/BusyTimeout'
         - name: Kiss-Drafts
           in: header
-          description: Announces drafts. The id then begins with `0`, and a commit by it needs `Kiss-Step`.
+          description: Announces that the client will use drafts, which are statements that a node answers before it replicates them. The transaction id then begins with `0`, and a commit with that id needs `Kiss-Step`.
           schema: {type: string, enum: [allow]}
         - $ref: '#/components/parameters/StatementTimeout'
       requestBody:
@@ -2073,8 +2083,9 @@ paths:
       operationId: sqlRedo
       summary: Send a draft again
       description: |
-        After `drafts_missing`, send the drafts of the transaction in their order: each with the body of its request to `/v1/sql/exec`,
-        and with the `Kiss-Step` of its answer. Then repeat the request. A draft that the log has already is ignored.
+        A draft is a statement that a node has answered before replicating it. After the error `drafts_missing`, resend the drafts of the
+        transaction in order, each with the body of its original request to `/v1/sql/exec` and the `Kiss-Step` of the original response.
+        Then repeat the failed request. A draft that is already in the log is ignored.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2087,7 +2098,7 @@ paths:
             schema: {$ref: '#/components/schemas/SQLExec'}
       responses:
         '200':
-          description: It is in the log, with the result that it had.
+          description: The draft is in the log, with its original result.
           headers:
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -2119,7 +2130,7 @@ paths:
       operationId: sqlCommit
       summary: Commit a transaction
       description: |
-        Its changes become visible at once, with one event. If a deferred foreign key is violated, the transaction is rolled back.
+        All changes become visible at once, with one event. If a deferred foreign key is violated, the transaction is rolled back.
         If the id begins with `0`, a commit without `Kiss-Step` fails with 409 `drafts_missing`, and the transaction stays open.
         The same holds for an id of the form `ID.STEP` if the drafts up to that `Kiss-Step` do not reach the log within about 2.5 s.
       parameters:
@@ -2134,7 +2145,7 @@ paths:
             schema: {$ref: '#/components/schemas/SQLTransaction'}
       responses:
         '200':
-          description: It is committed.
+          description: The transaction is committed.
           headers:
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -2166,7 +2177,7 @@ paths:
       operationId: sqlRollback
       summary: Roll a transaction back
       description: |
-        It has no effect and no event.
+        Discards the changes of the transaction. No event is created.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2177,7 +2188,7 @@ paths:
             schema: {$ref: '#/components/schemas/SQLTransaction'}
       responses:
         '200':
-          description: It is rolled back.
+          description: The transaction is rolled back.
           headers:
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
@@ -2209,11 +2220,11 @@ paths:
       operationId: sqlAbort
       summary: Abort the running statement
       description: |
-        Ends the statement or the transaction that holds the write lock, without an effect. A statement outside a transaction
-        fails with `SQLITE_INTERRUPT`. A token needs the permission to write `*`.
+        Aborts the statement or the transaction that holds the write lock, and discards its changes. A statement outside a transaction fails
+        with `SQLITE_INTERRUPT`. A token needs the permission to write `*`.
       responses:
         '200':
-          description: The holder of the lock has ended, if there was one.
+          description: The statement or transaction that held the write lock, if any, has been aborted.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -2250,14 +2261,14 @@ paths:
       security: [{}]
       responses:
         '200':
-          description: It is.
+          description: The version is supported.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Done'}
     head:
       tags: [libsql]
       operationId: headHrana2
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2298,14 +2309,14 @@ paths:
       security: [{}]
       responses:
         '200':
-          description: It is.
+          description: The version is supported.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Done'}
     head:
       tags: [libsql]
       operationId: headHrana3
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2355,7 +2366,7 @@ paths:
                 batch: {$ref: '#/components/schemas/HranaBatch'}
       responses:
         '200':
-          description: A line with the baton. Then for each step that has run, `step_begin`, its rows and `step_end`, or `step_error`.
+          description: The first line has the baton. Each step that has run then produces either `step_begin`, its rows and `step_end`, or `step_error`.
           content:
             application/x-ndjson:
               schema: {type: string}
@@ -2398,7 +2409,7 @@ paths:
     head:
       tags: [cluster]
       operationId: headCluster
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -2409,7 +2420,7 @@ paths:
       operationId: addMember
       summary: Add a member
       description: |
-        The node may already be running, or start later with CLUSTER_JOIN. Also use this to take a removed member in again.
+        The node may already be running, or start later with CLUSTER_JOIN. This route also readmits a member that was removed.
       requestBody:
         required: true
         content:
@@ -2419,8 +2430,8 @@ paths:
               required: [id, address]
               properties:
                 id: {type: string, minLength: 1}
-                address: {type: string, minLength: 1, description: 'Its peer port, host:port.'}
-                voter: {type: boolean, nullable: true, default: true, description: False = a read replica.}
+                address: {type: string, minLength: 1, description: 'The peer address of the node, as host:port.'}
+                voter: {type: boolean, nullable: true, default: true, description: 'If false, the node becomes a read replica.'}
       responses:
         '200': {$ref: '#/components/responses/OK'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -2441,10 +2452,10 @@ paths:
     delete:
       tags: [cluster]
       operationId: removeMember
-      summary: Remove a member for good
+      summary: Remove a member permanently
       description: |
-        The member refuses all requests from then on and does not return by itself. A leader first hands over leadership. 400 if the other
-        voters that are up would be no majority.
+        The member refuses all requests from then on and does not rejoin by itself. A leader first hands over leadership. The status is 400
+        if the remaining voters that are running would not form a majority.
       parameters:
         - name: id
           in: path
@@ -2479,8 +2490,8 @@ paths:
       operationId: rebuildMember
       summary: Replace the data of a member that has halted
       description: |
-        The member moves its data to `DATA_DIR/halted-TIME`, and copies the data of the others in the background. 400 if it has not
-        halted, or if the voters that run and have not halted are no majority.
+        The member moves its data to `DATA_DIR/halted-TIME`, and copies the data from the other members in the background. The status is 400
+        if the member has not halted, or if the voters that are running and have not halted do not form a majority.
       parameters:
         - name: id
           in: path
@@ -2542,10 +2553,10 @@ paths:
     get:
       tags: [cluster]
       operationId: getBackup
-      summary: All data, as one file
+      summary: Download a backup of all data as one file
       description: |
-        Any node can make it while it works. `Kiss-Offset` is the newest change in it. If the connection breaks off, the file is incomplete,
-        and `kissvdb restore` refuses it.
+        Any node can create a backup while it serves requests. `Kiss-Offset` is the newest change in the backup. If the connection is lost,
+        the file is incomplete, and `kissvdb restore` refuses it.
       responses:
         '200':
           description: The file.
@@ -2569,15 +2580,15 @@ paths:
     head:
       tags: [cluster]
       operationId: headBackup
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
     post:
       tags: [cluster]
       operationId: getBackupChanges
-      summary: What `kissvdb backup` adds to a folder or bucket
-      description: The answer leaves out the files that are stored there. It is no backup by itself, and its format may change.
+      summary: Download the increment that `kissvdb backup` adds to a folder or bucket
+      description: The response omits the files that the destination already has. It is not a complete backup, and its format may change.
       requestBody:
         content:
           application/json:
@@ -2590,7 +2601,7 @@ paths:
                   items: {type: object}
       responses:
         '200':
-          description: What is new.
+          description: The files that the destination lacks.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -2613,10 +2624,10 @@ paths:
     get:
       tags: [cluster]
       operationId: listBackups
-      summary: The newest backups that the continuous backup has
+      summary: List the newest full backups at the destination of the continuous backup
       responses:
         '200':
-          description: At most 50, the oldest first.
+          description: At most 50 backups, the oldest first.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -2637,7 +2648,7 @@ paths:
     head:
       tags: [cluster]
       operationId: headBackups
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -2645,10 +2656,10 @@ paths:
       tags: [cluster]
       operationId: startBackup
       summary: Begin a full backup
-      description: It is stored where the continuous backup is. `GET` says whether this node is still writing it.
+      description: The backup is stored at the destination of the continuous backup. `GET /v1/backups` says whether this node is still writing it.
       responses:
         '200':
-          description: It has begun.
+          description: The backup has started.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -2701,7 +2712,7 @@ paths:
     head:
       tags: [cluster]
       operationId: headChecksums
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -2748,7 +2759,7 @@ paths:
     head:
       tags: [operation]
       operationId: headHealth
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2764,7 +2775,7 @@ paths:
     head:
       tags: [operation]
       operationId: headLivez
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2781,7 +2792,7 @@ paths:
     head:
       tags: [operation]
       operationId: headReadyz
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2805,7 +2816,7 @@ paths:
     head:
       tags: [operation]
       operationId: headMetrics
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       responses:
         '200': {$ref: '#/components/responses/Head'}
         default: {$ref: '#/components/responses/Head'}
@@ -2828,7 +2839,7 @@ paths:
           schema: {type: integer, minimum: 1, maximum: 300, default: 30}
         - name: debug
           in: query
-          description: 1 or 2 = as text. Not for `profile` and `trace`.
+          description: With 1 or 2, the profile is returned as text. This does not apply to `profile` and `trace`.
           schema: {type: integer, minimum: 0, maximum: 2, default: 0}
       responses:
         '200':
@@ -2848,7 +2859,7 @@ paths:
     head:
       tags: [operation]
       operationId: headProfile
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       parameters:
         - name: file
           in: path
@@ -2861,10 +2872,10 @@ paths:
     get:
       tags: [operation]
       operationId: home
-      summary: The console, a page for people
+      summary: The web console
       security: [{}]
       responses:
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '200':
           description: The page. It connects only to the members of the cluster, and names their URLs.
           content:
@@ -2874,7 +2885,7 @@ paths:
     head:
       tags: [operation]
       operationId: headHome
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2883,7 +2894,7 @@ paths:
     get:
       tags: [operation]
       operationId: consoleFile
-      summary: The files of that page
+      summary: A script, style sheet or other asset of the page
       security: [{}]
       parameters:
         - name: file
@@ -2896,12 +2907,12 @@ paths:
           content:
             '*/*':
               schema: {}
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '404': {$ref: '#/components/responses/NotFound'}
     head:
       tags: [operation]
       operationId: headConsoleFile
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       parameters:
         - name: file
@@ -2915,10 +2926,10 @@ paths:
     get:
       tags: [operation]
       operationId: docs
-      summary: This description, as a page
+      summary: This API description as a web page
       security: [{}]
       responses:
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '200':
           description: The page. It loads nothing from other hosts.
           content:
@@ -2927,7 +2938,7 @@ paths:
     head:
       tags: [operation]
       operationId: headDocs
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2935,7 +2946,7 @@ paths:
     get:
       tags: [operation]
       operationId: docsFile
-      summary: The files of that page
+      summary: A script, style sheet or other asset of the page
       security: [{}]
       parameters:
         - name: file
@@ -2949,12 +2960,12 @@ paths:
             '*/*':
               schema: {}
         '304':
-          description: The file is the one the client has.
+          description: The cached copy of the client is up to date.
         '404': {$ref: '#/components/responses/NotFound'}
     head:
       tags: [operation]
       operationId: headDocsFile
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       parameters:
         - name: file
@@ -2968,15 +2979,15 @@ paths:
     get:
       tags: [operation]
       operationId: openapi
-      summary: This description
+      summary: This API description
       security: [{}]
       responses:
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '200': {$ref: '#/components/responses/Spec'}
     head:
       tags: [operation]
       operationId: headOpenapi
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -2984,15 +2995,15 @@ paths:
     get:
       tags: [operation]
       operationId: docsOpenapi
-      summary: This description
+      summary: This API description
       security: [{}]
       responses:
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '200': {$ref: '#/components/responses/Spec'}
     head:
       tags: [operation]
       operationId: headDocsOpenapi
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -3000,11 +3011,11 @@ paths:
     get:
       tags: [operation]
       operationId: clientModule
-      summary: The client for JavaScript, as a module
-      description: A page or program that imports it from a node has the version that fits.
+      summary: The JavaScript client, as a module
+      description: A page or program that imports the client from a node gets the version that matches the node.
       security: [{}]
       responses:
-        '304': {description: The client already has it.}
+        '304': {description: The cached copy of the client is up to date.}
         '200':
           description: The module.
           content:
@@ -3013,7 +3024,7 @@ paths:
     head:
       tags: [operation]
       operationId: headClientModule
-      summary: The headers of GET
+      summary: Like GET, but return only the headers
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Head'}
@@ -3029,7 +3040,7 @@ components:
       type: apiKey
       in: header
       name: X-API-Key
-      description: The API key, but no token, for use behind a proxy that needs the Authorization header itself.
+      description: The API key, for use behind a proxy that needs the Authorization header itself. Tokens are not accepted in this header.
 
   parameters:
     KeyPath:
@@ -3037,8 +3048,8 @@ components:
       in: path
       required: true
       description: |
-        Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_KEY_LEN bytes when decoded. Browsers and many clients cannot send
-        the keys `.` and `..`, because they take them for steps in the path. Use `/v1/state/batch_put` or `/v1/tx` for those.
+        Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_KEY_LEN bytes when decoded. Browsers and many clients cannot send the
+        keys `.` and `..`, because they treat them as relative path segments. Use `/v1/state/batch_put` or `/v1/tx` for these keys.
       schema: {type: string}
     CollectionPath:
       name: collection
@@ -3049,14 +3060,14 @@ components:
       name: Kiss-Cluster
       in: header
       description: |
-        The cluster that the position came from, as the response header of this name gave it. A cluster that is neither that cluster nor
-        restored from it ignores the position and the minimum offset. It sends a `gap` with the reason `other_cluster` and then its oldest
-        event, or with `snapshot=1` a snapshot.
+        The id of the cluster that the starting position came from, as given by the response header `Kiss-Cluster`. If the receiving cluster
+        is a different cluster and was not restored from that cluster, it ignores the position and the minimum offset. It sends a `gap` with
+        the reason `other_cluster` and starts at its oldest event. With `snapshot=1`, it sends a snapshot instead.
       schema: {type: string}
     MinOffsetHeader:
       name: Kiss-Min-Offset
       in: header
-      description: Wait until this node has applied this offset. Writes always see it.
+      description: Wait until this node has applied this offset. Writes do not need this, because they always see all earlier writes.
       schema: {$ref: '#/components/schemas/Uint64'}
     MinOffset:
       name: min_offset
@@ -3071,29 +3082,29 @@ components:
     Consistency:
       name: consistency
       in: query
-      description: '`local` = what this node has applied. `linearizable` = at least every write that was answered before.'
+      description: '`local` reads what this node has applied. `linearizable` reflects every write that was acknowledged before the read began.'
       schema: {type: string, enum: [local, linearizable], default: local}
     KeepTTL:
       name: keep_ttl
       in: query
-      description: Keep the expiry, if there is one. Not together with `ttl_ms`.
+      description: Keep the current expiry, if there is one. Cannot be combined with `ttl_ms`.
       schema: {type: boolean, default: false}
     IfMatch:
       name: If-Match
       in: header
-      description: '`"3"` is `if_revision=3`, and `*` requires that the item exists. Lists and weak tags are accepted. A miss is a 412.'
+      description: '`"3"` is equivalent to `if_revision=3`, and `*` requires that the item exists. Lists and weak tags are accepted. A mismatch causes a 412.'
       schema: {type: string}
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: On a write, `*` is `if_revision=0`, and a miss is a 412. A read answers 304 if the `ETag` matches.
+      description: On a write, `*` is equivalent to `if_revision=0`, and an existing item causes a 412. A read responds with 304 if the `ETag` matches.
       schema: {type: string}
     IdempotencyKey:
       name: Idempotency-Key
       in: header
       description: |
-        A name for this write, of 1 to 255 bytes. Use a new one for each write, preferably a UUIDv7. If the write is sent again with the
-        same key, to any node, it does not run again: the answer is the first one, with `Idempotency-Replayed`. This includes refusals.
+        A unique key for this write, of 1 to 255 bytes, preferably a UUIDv7. If the write is sent again with the same key, to any node, it
+        does not run again. The original response is returned with `Idempotency-Replayed`, even if the store refused the write.
 
         422 means that the key belongs to a different request, that a UUIDv7 or ULID is too old to be remembered (a day at most), or that
         the answer was over 1 MiB and was not kept.
@@ -3102,13 +3113,14 @@ components:
       name: Kiss-Statement-Timeout
       in: header
       description: |
-        How many milliseconds the SQL of the request may run, or on a begin the whole transaction. Then it fails with
-        `SQLITE_INTERRUPT` and has no effect. Unless the request has a token, this replaces the limits on steps, growth and time.
+        How many milliseconds the SQL of the request may run. On `/v1/sql/begin`, the timeout applies to the whole transaction. SQL that
+        exceeds it fails with `SQLITE_INTERRUPT` and has no effect. Unless the request uses a token, the timeout replaces the default limits
+        on execution steps, database growth and time.
       schema: {type: integer, minimum: 1, maximum: 604800000}
     BusyTimeout:
       name: Kiss-Busy-Timeout
       in: header
-      description: How many milliseconds the request waits for the write lock. Then it is `overloaded`, with `SQLITE_BUSY`.
+      description: How many milliseconds the request may wait for the write lock before it fails with `overloaded` and `SQLITE_BUSY`.
       schema: {$ref: '#/components/schemas/Uint64'}
     Step:
       name: Kiss-Step
@@ -3143,7 +3155,7 @@ components:
       required: true
       schema: {type: string}
     KissCluster:
-      description: The id of the cluster. A node that has not joined one, or is restored and waits, omits it.
+      description: The id of the cluster. It is omitted by a node that has not joined a cluster, or that is waiting for its peers after a restore.
       schema: {type: string}
     KissIgnored:
       description: The parameters and fields that the route does not know, separated by commas. They had no effect.
@@ -3153,7 +3165,7 @@ components:
       required: true
       schema: {type: string, minLength: 1}
     IdempotencyReplayed:
-      description: This write was already sent with the same `Idempotency-Key`. The answer and its offset are the original ones.
+      description: This write was already sent with the same `Idempotency-Key`. The response and its offset are repeated from the first attempt.
       schema: {type: string, enum: ["true"]}
     RetryAfter:
       description: Seconds to wait before a retry.
@@ -3265,7 +3277,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Forbidden:
-      description: '`forbidden`: the token does not give access to this. The message names it.'
+      description: '`forbidden`: the token does not give access to the resource that the message names.'
       headers:
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
         X-Request-Id: {$ref: '#/components/headers/RequestId'}
@@ -3285,7 +3297,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     NotFoundAtOffset:
-      description: '`not_found`: it did not exist at `Kiss-Offset`. The answer has no offset if the path has no key.'
+      description: '`not_found`: the item did not exist at `Kiss-Offset`. The response has no offset if the path has no key.'
       headers:
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -3375,7 +3387,7 @@ components:
       description: |
         `unprocessable`: valid JSON of the wrong shape, nested over 128 levels, or with a name twice in one object.
         `idempotency_mismatch`: the key belongs to a different request. `idempotency_expired`: the key may have been forgotten, so the
-        write may already have taken effect. Nothing was done now.
+        write may already have taken effect. This request has written nothing.
       headers:
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
@@ -3386,7 +3398,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     RateLimited:
-      description: '`rate_limited`: the token has exceeded its requests, bytes, open streams or time for filters. Nothing was written.'
+      description: '`rate_limited`: the token has exceeded its limit on requests, bytes, open streams or processing time. Nothing was written.'
       headers:
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -3480,7 +3492,7 @@ components:
         error: {$ref: '#/components/schemas/ErrorCode'}
         message: {type: string, minLength: 1}
         sqlite_code: {type: string, description: 'The extended result code of a refused statement, such as `SQLITE_CONSTRAINT_UNIQUE`.'}
-        code: {type: string, description: 'On the routes of libSQL: `error` in upper case.'}
+        code: {type: string, description: The value of `error` in upper case. Only the libSQL routes send it.}
         request_id: {type: string}
         retryable: {type: boolean, description: A retry may succeed.}
         leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
@@ -3489,7 +3501,7 @@ components:
     HranaBaton:
       type: string
       nullable: true
-      description: The state of a stream, for its next request to any node. Null begins a stream, or says that it is closed.
+      description: The state of a stream, to be sent with its next request to any node. Null begins a new stream in a request, and means that the stream is closed in a response.
     HranaValue:
       type: object
       required: [type]
@@ -3501,7 +3513,7 @@ components:
       type: object
       properties:
         sql: {type: string, description: One statement.}
-        sql_id: {type: integer, description: 'Instead of `sql`: a text of `store_sql`.'}
+        sql_id: {type: integer, description: 'The id of a text that was saved with `store_sql`, as an alternative to `sql`.'}
         args: {type: array, items: {$ref: '#/components/schemas/HranaValue'}}
         named_args:
           type: array
@@ -3559,7 +3571,7 @@ components:
             x-closed: true
             properties:
               type: {type: string, enum: [ok, error]}
-              response: {type: object, description: 'Has the `type` of its request, and `result` or `is_autocommit` if that returns any.'}
+              response: {type: object, description: 'Has the same `type` as the request, and `result` or `is_autocommit` if the request returns a value.'}
               error:
                 type: object
                 required: [message, code]
@@ -3636,9 +3648,9 @@ components:
           nullable: true
           enum: [immediate, deferred, read, null]
           description: |
-            `immediate`, the default, waits for its turn as the only writer. `deferred` waits at its first write, which fails with
-            `SQLITE_BUSY_SNAPSHOT` if the database has changed since its first query. `read` never writes.
-        timeout_ms: {type: integer, minimum: 1, maximum: 60000, nullable: true, description: 'How long it may be idle; default 5,000.'}
+            `immediate`, the default, waits for the write lock at once. `deferred` waits for the lock at its first write, which fails with
+            `SQLITE_BUSY_SNAPSHOT` if the database has changed since the transaction's first query. `read` never writes.
+        timeout_ms: {type: integer, minimum: 1, maximum: 60000, nullable: true, description: 'How many milliseconds the transaction may be idle. The default is 5,000.'}
     SQLTransaction:
       type: object
       required: [transaction]
@@ -3765,22 +3777,22 @@ components:
         key: {type: string}
         value: {nullable: true, description: 'Any JSON, as it was sent.'}
         revision: {type: integer, minimum: 1}
-        expires_at_ms: {type: integer, minimum: 0, nullable: true, description: Unix ms; null = never.}
+        expires_at_ms: {type: integer, minimum: 0, nullable: true, description: 'The expiry time in Unix milliseconds, or null if the item never expires.'}
     Put:
       type: object
       required: [value]
       properties:
-        value: {nullable: true, description: Any JSON; at most MAX_JSON_BYTES when compact and 128 deep.}
-        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete it after this many milliseconds.}
-        keep_ttl: {type: boolean, nullable: true, description: 'Keep the expiry, if there is one. Not together with `ttl_ms`.'}
-        if_revision: {type: integer, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 = only if there is none.}
+        value: {nullable: true, description: 'Any JSON value of at most MAX_JSON_BYTES in compact form, nested at most 128 levels deep.'}
+        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete the item after this many milliseconds.}
+        keep_ttl: {type: boolean, nullable: true, description: 'Keep the current expiry, if there is one. Cannot be combined with `ttl_ms`.'}
+        if_revision: {type: integer, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 requires that the item does not exist.}
     Add:
       type: object
       properties:
         by: {type: integer, format: int64, default: 1, nullable: true}
         min: {type: integer, format: int64, nullable: true, description: The lowest sum that is accepted.}
         max: {type: integer, format: int64, nullable: true, description: The highest sum that is accepted.}
-        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Only if the key is created; otherwise its expiry stays.}
+        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Applies only if the key is created. An existing key keeps its expiry.}
     Touch:
       type: object
       required: [ttl_ms]
@@ -3876,7 +3888,7 @@ components:
         id: {type: string}
         revision: {type: integer, minimum: 1}
         doc: {nullable: true, description: 'Any JSON, as it was sent. Missing only after a write whose result the token may not read.'}
-        expires_at_ms: {type: integer, minimum: 1, description: Unix ms; only if the document expires.}
+        expires_at_ms: {type: integer, minimum: 1, description: The expiry time in Unix milliseconds. Missing if the document does not expire.}
     Find:
       type: object
       properties:
@@ -3885,14 +3897,14 @@ components:
         limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
         sort:
           description: |
-            The fields to sort by, such as `["city", "-age"]`; a minus reverses the order. `$id` is the id. Documents without the field are last, and equal ones
-            are ordered by id. Values are ordered null, false, true, numbers, strings; arrays and objects follow. `-$score`, which must be
-            alone, returns first what matches the `$text` of the filter best.
+            The fields to sort by, such as `["city", "-age"]`; a minus reverses the order. `$id` is the id. Documents without the field come
+            last, and ties are ordered by id. Values are ordered null, false, true, numbers, strings; arrays and objects follow. `-$score`
+            sorts by relevance to the filter's `$text`, best first, and cannot be combined with other fields.
           nullable: true
           oneOf:
             - type: string
             - {type: array, minItems: 1, maxItems: 8, items: {type: string}}
-        after: {type: string, nullable: true, description: 'The `next` of the page before. Without `sort`, any id.'}
+        after: {type: string, nullable: true, description: 'The `next` of the previous page. Without `sort`, any id is accepted.'}
         fields:
           type: array
           nullable: true
@@ -3916,7 +3928,7 @@ components:
     WordsToMatch:
       type: string
       nullable: true
-      description: Whether any word of the text must match, which is the default, or all of them, each in some form.
+      description: Whether any word of the text must match (the default) or all words. Another form of a word counts as a match.
       enum: [any, all, null]
     TextSyntax:
       type: string
@@ -3930,17 +3942,18 @@ components:
           type: string
           nullable: true
           description: |
-            Any word may match, and rare words count more. `"a phrase"` must occur, `-word` must not, and `wor*` is a beginning. A word that
-            occurs nowhere finds those one typo away, from five letters on; two from nine. Without a word, all documents match, by id.
+            Any word may match, and rare words count more. `"a phrase"` must occur, `-word` must not occur, and `wor*` matches a prefix. A
+            word that occurs in no document matches similar words: one typo is allowed in words of five or more letters, and two typos in
+            words of nine or more. If the text has no words, all documents match, ordered by id.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished. It may also have one typo if it has five or more letters and begins no known word.}
+        prefix: {type: boolean, nullable: true, default: false, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
         filter: {type: object, description: Only documents that match., nullable: true}
         filters: {type: object, description: The same as filter., nullable: true}
         sort:
-          description: As in a find, but `-$score` may be among the fields. By default the best come first.
+          description: As in a find, but `-$score` may be combined with other fields. By default the best matches come first.
           nullable: true
           oneOf:
             - type: string
@@ -3968,7 +3981,8 @@ components:
               highlights:
                 type: object
                 description: |
-                  For the path of each string with a match, such as `title` or `tags.0`, its ranges `[from, to]` in code points; `to` is exclusive.
+                  Maps the path of each matching string, such as `title` or `tags.0`, to the ranges `[from, to]` of its matches in code
+                  points; `to` is exclusive.
                 additionalProperties: {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {type: integer}}}
         count: {type: integer, description: How many documents match.}
         facets:
@@ -3985,16 +3999,16 @@ components:
     DocUpdate:
       type: object
       description: |
-        `filter` is required, and one of `set`, `unset` and `add`. In `filter` and `set`, `{"$now": MS}` is the store's time in Unix ms
-        plus MS. In `set`, `{"$literal": VALUE}` is VALUE, whatever it contains.
+        `filter` and at least one of `set`, `unset` and `add` are required. In `filter` and `set`, `{"$now": MS}` stands for the cluster's
+        current time in Unix milliseconds plus MS. In `set`, `{"$literal": VALUE}` stores VALUE without interpreting it.
       properties:
         filter: {type: object, minProperties: 1, description: An empty object in `$and` or `$or` is refused.}
         filters: {type: object, minProperties: 1, description: The same as filter.}
         sort: {type: array, items: {type: string}, nullable: true, description: 'As in a find, but without `$score`.'}
         limit: {type: integer, minimum: 1, maximum: 1000, default: 1, nullable: true}
-        set: {type: object, nullable: true, description: Values by dotted path.}
+        set: {type: object, nullable: true, description: 'The values to set, keyed by dotted path.'}
         unset: {type: array, items: {type: string}, nullable: true, description: Dotted paths to remove.}
-        add: {type: object, additionalProperties: {type: number}, nullable: true, description: Numbers by dotted path. An absent field counts as 0.}
+        add: {type: object, additionalProperties: {type: number}, nullable: true, description: 'The numbers to add, keyed by dotted path. A missing field counts as 0.'}
         upsert: {type: boolean, nullable: true, description: 'Create the document if it does not exist. The filter must be `{"$id": ID}`.'}
         expect_documents:
           type: integer
@@ -4067,19 +4081,19 @@ components:
               collection: {$ref: '#/components/schemas/CollectionName'}
               dim: {$ref: '#/components/schemas/Dim'}
               metric: {$ref: '#/components/schemas/Metric'}
-              live_count: {type: integer, minimum: 0, description: Points.}
+              live_count: {type: integer, minimum: 0, description: The number of points.}
               total_records: {type: integer, minimum: 0, description: Records in the file.}
               upsert_count: {type: integer, minimum: 0, description: Points written since the collection was created.}
               file_len: {type: integer, minimum: 0, description: Size of the file in bytes.}
               applied_offset: {type: integer, minimum: 1, description: Offset of the newest event.}
               created_at_ms: {type: integer, minimum: 0}
               updated_at_ms: {type: integer, minimum: 0}
-              segments: {type: integer, minimum: 0, description: 'The number of graphs, plus one for points that are in none.'}
+              segments: {type: integer, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
               deleted_count: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-              unindexed: {type: integer, minimum: 0, description: Points that wait for a graph on this node. It falls to 0 by itself.}
+              unindexed: {type: integer, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
               scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
-              scanned_reason: {type: string, description: 'Why, in words for people. Absent if `scanned` is 0.'}
-              memory: {type: integer, minimum: 0, description: 'Bytes of memory that the collection takes on this node, about.'}
+              scanned_reason: {type: string, description: A human-readable reason why these points have no graph. Absent if `scanned` is 0.}
+              memory: {type: integer, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
     Collection:
       type: object
       required: [collection, dim, metric, count, created_at_ms, updated_at_ms, segments, deleted, unindexed, scanned, memory]
@@ -4088,15 +4102,15 @@ components:
         collection: {$ref: '#/components/schemas/CollectionName'}
         dim: {$ref: '#/components/schemas/Dim'}
         metric: {$ref: '#/components/schemas/Metric'}
-        count: {type: integer, minimum: 0, description: Points.}
+        count: {type: integer, minimum: 0, description: The number of points.}
         created_at_ms: {type: integer, minimum: 0}
         updated_at_ms: {type: integer, minimum: 0}
-        segments: {type: integer, minimum: 0, description: 'The number of graphs, plus one for points that are in none.'}
+        segments: {type: integer, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
         deleted: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-        unindexed: {type: integer, minimum: 0, description: Points that wait for a graph on this node. It falls to 0 by itself.}
+        unindexed: {type: integer, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
         scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
-        scanned_reason: {type: string, description: 'Why, in words for people. Absent if `scanned` is 0.'}
-        memory: {type: integer, minimum: 0, description: 'Bytes of memory that the collection takes on this node, about.'}
+        scanned_reason: {type: string, description: A human-readable reason why these points have no graph. Absent if `scanned` is 0.}
+        memory: {type: integer, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
     Vector:
       type: array
       description: As many numbers as the collection has dimensions, each within the range of a 32-bit float.
@@ -4104,8 +4118,8 @@ components:
     VectorB64:
       type: string
       nullable: true
-      description: 'Replaces `vector`: 32-bit floats, little-endian, in base64.'
-    Meta: {nullable: true, description: Any JSON; at most MAX_JSON_BYTES when compact and 128 deep.}
+      description: 'An alternative to `vector`: little-endian 32-bit floats in base64.'
+    Meta: {nullable: true, description: 'Any JSON value of at most MAX_JSON_BYTES in compact form, nested at most 128 levels deep.'}
     Point:
       type: object
       required: [id]
@@ -4123,7 +4137,7 @@ components:
         vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
         meta: {$ref: '#/components/schemas/Meta'}
-        meta_patch: {nullable: true, description: 'Replaces `meta`: a JSON merge patch (RFC 7396) for the metadata. The result has at most MAX_JSON_BYTES.'}
+        meta_patch: {nullable: true, description: 'An alternative to `meta`: a JSON merge patch (RFC 7396) for the metadata. The result may have at most MAX_JSON_BYTES.'}
     PointID:
       type: object
       required: [id]
@@ -4200,7 +4214,7 @@ components:
             x-closed: true
             properties:
               id: {type: string}
-              vector: {type: array, items: {type: number}, description: 'As it was written; only with `include_vector`.'}
+              vector: {type: array, items: {type: number}, description: The vector as it was written. Present only with `include_vector`.}
               meta: {$ref: '#/components/schemas/Meta'}
               expires_at_ms: {type: integer, minimum: 1, description: Missing if the point does not expire.}
         next: {type: string, description: Missing on the last page.}
@@ -4222,7 +4236,7 @@ components:
             first. The score is then the sum of 1 / (60 + rank) over the rankings. A text without a word has no effect.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: The last word of the text may be unfinished. It may also have one typo if it has five or more letters and begins no known word.}
+        prefix: {type: boolean, nullable: true, default: false, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
         text_weight:
@@ -4235,17 +4249,17 @@ components:
           description: |
             The share w of the text ranking. The score is 2w / (60 + text rank) + 2(1 - w) / (60 + vector rank). With 1, points that do not
             match the text score 0 and come last, nearest first. It has no effect without `text`.
-        min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this is about the ranking by vector.'}
+        min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this applies only to the ranking by vector.'}
         include_meta: {type: boolean, nullable: true, default: false}
         include_vector: {type: boolean, nullable: true, default: false}
         exact: {type: boolean, nullable: true, default: false, description: Compare with every point.}
         ef: {type: integer, minimum: 1, maximum: 65536, nullable: true, description: The number of candidates to examine. More candidates find more of the nearest points and take longer.}
         group_by: {type: string, minLength: 1, nullable: true, description: Dotted path into the metadata. Points with the same value are a group.}
-        group_limit: {type: integer, minimum: 1, nullable: true, default: 1, description: The most hits in a group.}
+        group_limit: {type: integer, minimum: 1, nullable: true, default: 1, description: The maximum number of hits in a group.}
         options:
           type: object
           nullable: true
-          description: Another place for these members, where clients of RustKissVDB send them.
+          description: An alternative place for these fields, which RustKissVDB clients use.
           properties:
             filters: {type: object, nullable: true}
             filter: {type: object, nullable: true}
@@ -4268,12 +4282,12 @@ components:
               vector_score: {type: number, description: 'The similarity to the vector, in a hybrid search. Missing if the vector ranking lacks the hit.'}
               text_score: {type: number, description: 'The relevance to the text, in a hybrid search. Missing if the text ranking lacks the hit.'}
               meta: {$ref: '#/components/schemas/Meta'}
-              vector: {type: array, items: {type: number}, description: 'As it was written; only with `include_vector`.'}
+              vector: {type: array, items: {type: number}, description: The vector as it was written. Present only with `include_vector`.}
     SearchBatch:
       type: object
       required: [searches]
       properties:
-        include_vector: {type: boolean, nullable: true, description: 'If true, sets it in every search. The vectors of all hits may have 16,777,216 values.'}
+        include_vector: {type: boolean, nullable: true, description: 'If true, applies to every search. The vectors of all hits together may have at most 16,777,216 values.'}
         searches:
           type: array
           minItems: 1
@@ -4403,7 +4417,7 @@ components:
                   if_revision: {type: integer, minimum: 0, nullable: true}
               - type: object
                 required: [op, collection, id]
-                description: With `vector` or `vector_b64`.
+                description: Requires `vector` or `vector_b64`.
                 properties:
                   op: {type: string, enum: [vector.upsert]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
@@ -4421,7 +4435,7 @@ components:
                     type: array
                     minItems: 1
                     maxItems: 10000
-                    description: One bad item refuses the transaction. All batches of a transaction together have at most 10,000 items.
+                    description: An invalid item fails the whole transaction. All batches of a transaction together may have at most 10,000 items.
                     items: {$ref: '#/components/schemas/Point'}
               - allOf:
                   - $ref: '#/components/schemas/PointUpdate'
@@ -4507,7 +4521,7 @@ components:
               memory_parts:
                 type: object
                 additionalProperties: {type: integer, minimum: 0}
-                description: Bytes of memory by what takes them, such as `keys` or `tombstones`. Names may be added. Missing if the member is of version 0.3.
+                description: Memory use in bytes by component, such as `keys` or `tombstones`. Later versions may add names. Missing if the member runs version 0.3.
               checksum: {$ref: '#/components/schemas/Checksum'}
               urls:
                 type: array
@@ -4544,7 +4558,7 @@ components:
               offset: {$ref: '#/components/schemas/Uint64'}
               bytes: {type: integer, minimum: 0}
               cluster: {type: string}
-              log_until: {type: string, format: date-time, description: The log leads from this backup to every moment until then.}
+              log_until: {type: string, format: date-time, description: The saved log allows a restore to any moment between this backup and this time.}
     Checksum:
       type: object
       required: [index, offset, hash]
@@ -4575,13 +4589,13 @@ components:
               required: [expires_at_ms, key, revision, value]
               x-closed: true
               properties:
-                collection: {type: string, description: Of a document.}
+                collection: {type: string, description: Present only if the key belongs to a document.}
                 expires_at_ms: {type: integer, minimum: 0, nullable: true}
-                id: {type: string, description: Of a document.}
+                id: {type: string, description: Present only if the key belongs to a document.}
                 key: {type: string}
                 revision: {type: integer, minimum: 1}
                 value: {nullable: true}
-                position: {type: integer, minimum: 0, description: 'In a view with `limit`, the index of the document after its group.'}
+                position: {type: integer, minimum: 0, description: 'In a view with `limit`, the index of the document once the whole group of changes has been applied.'}
             - type: object
               required: [expires_at_ms, key]
               x-closed: true
@@ -4628,8 +4642,8 @@ components:
                 changes:
                   type: array
                   description: |
-                    The changed rows in order: at most 1,000, with at most 128 KiB of keys. Missing in events of earlier versions, as is
-                    `tables`.
+                    The changed rows in order: at most 1,000, with at most 128 KiB of keys. Events written by earlier versions have neither
+                    this field nor `tables`.
                   items:
                     type: object
                     required: [op, rowid, table]
@@ -4638,8 +4652,8 @@ components:
                       key:
                         type: object
                         description: |
-                          The columns of the primary key, or `rowid` if the table has none; after the change unless it is a delete.
-                          Missing in events of earlier versions.
+                          The columns of the primary key, or `rowid` if the table has no primary key. Except for a delete, these are the
+                          values after the change. Missing in events written by earlier versions.
                         additionalProperties: {$ref: '#/components/schemas/SQLParam'}
                       old_key:
                         type: object
@@ -4654,8 +4668,8 @@ components:
                 tables:
                   type: array
                   description: |
-                    All changed tables, without shadow and temporary ones; a renamed table under both names. Those that were altered or
-                    dropped, and virtual ones, have no rows in `changes`.
+                    All changed tables, except shadow tables and temporary tables. A renamed table is listed under both names. Altered,
+                    dropped and virtual tables have no rows in `changes`.
                   items: {type: string}
     Gap:
       type: object
