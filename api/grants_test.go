@@ -20,8 +20,8 @@ import (
 
 const signingKey = "a key of thirty-two bytes, or more"
 
-// newKeyedFixture returns a server that requires an API key and holds sample data. Items that the patterns
-// in shownOnly grant contain the word "shown"; all other items contain "hidden".
+// newKeyedFixture returns a server that requires an API key and holds sample data. The word "shown" marks
+// data that the patterns in shownOnly grant, and "hidden" marks data that they do not grant.
 func newKeyedFixture(t *testing.T) *fixture {
 	t.Helper()
 	n := openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}})

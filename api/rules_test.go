@@ -135,8 +135,8 @@ func TestRuledWrites(t *testing.T) {
 	}
 }
 
-// TestAmbiguousPathsAreRefused covers items with a field that is literally named "from.id". A rule would
-// check that field, whereas programs would read the field "id" nested in "from".
+// TestAmbiguousPathsAreRefused writes items that have both a field literally named "from.id" and a field "id"
+// nested in "from". A rule would check the literal field, whereas programs would read the nested field.
 func TestAmbiguousPathsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)

@@ -125,7 +125,7 @@ func TestStateLimits(t *testing.T) {
 		f.t = t
 		// The compact value [1,2,"ñx"] has 11 bytes.
 		f.put("/v1/state/v", `{"value": [ 1, 2, "ñx" ] }`).want(t, 413, "payload_too_large")
-		if a := f.put("/v1/state/v", `{"value": [ 1, 2, "xx" ] }`); a.status != 200 {        // The compact value has 10 bytes.
+		if a := f.put("/v1/state/v", `{"value": [ 1, 2, "xx" ] }`); a.status != 200 { // The compact value has 10 bytes.
 			t.Errorf("%d %s", a.status, a.body)
 		}
 	})

@@ -140,8 +140,8 @@ func TestVectorBase64(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/one", `{"dim":1,"metric":"dot"}`)
 	for i, c := range []struct{ path, body string }{
-		{"docs", `"vector_b64":"AACAPwAAAMDNzMw9"`},               // Twelve bytes need no base64 padding.
-		{"docs", `"vector":null,"vector_b64":"AACAPwAAAMDNzMw9"`}, //
+		{"docs", `"vector_b64":"AACAPwAAAMDNzMw9"`}, // Twelve bytes need no base64 padding.
+		{"docs", `"vector":null,"vector_b64":"AACAPwAAAMDNzMw9"`},
 		{"docs", `"vector_b64":"AACAPwAA\u0041MDNzMw9"`},
 		{"one", `"vector_b64":"zczMPQ=="`},
 		{"one", `"vector_b64":"zczMPQ"`},
@@ -156,7 +156,7 @@ func TestVectorBase64(t *testing.T) {
 	f.post("/v1/vector/one/search", `{"vector_b64":"AAAAQA","k":1}`).want(t, 200, `{"hits":[{"id":"3","score":0.2,"meta":null}]}`)
 }
 
-// TestVectorReadLevels waits for offsets on every read.
+// TestVectorReadLevels checks that every vector read waits for the requested minimum offset.
 func TestVectorReadLevels(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)
@@ -197,14 +197,14 @@ func TestVectorMetrics(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	for _, c := range []struct{ path, body string }{
 		{"add", `{"id":"a","vector":[1,0,0]}`},
-		{"add", `{"id":"a","vector":[1,0,0]}`}, // refused
+		{"add", `{"id":"a","vector":[1,0,0]}`}, // This duplicate is rejected.
 		{"upsert", `{"id":"a","vector":[1,0,0]}`},
 		{"update", `{"id":"a","meta":1}`},
 		{"upsert_batch", `{"items":[{"id":"b","vector":[1,0,0]},{"id":"c","vector":[1,0,0]},{"id":"d","vector":[1,0]}]}`},
 		{"delete", `{"id":"a"}`},
 		{"delete_batch", `{"ids":["b","none"]}`},
 		{"search", `{"vector":[1,0,0],"k":1}`},
-		{"search", `{"vector":[1,0,0]}`}, // refused, and counted
+		{"search", `{"vector":[1,0,0]}`}, // This search is rejected, but still counted.
 	} {
 		f.post("/v1/vector/docs/"+c.path, c.body)
 	}

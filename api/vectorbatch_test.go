@@ -48,7 +48,8 @@ func TestVectorBatches(t *testing.T) {
 		`{"status":"deleted","id":"h"}`,
 	}, ",")+`]}`)
 	a.wantOffset(t, "6")
-	// All points are refused: neither the log nor the collection is consulted.
+	// If all points are invalid, nothing reaches the log, so it does not matter whether the collection
+	// exists.
 	for path, body := range map[string]string{"upsert_batch": `{"items":[{"id":"","vector":[1,0,0]}]}`, "delete_batch": `{"ids":[""]}`} {
 		for _, collection := range []string{"docs", "none"} {
 			none := f.post("/v1/vector/"+collection+"/"+path, body)

@@ -148,7 +148,7 @@ func TestBodyPaths(t *testing.T) {
 	}
 }
 
-// TestBodyOfManyVectors checks that none gets the values of another.
+// TestBodyOfManyVectors checks that the vectors of a large batch do not get mixed up.
 func TestBodyOfManyVectors(t *testing.T) {
 	var items []string
 	for i := range 200 {
@@ -180,7 +180,7 @@ func FuzzVectorBody(f *testing.F) {
 	})
 }
 
-// FuzzSearchBody checks what the body of a search may become.
+// FuzzSearchBody checks that any search body yields either a client error or a query within the limits.
 func FuzzSearchBody(f *testing.F) {
 	for _, seed := range []string{`{"vector":[1,2.5],"k":10}`, `{"vector_b64":"AACAPw==","k":1,"filters":{"a":{"$in":[1]}},"exact":true,"ef":5,"group_by":"x","group_limit":2,"include_meta":true}`,
 		`{"vector":[],"k":0}`, `{"vector":[1],"k":1,"filters":[[]]}`} {
@@ -245,6 +245,6 @@ func vectorBody(dim int, seed uint64, format func(f float32) string) []byte {
 	return []byte(`{"id":"point-000001","vector":[` + strings.Join(numbers, ",") + `],"meta":{"group":"a","n":17}}`)
 }
 
-// Numbers as a JavaScript or Go client prints them, and as Python does.
+// shortest formats f as JavaScript and Go clients do. asDouble formats it as Python does.
 func shortest(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 32) }
 func asDouble(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 64) }

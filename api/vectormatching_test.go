@@ -17,7 +17,8 @@ func TestVectorExpiry(t *testing.T) {
 	if !regexp.MustCompile(`^{"id":"a","vector":\[1,0,0\],"meta":null,"expires_at_ms":\d{13}}$`).MatchString(a.body) {
 		t.Errorf("%d %s", a.status, a.body)
 	}
-	f.post("/v1/vector/docs/update", `{"id":"a","meta":1,"ttl_ms":0}`).want(t, 200, done) // which has no such member
+	// An update does not support ttl_ms, so the expiry must stay unchanged.
+	f.post("/v1/vector/docs/update", `{"id":"a","meta":1,"ttl_ms":0}`).want(t, 200, done)
 	if again := f.get("/v1/vector/docs/get?id=a"); again.body != strings.Replace(a.body, `"meta":null`, `"meta":1`, 1) {
 		t.Errorf("%d %s", again.status, again.body)
 	}

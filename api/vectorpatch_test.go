@@ -58,13 +58,15 @@ func TestMetaPatchRefusals(t *testing.T) {
 	a.wantOffset(t, "2")
 }
 
-// TestMetaPatchInStreams moves a point into a filter and out of it.
+// TestMetaPatchInStreams patches a point's metadata so that it starts and then stops matching a stream's
+// filter.
 func TestMetaPatchInStreams(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/add", `{"id":"a","vector":[1,0,0],"meta":{"n":1},"ttl_ms":3600000}`)
 	_, expiry, _ := strings.Cut(f.get("/v1/vector/docs/get?id=a").body, `{"n":1}`)
 	l := f.listen("/v1/stream?since=2&collection=docs&filter="+url.QueryEscape(`{"open":true}`), nil)
-	f.post("/v1/vector/docs/update", `{"id":"a","meta_patch":{"n":2}}`) // matches neither before nor after
+	// The point matches the filter neither before nor after this patch.
+	f.post("/v1/vector/docs/update", `{"id":"a","meta_patch":{"n":2}}`)
 	f.post("/v1/tx", `{"operations":[{"op":"vector.update","collection":"docs","id":"a","vector":[0,1,0],"meta_patch":{"open":true}},
 		{"op":"vector.update","collection":"docs","id":"a","meta_patch":{"open":null}}]}`)
 	for _, want := range []string{`"meta":{"n":2,"open":true}`, `"reason":"unmatched"`} {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestVectorRefusals tries what has no effect: every status and its message.
+// TestVectorRefusals checks the status and the message of vector requests that are rejected without effect.
 func TestVectorRefusals(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) {

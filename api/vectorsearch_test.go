@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/wire"
 )
 
-// TestSearch asks small collections everything that can be asked.
+// TestSearch exercises the search options on small collections.
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)
@@ -66,7 +66,7 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestSearchLongResponse has hits that are written in several chunks.
+// TestSearchLongResponse checks a search response that is long enough to be written in several chunks.
 func TestSearchLongResponse(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)

@@ -22,14 +22,14 @@ func floatsOf(b []byte) []float32 {
 	return fs
 }
 
-// randomNumbers are numbers as clients print them.
+// randomNumbers returns n random numbers in the formats that clients send.
 func randomNumbers(rng *rand.Rand, n int) []string {
 	numbers := make([]string, n)
 	for i := range numbers {
 		f := float32(rng.NormFloat64() * 0.05)
 		switch i % 8 {
 		case 0:
-			numbers[i] = strconv.FormatFloat(float64(f), 'g', -1, 64) // a double made of a float, as Python does
+			numbers[i] = strconv.FormatFloat(float64(f), 'g', -1, 64) // Python prints a float32 widened to a float64.
 		case 1:
 			numbers[i] = strconv.FormatFloat(float64(f), 'g', -1, 32)
 		case 2:
@@ -40,7 +40,7 @@ func randomNumbers(rng *rand.Rand, n int) []string {
 			numbers[i] = strconv.FormatFloat(math.Float64frombits(rng.Uint64()&^(1<<62)), 'e', rng.IntN(20), 64)
 		case 5:
 			numbers[i] = strconv.FormatFloat(float64(math.Float32frombits(rng.Uint32()&^(1<<30))), 'g', -1, 32)
-		case 6: // a tie, or next to one
+		case 6: // Generate a midpoint between two float32 values, or a number next to it.
 			bits := math.Float64bits(float64(f))&^(1<<29-1) | 1<<28
 			numbers[i] = strconv.FormatFloat(math.Float64frombits(bits+uint64(rng.IntN(3))-1), 'e', -1, 64)
 		case 7:
@@ -50,13 +50,12 @@ func randomNumbers(rng *rand.Rand, n int) []string {
 	return numbers
 }
 
-// padded is an array that begins with text, and is long enough for text to be
-// read a word at a time.
+// padded returns a JSON array that begins with text, and is long enough for the shortFloat fast path.
 func padded(text string) []byte {
 	return []byte("[" + text + ",0" + strings.Repeat(" ", floatWindow) + "]")
 }
 
-// slowFloats is AppendFloats by encoding/json and strconv.
+// slowFloats is a reference implementation of AppendFloats that uses encoding/json and strconv.
 func slowFloats(array []byte) (floats []float32, ok bool) {
 	var values []stdjson.RawMessage
 	if stdjson.Unmarshal(array, &values) != nil {

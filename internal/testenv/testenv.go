@@ -38,7 +38,7 @@ func Setup(testsPerCore int) {
 		return
 	}
 	if !given["test.parallel"] {
-		_ = flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))) // An integer is always accepted.
+		_ = flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))) // The value is valid.
 	}
 	if os.Getenv("GOTMPDIR") == "" {
 		_ = os.Setenv("GOTMPDIR", MemoryDir()) // This cannot fail for a valid variable name.

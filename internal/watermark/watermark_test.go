@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestWakesDueWaiters runs many waits beside a rising value.
+// TestWakesDueWaiters runs many concurrent calls to Wait while the value rises.
 func TestWakesDueWaiters(t *testing.T) {
 	t.Parallel()
 	var w Mark
@@ -36,8 +36,8 @@ func TestWakesDueWaiters(t *testing.T) {
 	}
 }
 
-// TestSeenByALateWaiter: the value rose after the waiter looked at
-// it and before it was registered.
+// TestSeenByALateWaiter checks that a waiter is woken if the value rises after the waiter has read it, but
+// before the waiter is registered.
 func TestSeenByALateWaiter(t *testing.T) {
 	t.Parallel()
 	var w Mark
