@@ -21,12 +21,12 @@ func abortStatements(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// wasAborted reports whether an operator has ended a request.
+// wasAborted reports whether err says that an operator has aborted the SQL statement.
 func wasAborted(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "an operator has aborted the statement")
 }
 
-// timedOut reports whether the statement timeout of a request has passed.
+// timedOut reports whether err says that the request exceeded its statement timeout.
 func timedOut(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "within its Kiss-Statement-Timeout")
 }

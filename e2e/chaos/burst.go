@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// burstSize is a number of concurrent calls that makes the Go client combine some.
+// burstSize is the number of concurrent calls in a burst. It is large enough for the Go client to combine
+// some of them into one request.
 const burstSize = 20
 
 // burst writes and reads several keys concurrently, through one session.
@@ -28,8 +29,9 @@ func (c *coordinator) burst(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// writeAndRead checks that a write can be read back. A call does not learn its own offset, so the history
-// has even an acknowledged write as Unknown, and checks only that it takes effect at most once.
+// writeAndRead checks that a write can be read back. A combined call does not learn its own offset, so even
+// an acknowledged write is recorded as Unknown, and the checkers verify only that it takes effect at most
+// once.
 func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 	op := check.Op{Client: c.id, Call: c.history.Now(), Outcome: check.Unknown, Writes: []check.Write{w}}
 	restores := c.restores.Load()
@@ -45,7 +47,8 @@ func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 		return c.tolerate(err)
 	}
 	if c.restores.Load() != restores {
-		return nil // a backup may lack the last writes
+		// The cluster was restored meanwhile, and the backup may have lacked this write.
+		return nil
 	}
 	if read.Revision < written.Revision || read.Revision == written.Revision && string(read.Value) != w.Value {
 		return fmt.Errorf("%s was written as %s at revision %d, but is read as %s at revision %d",

@@ -17,23 +17,27 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// The sizes of the catalog of package check. Its first smallCatalog products are hot: the merchants
-// put and delete only those. In a large catalog, apply does not search by itself.
+// The catalog is a document collection with smallCatalog or largeCatalog products; see check.Catalog. The
+// first smallCatalog products are "hot": clients put and delete only these. A large catalog is too big to
+// scan while an entry is applied, so the matches of an update are found in advance.
 const (
 	smallCatalog = 30
 	largeCatalog = 2400
 
-	hotRank     = 1000 // the least that a hot product is put with; the others begin far below
+	// hotRank is the lowest rank with which a hot product is put. All other products start far below it.
+	hotRank     = 1000
 	catalogPath = "/v1/doc/" + check.Catalog
 )
 
-// merchant is a client of the catalog.
+// merchant is a client that reads and writes the product catalog.
 type merchant struct {
 	worker
-	owner string // whose products the rule of its token matches; empty = it has the API key
+	// owner is the user to whose products the merchant's token is restricted. If it is empty, the merchant
+	// uses the API key.
+	owner string
 }
 
-// merchants returns the clients of the catalog, after they have filled it.
+// merchants fills the catalog and returns its clients.
 func (r *run) merchants() (all []*merchant, err error) {
 	if r.Workload.Products == 0 {
 		return nil, nil
@@ -50,7 +54,7 @@ func (r *run) merchants() (all []*merchant, err error) {
 	return all, all[0].fill()
 }
 
-// ownerToken returns a token for the products of an owner.
+// ownerToken returns a token that grants access only to the products of owner.
 func ownerToken(owner string, life time.Duration) (string, error) {
 	rule, err := access.ParseRule(fmt.Sprintf(`doc/%s read,create,update,delete {"owner":%q}`, check.Catalog, owner))
 	if err != nil {
@@ -76,8 +80,8 @@ func (m *merchant) fill() error {
 	return ctx.Err()
 }
 
-// trade works until ctx ends. All merchants send their requests at about the same moments, so that
-// the catalog changes between the search for an update and its entry.
+// trade sends random requests until ctx is done. All merchants send at about the same moments, so that the
+// catalog changes after an update has found its matches and before the update is applied.
 func (m *merchant) trade(ctx context.Context) error {
 	period := 250*time.Millisecond + 2*m.workload.Think
 	for ctx.Err() == nil {
@@ -95,7 +99,9 @@ func (m *merchant) trade(ctx context.Context) error {
 	return nil
 }
 
-func hotWord(r *rand.Rand) string { return choose(r, "oak", "red", "sun", "tea") } // too short for typos
+// hotWord returns a random word for a hot product. The words are too short for a search to tolerate typos
+// in them.
+func hotWord(r *rand.Rand) string { return choose(r, "oak", "red", "sun", "tea") }
 
 // product generates the put of a product.
 func (m *merchant) product(id int) check.Write {
@@ -106,13 +112,15 @@ func (m *merchant) product(id int) check.Write {
 	if id < smallCatalog {
 		p.Rank, p.Words = hotRank+m.random.IntN(10), []string{hotWord(m.random), hotWord(m.random)}
 	}
-	value, _ := json.Marshal(p) // it cannot fail
+	// Marshaling a Product cannot fail.
+	value, _ := json.Marshal(p)
 	return check.Write{Name: fmt.Sprintf("%s%04d", check.CatalogPrefix, id), Value: string(value), Owner: m.owner}
 }
 
 func (m *merchant) hotProduct() check.Write { return m.product(m.random.IntN(smallCatalog)) }
 
-// filter generates a filter with an equality, a range, a condition that no index narrows, or several.
+// filter generates a filter with one or more of these conditions: an equality, a range, and a condition
+// that cannot use an index.
 func (m *merchant) filter() check.Filter {
 	f := check.Filter{Owner: m.owner}
 	conditions := 1 + m.random.IntN(7)
@@ -135,7 +143,7 @@ func (m *merchant) page() check.Filter {
 	return f
 }
 
-// selecting returns the members of a request that express a filter.
+// selecting returns a request body with the filter, sort order and limit of f.
 func selecting(f *check.Filter) object {
 	filter := object{}
 	if f.Group != 0 {
@@ -157,7 +165,8 @@ func selecting(f *check.Filter) object {
 	return body
 }
 
-// finish records an op with the answer of send. The error is that of a refusal with none of the codes.
+// finish adds op to the history. If op was refused with an error code that is not among codes, it returns
+// err with a description of op.
 func (m *merchant) finish(op check.Op, err error, codes ...string) error {
 	m.history.Add(op)
 	hasCode := func(code string) bool { return refusedAs(err, code) }
@@ -173,7 +182,7 @@ func (m *merchant) put(ctx context.Context) error {
 	return m.putBatch(ctx, []check.Write{m.hotProduct()}, true)
 }
 
-// batch puts several products. The first may have a condition.
+// batch puts several products in one request. The first put may be conditional.
 func (m *merchant) batch(ctx context.Context) error {
 	var writes []check.Write
 	for _, id := range m.random.Perm(smallCatalog)[:4] {
@@ -185,7 +194,8 @@ func (m *merchant) batch(ctx context.Context) error {
 	return m.putBatch(ctx, writes, m.owner != "" || m.random.IntN(2) == 0)
 }
 
-// putBatch sends a batch. Unless it is atomic, each of its writes is recorded as an op.
+// putBatch sends writes as one batch. Unless the batch is atomic, each write is recorded as a separate
+// operation.
 func (m *merchant) putBatch(ctx context.Context, writes []check.Write, atomic bool) (err error) {
 	var operations []object
 	for _, w := range writes {
@@ -207,7 +217,8 @@ func (m *merchant) putBatch(ctx context.Context, writes []check.Write, atomic bo
 		if op.Outcome == check.Done && out.Results[i].Status != "ok" {
 			one.Outcome = check.Refused
 		} else if op.Outcome == check.Done {
-			op.Offset-- // that of the write before it
+			// Step back to the offset of the previous write.
+			op.Offset--
 		}
 		m.history.Add(one)
 	}
@@ -253,7 +264,8 @@ func (m *merchant) update(ctx context.Context) (err error) {
 	return m.finish(op, err, "documents_mismatch")
 }
 
-// putAndUpdate sends a transaction whose update must see its put. Each is recorded as an op.
+// putAndUpdate sends a transaction with a put and an update that must see the put. The two are recorded as
+// separate operations.
 func (m *merchant) putAndUpdate(ctx context.Context) (err error) {
 	w := m.hotProduct()
 	u, body := m.newUpdate()
@@ -305,7 +317,7 @@ func (m *merchant) search(ctx context.Context) error {
 	return m.list(ctx, "/search", body, &f)
 }
 
-// list sends a linearizable read, and records its answer as the result of a filter.
+// list sends a linearizable find or search, and records the response as the result of the filter f.
 func (m *merchant) list(ctx context.Context, route string, body object, f *check.Filter) (err error) {
 	var out productList
 	op := m.begin()

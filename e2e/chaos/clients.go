@@ -28,9 +28,9 @@ const (
 	docName = "doc:" + people + ":"
 )
 
-// tables returns the statements that create the ledger, the table that clients insert into, and two
-// that a trigger rewrites at every twentieth row. With 400 bulk rows, it updates, indexes and sorts
-// over 64 KiB, for which SQLite needs temporary files.
+// tables returns the statements that create the SQL schema: the ledger, the table audit into which clients
+// insert, and the tables bulk and sorted, which a trigger rewrites at every twentieth insert. If bulkRows
+// is 400, the trigger updates, indexes and sorts more than 64 KiB, for which SQLite needs temporary files.
 func tables(bulkRows int) (all []client.Statement) {
 	for _, sql := range append([]string{
 		"CREATE TABLE audit (t TEXT, r INTEGER DEFAULT (random()), at TEXT DEFAULT (datetime('now','subsec')))",
@@ -49,23 +49,24 @@ func tables(bulkRows int) (all []client.Statement) {
 	return all
 }
 
-// clientAPI is a way to use the cluster.
+// clientAPI is how a worker talks to the cluster: over plain HTTP or through the Go client.
 type clientAPI interface {
 	// write makes all changes or none, and sets their revisions. found is false if
 	// there was nothing to delete.
 	write(ctx context.Context, writes []check.Write) (offset uint64, found bool, err error)
-	// clear deletes documents and sets their number.
+	// clear deletes the items that c selects, and sets c.Deleted.
 	clear(ctx context.Context, c *check.Clear) (offset uint64, err error)
-	// add adds to a counter and sets the sum.
+	// add adds to a counter and sets a.Sum.
 	add(ctx context.Context, a *check.Add) (offset uint64, err error)
 	// read reads what r asks for, and sets the results in r.
 	read(ctx context.Context, r *check.Read) (offset uint64, err error)
-	// outcome returns the outcome of a failed write. It returns err if the store must
-	// not respond like this.
+	// outcome classifies the error of a failed write. It returns err if a correct store would never respond
+	// with that error.
 	outcome(err error) (check.Outcome, error)
 }
 
-// outcomeOf returns the outcome that a response means.
+// outcomeOf returns the outcome of a write that failed with the given HTTP status. It returns err if the
+// status is unexpected.
 func outcomeOf(status int, err error) (check.Outcome, error) {
 	if wasAborted(err) {
 		return check.Never, nil
@@ -81,7 +82,7 @@ func outcomeOf(status int, err error) (check.Outcome, error) {
 	return "", err
 }
 
-// vector returns the vector of a value.
+// vector derives a vector from the hash of value.
 func vector(value string) []float32 {
 	h := fnv.New32a()
 	h.Write([]byte(value))
@@ -89,7 +90,7 @@ func vector(value string) []float32 {
 	return []float32{1, float32(sum & 0xff), float32(sum >> 8 & 0xff), float32(sum >> 16 & 0xff)}
 }
 
-// split returns the model of a name, and its id in that model.
+// split splits an item's name in the history into its data model and its id within that model.
 func split(name string) (model, id string) {
 	if id, ok := strings.CutPrefix(name, docName); ok {
 		return "doc", id
@@ -103,7 +104,8 @@ func split(name string) (model, id string) {
 	return "state", name
 }
 
-// httpClient sends each request once to one of the nodes in turn, over plain HTTP.
+// httpClient is a clientAPI that uses plain HTTP. It sends requests to the nodes round-robin, and never
+// retries.
 type httpClient struct {
 	nodes []*member
 	next  int
@@ -114,7 +116,7 @@ func (d *httpClient) node() *e2e.Client {
 	return d.nodes[d.next%len(d.nodes)].Client
 }
 
-// turnTo sends the next request to a node.
+// turnTo makes the next request go to p.
 func (d *httpClient) turnTo(p *member) { d.next = slices.Index(d.nodes, p) + len(d.nodes) - 1 }
 
 // lastNodeOffset returns the offset of a local read on the node that got the last request.
@@ -139,7 +141,7 @@ func (d *httpClient) write(ctx context.Context, writes []check.Write) (uint64, b
 	return offset, out.Deleted == nil || *out.Deleted, err
 }
 
-// single returns the request of one write.
+// single returns the HTTP request that performs w outside a transaction.
 func single(w check.Write) (method, path string, body any) {
 	model, id := split(w.Name)
 	query := url.Values{}
@@ -169,7 +171,7 @@ func single(w check.Write) (method, path string, body any) {
 	return http.MethodPut, "/v1/state/" + id, o
 }
 
-// operation returns a write as transactions take it.
+// operation returns w as an operation of a /v1/tx request.
 func operation(w check.Write) map[string]any {
 	model, id := split(w.Name)
 	verb := ".put"
@@ -429,8 +431,8 @@ func (d goClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 	return d.Offset(), nil
 }
 
-// firstPage reads the items of a prefix, or the documents of a group, that are
-// in the first page: later ones may be of another offset.
+// firstPage lists the keys or documents that r selects. It keeps only the results at the offset of the
+// first page, because later pages may reflect a different offset.
 func (d goClient) firstPage(ctx context.Context, c *client.Client, r *check.Read) (offset uint64, err error) {
 	see := func(name string, t check.Item) {
 		if len(r.Saw) == 0 {
@@ -461,11 +463,12 @@ func (d goClient) firstPage(ctx context.Context, c *client.Client, r *check.Read
 	return offset, nil
 }
 
-// group is the filter for documents that contain text.
+// group converts text, a result of worker.group, into the filter that selects that group.
 func group(text string) client.Filter {
 	var filter client.Filter
 	if err := json.Unmarshal([]byte("{"+text), &filter); err != nil {
-		panic(err) // it is ours
+		// The text is generated by this program, so it is always valid.
+		panic(err)
 	}
 	return filter
 }

@@ -29,7 +29,8 @@ type platform interface {
 	addresses(n int) ([]string, error)
 	// dial connects a client to a node.
 	dial(ctx context.Context, network, address string) (net.Conn, error)
-	// mount puts a disk that can lose data on dir. Without such disks, it returns disk.ErrUnavailable.
+	// mount mounts on dir a simulated disk that can lose unsynced data. It returns disk.ErrUnavailable if
+	// the platform has no such disks.
 	mount(dir string) (*disk.Disk, error)
 	// restored is called while all nodes are down, before they start as a restored cluster.
 	restored()
@@ -44,27 +45,38 @@ type instance interface {
 	wait() error
 }
 
-// cluster is the nodes of one run.
+// cluster manages the nodes of one chaos run.
 type cluster struct {
-	platform  platform
-	tuning    tuning
-	dir       string
-	nodes     []*member
-	authority *authority.Authority  // signs the nodes' certificates
-	disks     map[string]*disk.Disk // by id; empty if the platform has none
-	history   *check.History        // of the clients
+	platform platform
+	tuning   tuning
+	dir      string
+	nodes    []*member
+	// authority signs the nodes' certificates.
+	authority *authority.Authority
+	// disks maps node ids to simulated disks. It is empty if the platform has none.
+	disks map[string]*disk.Disk
+	// history records the operations of all clients.
+	history *check.History
 
-	faultClients atomic.Int64 // how many clients the faults have started
+	// faultClients counts the clients that faults have started.
+	faultClients atomic.Int64
 
-	epochs         []epoch // those that a restore has ended
-	id             string  // of the cluster that was founded, or that the last restore created
-	origin         uint64  // the current epoch begins after this offset
+	// epochs holds the past epochs, each of which was ended by a restore.
+	epochs []epoch
+	// id is the current cluster id, which changes with each restore.
+	id string
+	// origin is the offset after which the current epoch begins.
+	origin         uint64
 	slowestRestore time.Duration
 
-	skewed     sync.Mutex                // held while the clock of one node is wrong
-	lastSkewed *member                   // that node, or the last one; guarded by skewed
-	restores   atomic.Int32              // counted while all nodes are down
-	rebooted   atomic.Pointer[time.Time] // when a restore or a reboot last interrupted monotonic clocks
+	// skewed is held while the clock of one node is wrong.
+	skewed sync.Mutex
+	// lastSkewed is the node whose clock was last set wrong. It is guarded by skewed.
+	lastSkewed *member
+	// restores counts the restores. It is incremented while all nodes are down.
+	restores atomic.Int32
+	// rebooted is the time of the last restore or reboot, either of which interrupts monotonic clocks.
+	rebooted atomic.Pointer[time.Time]
 }
 
 // bootstrap starts n nodes that found a cluster, with their data and logs in dir.
@@ -98,7 +110,8 @@ func (c *cluster) startFounders(peers []node.Peer, listen []string) error {
 			ID: peer.ID, Dir: data, RealDisk: c.disks[peer.ID] != nil,
 			Address: peer.Address, Listen: listen[i], Peers: peers, Tuning: c.tuning,
 		}
-		config.Tuning.SnapshotEntries <<= i // the nodes take snapshots at different entries
+		// Make the nodes take their snapshots at different log positions.
+		config.Tuning.SnapshotEntries <<= i
 		p, err := c.add(config)
 		if err != nil {
 			return err
@@ -109,7 +122,7 @@ func (c *cluster) startFounders(peers []node.Peer, listen []string) error {
 		view, err := c.nodes[0].Cluster(ctx)
 		c.id = view.Cluster
 		if err == nil && c.id == "" {
-			return errors.New("it has no id")
+			return errors.New("the cluster has no id yet")
 		}
 		return errors.Join(c.exited(), err)
 	})
@@ -193,7 +206,8 @@ func eventually(timeout time.Duration, what string, check func(context.Context) 
 		if err == nil || errors.Is(err, errExited) {
 			return err
 		}
-		if last == nil || ctx.Err() == nil { // otherwise it only reports the timeout
+		// Keep the previous error after the deadline, when err would only report the timeout.
+		if last == nil || ctx.Err() == nil {
 			last = err
 		}
 		select {
@@ -204,7 +218,7 @@ func eventually(timeout time.Duration, what string, check func(context.Context) 
 	}
 }
 
-// waitReady waits until every node is up, ready, and a voter of the one cluster.
+// waitReady waits until every node is up, ready, and a voter in the same cluster.
 func (c *cluster) waitReady() error {
 	for _, p := range c.nodes {
 		err := eventually(recoveryTimeout, p.config.ID+" to be ready", func(ctx context.Context) error {
@@ -217,7 +231,7 @@ func (c *cluster) waitReady() error {
 	return nil
 }
 
-// checkVoters returns an error unless p is in the run's cluster, and knows all nodes as its voters.
+// checkVoters returns an error unless p reports the expected cluster id and lists all nodes as voters.
 func (c *cluster) checkVoters(ctx context.Context, p *member) error {
 	view, err := p.Cluster(ctx)
 	if err != nil {
@@ -228,13 +242,13 @@ func (c *cluster) checkVoters(ctx context.Context, p *member) error {
 	}
 	return each(c.nodes, func(one *member) error {
 		if !votes(view, one) {
-			return fmt.Errorf("%s runs, and has no vote", one.config.ID)
+			return fmt.Errorf("%s is running, but is not a voter", one.config.ID)
 		}
 		return nil
 	})
 }
 
-// votes reports whether a node is a voter in a view of the cluster.
+// votes reports whether view lists p as a voter.
 func votes(view e2e.ClusterView, p *member) bool {
 	for _, m := range view.Members {
 		if m.ID == p.config.ID {

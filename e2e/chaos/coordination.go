@@ -17,13 +17,13 @@ import (
 
 const (
 	counters = 2
-	// lease is the TTL of the lock and the timeout of claims. Many faults outlast it.
+	// lease is the TTL of the lock and the timeout of job claims. It is shorter than many faults.
 	lease = time.Second
-	// coordinationPause is the least pause of a coordinator between two writes.
+	// coordinationPause is a coordinator's minimum pause between two writes.
 	coordinationPause = 10 * time.Millisecond
 )
 
-// add adds an amount that nobody else adds to a counter.
+// add adds to a random counter. The amount is unique, so that it identifies the operation.
 func (w *worker) add(ctx context.Context) error {
 	w.writes++
 	a := &check.Add{
@@ -51,12 +51,15 @@ func (d goClient) add(ctx context.Context, a *check.Add) (uint64, error) {
 	return d.Offset(), err
 }
 
-// coordinator is a client of the lock, of the queue or of combined calls, through the Go client.
+// coordinator is a worker that tests the Go client's lock, its queue, or its combining of concurrent calls.
 type coordinator struct {
 	worker
-	client   *client.Client
-	commits  goClient      // in a session of its own, whose offset is that of its last write
-	restores *atomic.Int32 // of the cluster
+	client *client.Client
+	// commits is a separate session for transactions, so that the session's offset is always the offset of
+	// the last commit.
+	commits goClient
+	// restores points to the cluster's count of restores.
+	restores *atomic.Int32
 }
 
 func (r *run) coordinator(id int) (*coordinator, error) {
@@ -71,7 +74,7 @@ func (r *run) coordinator(id int) (*coordinator, error) {
 	}}, nil
 }
 
-// roles returns what the coordinators do, one each.
+// roles returns one function for each coordinator, which that coordinator calls repeatedly.
 func (w workload) roles() []func(*coordinator, context.Context) error {
 	if !w.Coordinated {
 		return nil
@@ -83,7 +86,7 @@ func (w workload) roles() []func(*coordinator, context.Context) error {
 	}
 }
 
-// coordinate repeats a role until ctx ends.
+// coordinate creates a coordinator with the given id, and calls role repeatedly until ctx is done.
 func (r *run) coordinate(ctx context.Context, id int, role func(*coordinator, context.Context) error) error {
 	c, err := r.coordinator(id)
 	if err != nil {
@@ -104,7 +107,7 @@ func (r *run) coordinate(ctx context.Context, id int, role func(*coordinator, co
 
 func (c *coordinator) pause() { time.Sleep(coordinationPause + 2*c.think()) }
 
-// tolerate returns err unless a fault may have caused it.
+// tolerate returns nil if an injected fault may have caused err, and err otherwise.
 func (c *coordinator) tolerate(err error) error {
 	if err == nil || errors.Is(err, client.ErrLockLost) || errors.Is(err, client.ErrClaimLost) {
 		return nil
@@ -113,7 +116,7 @@ func (c *coordinator) tolerate(err error) error {
 	return err
 }
 
-// commit ends a transaction with a write of a key, commits it, and records that write.
+// commit adds a put of key to tx, commits tx, and records the put in the history.
 func (c *coordinator) commit(ctx context.Context, tx *client.Tx, key string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -127,7 +130,9 @@ func (c *coordinator) commit(ctx context.Context, tx *client.Tx, key string, val
 		Writes: []check.Write{{Name: key, Value: string(text)}},
 	}
 	if err = c.commits.Commit(ctx, tx); errors.Is(err, client.ErrRevisionMismatch) {
-		op.Outcome = check.Never // the lock or the claim is lost, which the Write does not express
+		// The lock or the claim was lost. A check.Write cannot express that condition, so record Never
+		// instead of Refused.
+		op.Outcome = check.Never
 		c.history.Add(op)
 		return nil
 	}
@@ -155,7 +160,7 @@ func (c *coordinator) hold(ctx context.Context) error {
 	return errors.Join(err, c.tolerate(lock.Unlock(context.WithoutCancel(ctx))), write())
 }
 
-// produce pushes a job, more slowly than the consumers take them.
+// produce pushes a job. It pauses first, so that the consumers keep up.
 func (c *coordinator) produce(ctx context.Context) error {
 	c.pause()
 	var tx client.Tx
@@ -164,16 +169,18 @@ func (c *coordinator) produce(ctx context.Context) error {
 	return c.commit(ctx, &tx, check.Pushed, check.Receipt{Payload: payload, Write: payload})
 }
 
-// consume claims a job, and mostly acknowledges it.
+// consume claims a job and usually acknowledges it.
 func (c *coordinator) consume(ctx context.Context) error {
-	timeout := choose(c.random, lease, lease, time.Millisecond) // a short claim lets both consumers have the job
+	// A very short claim expires, so that both consumers may get the same job.
+	timeout := choose(c.random, lease, lease, time.Millisecond)
 	job, err := c.client.Queue(check.Queue).Claim(ctx, timeout)
 	if err != nil {
 		return c.tolerate(err)
 	}
 	c.pause()
 	switch c.random.IntN(10) {
-	case 0: // the worker dies
+	// Abandon the job, as if the worker had died.
+	case 0:
 		return nil
 	case 1:
 		return c.tolerate(job.Retry(ctx, 0))
@@ -195,8 +202,8 @@ func (c *coordinator) acknowledge(ctx context.Context, job *client.Job) error {
 	return c.commit(ctx, &tx, check.Acked, receipt)
 }
 
-// drainQueue acknowledges the jobs that are left when the faults are over. Only a lack of progress
-// is an error, because there may be any number of them.
+// drainQueue acknowledges the jobs that remain after the last fault. There may be any number of jobs, so it
+// times out only if the queue stops shrinking.
 func (r *run) drainQueue(id int) error {
 	c, err := r.coordinator(id)
 	if err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// takeCopy restarts a node and copies its directory meanwhile. It waits until all other nodes know
-// that the copy is outdated, because decision 9 promises to recognize it only then.
+// takeCopy restarts p, and copies its data directory to dir while it is down. It then waits until all other
+// nodes have seen p's new boot number, because only then are they guaranteed to recognize the copy as
+// outdated. See docs/decisions/0009-boot-numbers.md.
 func takeCopy(c *cluster, p *member, r *rand.Rand, dir string) error {
 	if err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(dir, os.DirFS(p.config.Dir)) }); err != nil {
 		return err
@@ -33,7 +34,7 @@ func takeCopy(c *cluster, p *member, r *rand.Rand, dir string) error {
 	})
 }
 
-// readIdentity reads the identity in a data directory, whose node may be running.
+// readIdentity reads the identity state from the data directory dir. The node may be running.
 func readIdentity(dir string) (state identity.State, _ error) {
 	file, err := os.Open(filepath.Join(dir, "raft", "stable.copy"))
 	if err != nil {

@@ -28,9 +28,9 @@ func oldCopy(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, func() error { return replaceDir(p.config.Dir, old) })
 }
 
-// damage corrupts one file of a node. The node must detect that before it gives a wrong response,
-// and recover by itself. If it has not read the corrupt bytes when it is ready, it is wiped:
-// otherwise it could lose its data later, at the same time as another node.
+// damage returns a fault that corrupts one file of a node. The node must detect the damage before it gives
+// a wrong response, and recover by itself. If the node becomes ready without having read the corrupt bytes,
+// it is wiped. Otherwise it could lose its data later, at the same time as another node.
 func damage(corrupt func(content []byte, r *rand.Rand) []byte) func(*cluster, *member, *rand.Rand) error {
 	return func(_ *cluster, p *member, r *rand.Rand) error {
 		before := p.rebuilds()
@@ -51,15 +51,17 @@ func damage(corrupt func(content []byte, r *rand.Rand) []byte) func(*cluster, *m
 
 // rebuilds returns how often the node has found its data damaged.
 func (p *member) rebuilds() int {
-	folders, _ := filepath.Glob(filepath.Join(p.config.Dir, "damaged-*")) // the pattern is good
+	// Glob fails only for a malformed pattern.
+	folders, _ := filepath.Glob(filepath.Join(p.config.Dir, "damaged-*"))
 	return len(folders)
 }
 
-// corruptFile changes a random file below dir and returns its path. Each kind of file is equally
-// likely, however many there are of it.
+// corruptFile changes a random file below dir and returns its path. Each kind of file is equally likely,
+// regardless of how many files of that kind exist.
 func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Rand) (path string, err error) {
 	numbers := regexp.MustCompile(`[0-9][0-9a-f]*`)
-	kinds := map[string][]string{} // paths, by their names without numbers
+	// kinds groups the paths by file name, ignoring the numbers in the name.
+	kinds := map[string][]string{}
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			kind := numbers.ReplaceAllString(entry.Name(), "")
@@ -78,7 +80,8 @@ func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Ra
 	return path, os.WriteFile(path, corrupt(content, r), 0o600)
 }
 
-// amnesia makes a node lose acknowledged writes with its directory, or by an old copy of it.
+// amnesia makes p lose acknowledged writes, by wiping its data directory or by replacing it with an old
+// copy.
 func amnesia(c *cluster, p *member, r *rand.Rand) error {
 	old := p.config.Dir + ".old"
 	defer os.RemoveAll(old)
@@ -88,14 +91,15 @@ func amnesia(c *cluster, p *member, r *rand.Rand) error {
 	return loseWrites(c, p, r, p.kill, choose(r, p.wipe, func() error { return replaceDir(p.config.Dir, old) }))
 }
 
-// truncateLog makes a node lose acknowledged writes with the end of its log. The node is shut
-// down, because it records the length of its log only then and every few seconds.
+// truncateLog makes p lose acknowledged writes by erasing the end of its log. It stops p gracefully,
+// because a node records the length of its log only at shutdown and every few seconds.
 func truncateLog(c *cluster, p *member, r *rand.Rand) error {
 	return loseWrites(c, p, r, p.stop, p.tearLog)
 }
 
-// loseWrites ends a node and makes it forget writes that only a bare majority has. Then it starts
-// it with the nodes that lack them. These would be a majority, so the node must not vote.
+// loseWrites lets a bare majority that includes p commit writes. It then calls end to stop p, and forget to
+// make p lose these writes. Finally it starts p together with the nodes that never had the writes. Together
+// they would be a majority, so p must refuse to vote.
 func loseWrites(c *cluster, p *member, r *rand.Rand, end, forget func() error) error {
 	others := c.others(p)
 	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -134,7 +138,7 @@ func (p *member) tearLog() error {
 		return err
 	}
 	fmt.Fprintf(p.log, "erased the end of %s\n", last)
-	const header = 32 // of a segment
+	const header = 32 // the size of a segment's header in bytes
 	clear(content[min(len(content), max(header, len(bytes.TrimRight(content, "\x00"))/4)):])
 	return os.WriteFile(last, content, 0o600)
 }
@@ -171,7 +175,8 @@ func vacuumOffline(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.stop, func() error {
 		config := offline.Config{Dir: p.config.Dir, Events: c.tuning.events()}
 		_, err := offline.Vacuum(context.Background(), config, points)
-		fmt.Fprintf(p.log, "vacuum: %v\n", err) // no snapshot may have the collection yet
+		// An error is only logged, because the collection may not be in a snapshot yet.
+		fmt.Fprintf(p.log, "vacuum: %v\n", err)
 		return nil
 	})
 }

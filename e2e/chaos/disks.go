@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/disk"
 )
 
-// diskFaults need a disk that can lose data.
+// diskFaults lists the faults that need a simulated disk.
 var diskFaults = []fault{
 	{name: "power", inject: cutPower},
 	{name: "blackout", exclusive: true, inject: func(c *cluster, _ *member, r *rand.Rand) error {
@@ -43,7 +43,8 @@ func processFaults(out io.Writer) []fault {
 	return append(all, diskFaults...)
 }
 
-// synced syncs what a fault has done to the files of the nodes.
+// synced wraps a fault so that all disks are synced after it, which makes the fault's own changes to the
+// nodes' files durable.
 func synced(inject func(*cluster, *member, *rand.Rand) error) func(*cluster, *member, *rand.Rand) error {
 	return func(c *cluster, p *member, r *rand.Rand) error {
 		return errors.Join(inject(c, p, r), each(c.nodes, func(p *member) error { return c.disks[p.config.ID].Sync() }))
@@ -64,7 +65,7 @@ func (c *cluster) mount(id string) (dir string, err error) {
 	return filepath.Join(d.Path(), "data"), nil
 }
 
-// unmount leaves the data in folders.
+// unmount closes the simulated disks. Their data remains in ordinary directories.
 func (c *cluster) unmount() (err error) {
 	for id, d := range c.disks {
 		err = errors.Join(err, d.Close())
@@ -101,10 +102,10 @@ func failSyncs(c *cluster, p *member, r *rand.Rand) error {
 	return p.start()
 }
 
-// stallDisk holds the syncs of a node back twice. During the first stall it falls behind. The
-// second may outlast raft's timeout, so that the leader misses answers and sends a snapshot of
-// what the node already has. Or the node is killed before that sync, confirms after its start
-// what it finds in the system's cache, and loses its power.
+// stallDisk blocks the fsyncs of p twice. During the first stall, p falls behind. The second stall may
+// outlast Raft's timeout, so that the leader misses responses and sends a snapshot of entries that p
+// already has. Sometimes p is killed during the second stall. It then restarts, acknowledges the entries
+// that it finds in the page cache, and loses power.
 func stallDisk(c *cluster, p *member, r *rand.Rand) error {
 	d := c.disks[p.config.ID]
 	stall := func(longest time.Duration) (end func(drop bool)) {
@@ -131,8 +132,8 @@ func stallDisk(c *cluster, p *member, r *rand.Rand) error {
 	return cutPower(c, p, r)
 }
 
-// fillRealDisk leaves so little space on a node's disk that it must refuse writes, or
-// suddenly none at all; it may exit then.
+// fillRealDisk limits the space on the simulated disk of p. Either so little remains that p must refuse
+// writes, or the disk is suddenly full, in which case p may exit.
 func fillRealDisk(c *cluster, p *member, r *rand.Rand) error {
 	d := c.disks[p.config.ID]
 	defer d.Unlimit()
@@ -141,7 +142,8 @@ func fillRealDisk(c *cluster, p *member, r *rand.Rand) error {
 		linger(r)
 		d.Unlimit()
 		return eventually(recoveryTimeout, p.config.ID+" to answer", func(ctx context.Context) error {
-			if !p.up() { // it was starting, which needs free space
+			// A node that was just starting may have exited, because starting needs free space.
+			if !p.up() {
 				return errors.Join(p.start(), errors.New("it was started again"))
 			}
 			_, err := p.Cluster(ctx)

@@ -13,15 +13,17 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// journal sends the requests of a transaction as the clients do: it lets a node answer statements as drafts,
-// and sends those again if another node misses them.
+// journal sends the requests of an SQL transaction as the client libraries do. It lets a node run
+// statements as drafts, which are answered before they are in the log, and resends the drafts if the
+// transaction continues on a node that lacks them.
 type journal struct {
-	w        *worker
-	node     *e2e.Client // has answered last; nil = none
+	w *worker
+	// node is the node that got the last request. It is nil before the first request.
+	node     *e2e.Client
 	position string
 	drafts   []draft
 
-	// intercept, unless nil, makes the first attempt of each request.
+	// intercept, if not nil, wraps the first attempt of each request.
 	intercept func(attempt func() error) error
 }
 
@@ -30,10 +32,10 @@ type draft struct {
 	position string
 }
 
-// errRedone is transient.
+// errRedone is a transient error that causes a request to be retried after the drafts were resent.
 var errRedone = &e2e.Failure{Status: http.StatusServiceUnavailable, Message: "the drafts are sent again"}
 
-// send is worker.send for a route of SQL.
+// send is like worker.send for a route under /v1/sql, but keeps track of drafts.
 func (j *journal) send(ctx context.Context, route string, body object, out any) (uint64, check.Outcome, error) {
 	header, first := j.w.keyHeader(out), true
 	if j.position != "" {
@@ -71,7 +73,7 @@ func (j *journal) send(ctx context.Context, route string, body object, out any) 
 	return offset, outcome, err
 }
 
-// redo sends the drafts to a node. Its error is transient if the request should be repeated.
+// redo resends the drafts through c. It returns errRedone if the caller should retry its request.
 func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 	if len(j.drafts) == 0 {
 		return wronglyAccepted("a statement that the log has lost")
@@ -89,17 +91,18 @@ func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 	return errRedone
 }
 
-// forked reports whether a transaction has ended because the log differs from what its client was told.
+// forked reports whether err says that a transaction was ended because the log contradicts the responses
+// that its client received.
 func forked(err error) bool {
 	failure, ok := errors.AsType[*e2e.Failure](err)
 	return ok && strings.Contains(failure.Message, "Kiss-Step")
 }
 
-// errAnswerLost replaces a response.
+// errAnswerLost simulates the loss of a response.
 var errAnswerLost = errors.New("the response is lost")
 
-// interruptDrafts disturbs a transaction with drafts at one of its requests, which a node p or another one
-// serves: p is killed before the request, during it or after it, or only the response is lost.
+// interruptDrafts runs an SQL transaction with drafts, usually on p, and injects a fault at one of its
+// requests. Either p is killed before, during or after that request, or only the response is lost.
 func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
@@ -108,7 +111,7 @@ func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	if r.IntN(4) > 0 {
 		w.ledger.turnTo(p)
 	}
-	const requests = 8 // those below
+	const requests = 8 // the number of requests in the transaction below
 	left, killed := r.IntN(requests), make(chan error, 1)
 	kill := func() { killed <- p.kill() }
 	disturb := choose(r, disturbances(kill, time.Duration(r.Int64N(int64(5*time.Millisecond))))...)
@@ -128,7 +131,8 @@ func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	}
 }
 
-// disturbances returns the ways in which an attempt meets a fault. kill has returned when they do.
+// disturbances returns functions that each inject a fault at a different moment of a request. If such a
+// function calls kill, it waits for kill to return.
 func disturbances(kill func(), delay time.Duration) []func(attempt func() error) error {
 	return []func(func() error) error{
 		func(attempt func() error) error { kill(); return attempt() },

@@ -14,19 +14,21 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// fault is a kind of fault. inject starts it, lets it last for some time, and heals it.
+// fault is a kind of fault. Its inject function starts the fault, lets it last for some time, and heals it.
 type fault struct {
 	name string
-	// An exclusive fault starts and ends with a healthy cluster, because it takes away data or
-	// votes. Only benign faults overlap with it: those that merely delay.
+	// An exclusive fault takes away data or votes, so it starts and ends with a healthy cluster. A benign
+	// fault only causes delays. Only benign faults may overlap with an exclusive fault.
 	exclusive, benign bool
-	alone             bool // not even benign faults overlap with it
-	// needs reports whether a cluster of so many nodes is fit for the fault; nil = all are.
+	// alone is set if no other fault, not even a benign fault, may overlap with this fault.
+	alone bool
+	// needs reports whether the fault can run on a cluster of the given size and kind. If it is nil, any
+	// cluster will do.
 	needs  func(nodes int, elastic bool) bool
 	inject func(c *cluster, victim *member, r *rand.Rand) error
 }
 
-// faults are those that every platform supports.
+// faults lists the faults that every platform supports.
 var faults = []fault{
 	{name: "kill", inject: func(_ *cluster, p *member, r *rand.Rand) error {
 		return restartAfter(p, r, p.kill, nothing)
@@ -93,10 +95,10 @@ var faults = []fault{
 	{name: "restore", exclusive: true, inject: loseAll},
 }
 
-// static accepts a cluster whose members an operator changes.
+// static reports whether the cluster is not elastic, so that only an operator changes its members.
 func static(_ int, elastic bool) bool { return !elastic }
 
-// scaledUp accepts an elastic cluster that has more nodes than it lists.
+// scaledUp reports whether the cluster is elastic and has more nodes than its founders.
 func scaledUp(nodes int, elastic bool) bool { return elastic && nodes > founders }
 
 func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -107,7 +109,7 @@ func between(r *rand.Rand, least, most time.Duration) time.Duration {
 
 func nothing() error { return nil }
 
-// each calls do for each node, until it fails.
+// each calls do for each node, and stops at the first error.
 func each(nodes []*member, do func(*member) error) error {
 	for _, p := range nodes {
 		if err := do(p); err != nil {
@@ -117,7 +119,7 @@ func each(nodes []*member, do func(*member) error) error {
 	return nil
 }
 
-// linger waits while a fault lasts: usually for a moment, sometimes longer than any
+// linger sleeps for the random duration of a fault: usually briefly, but sometimes for longer than any
 // lease.
 func linger(r *rand.Rand) {
 	longest := 500
@@ -127,7 +129,7 @@ func linger(r *rand.Rand) {
 	time.Sleep(time.Duration(r.IntN(longest)) * time.Millisecond)
 }
 
-// restartAfter ends a node, calls whileDown, and starts it again.
+// restartAfter calls end to take p down, waits for a random time, calls whileDown, and starts p again.
 func restartAfter(p *member, r *rand.Rand, end, whileDown func() error) error {
 	if err := end(); err != nil {
 		return err
@@ -148,8 +150,8 @@ func pauseNode(_ *cluster, p *member, r *rand.Rand) error {
 	return p.signal(syscall.SIGCONT)
 }
 
-// network returns a fault of the links between a node and the others. Sometimes it only
-// affects one of them, or only the connections that the node has opened.
+// network returns a fault that degrades the links between a node and its peers, and later heals them.
+// Sometimes it affects only one peer, or only the connections that the node has opened.
 func network(degrade func(l *link, r *rand.Rand), heal func(*link)) func(*cluster, *member, *rand.Rand) error {
 	return func(c *cluster, p *member, r *rand.Rand) error {
 		half := r.IntN(3) == 0
@@ -180,8 +182,8 @@ func fillDisk(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// fillAll leaves all nodes little free space. They must refuse writes that grow the store,
-// and accept deletes. Neither request changes anything.
+// fillAll leaves all nodes with little free space. They must refuse writes that grow the store, but accept
+// deletes. The put and the delete that test this do not change any data.
 func fillAll(c *cluster, p *member, r *rand.Rand) error {
 	for _, one := range c.nodes {
 		if d := c.disks[one.config.ID]; d != nil {
@@ -225,7 +227,8 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 		return err
 	}
 	return eventually(recoveryTimeout, "a read on full disks", func(ctx context.Context) (err error) {
-		for _, one := range c.nodes { // one that was far behind cannot catch up
+		// One successful read is enough, because a node that was far behind has no space to catch up.
+		for _, one := range c.nodes {
 			_, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil)
 			if err == nil {
 				break
@@ -235,14 +238,15 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 	})
 }
 
-// setClock starts a node with a clock that is an hour off, and later with a
-// right one.
+// setClock restarts p with a clock that is an hour off, and later with the correct time.
 func setClock(c *cluster, p *member, r *rand.Rand) error {
-	if !c.skewed.TryLock() { // see setMostClocks
+	// Only one clock may be wrong at a time here. setMostClocks covers several wrong clocks.
+	if !c.skewed.TryLock() {
 		return restartAfter(p, r, p.kill, nothing)
 	}
 	defer c.skewed.Unlock()
-	// The others may still count the last wrong clock, and with a second one it would be a majority.
+	// The other nodes may still remember the previous wrong clock. Together with a second wrong clock, it
+	// would form a majority.
 	if c.trustsClocks() && c.lastSkewed != nil && c.lastSkewed != p {
 		return restartAfter(p, r, p.kill, nothing)
 	}
@@ -259,15 +263,15 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, nothing)
 }
 
-// trustsClocks reports whether the store may follow the majority of the wall clocks, as it does
-// for ten minutes after a restore or a reboot (decision 8).
+// trustsClocks reports whether the store's time may follow the majority of the wall clocks, as it does for
+// ten minutes after a restore or a reboot. See docs/decisions/0008-store-time.md.
 func (c *cluster) trustsClocks() bool {
 	at := c.rebooted.Load()
 	return at != nil && time.Since(*at) < 10*time.Minute
 }
 
-// setMostClocks starts all nodes but one with clocks that are an hour off, one after
-// the other, and later with right ones.
+// setMostClocks restarts all nodes except p, one at a time, with clocks that are an hour off, and later
+// with the correct time.
 func setMostClocks(c *cluster, p *member, r *rand.Rand) error {
 	if c.trustsClocks() {
 		return nil
@@ -313,7 +317,7 @@ func killAll(c *cluster, r *rand.Rand, whileDown func(*member) error) error {
 	return nil
 }
 
-// pick returns the faults with these names, or all of them without names.
+// pick returns the faults with the given names, or all faults if names is empty.
 func pick(faults []fault, names []string) ([]fault, error) {
 	if len(names) == 0 {
 		return faults, nil

@@ -34,8 +34,8 @@ func sendGarbage(c *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// sendMalformed acts as a member with a defect: its calls have payloads that cannot be decoded,
-// and most of its connections have a wrong byte or end early.
+// sendMalformed acts like a buggy member. It sends p calls whose payloads cannot be decoded, and on most
+// connections it also flips a bit or truncates the data.
 func sendMalformed(c *cluster, p *member, r *rand.Rand) error {
 	from := choose(r, c.others(p)...).config.ID
 	for range 8 {
@@ -57,27 +57,28 @@ func sendMalformed(c *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// sendToPeerPort writes to a new connection with the peer port of a node. It returns nil if the
-// node is down.
+// sendToPeerPort connects to the peer port of p, writes b, and returns the connection. It returns nil if
+// the node is down.
 func (c *cluster) sendToPeerPort(p *member, b []byte) net.Conn {
 	conn, err := c.platform.dial(context.Background(), "tcp", p.config.Peers[slices.Index(c.nodes, p)].Address)
 	if err != nil {
 		return nil
 	}
-	_, _ = conn.Write(b) // the node may have closed it
+	// The node may have closed the connection already.
+	_, _ = conn.Write(b)
 	return conn
 }
 
-// callPreface returns the preface of a connection for calls, from a node that knows no cluster.
-// Package peer describes the formats.
+// callPreface returns the bytes that open an RPC connection from a node that belongs to no cluster yet.
+// Package peer describes the format.
 func callPreface(node string) []byte {
 	const version, kindRPC, fixed = 1, 2, 40
 	body := slices.Concat(make([]byte, fixed), []byte{byte(len(node))}, []byte(node), []byte{0})
 	return slices.Concat([]byte("KISSPEER"), []byte{0, version, kindRPC, 0, byte(len(body))}, body)
 }
 
-// appendMalformedCall appends a valid frame for any method. Its payload is no JSON, and too short
-// for a batch with a record.
+// appendMalformedCall appends to b a valid frame for a random method. Its payload is not JSON, and is too
+// short to be a batch of records.
 func appendMalformedCall(b []byte, seq uint64, r *rand.Rand) []byte {
 	payload := make([]byte, choose(r, r.IntN(12), 11))
 	for i := range payload {
@@ -85,7 +86,7 @@ func appendMalformedCall(b []byte, seq uint64, r *rand.Rand) []byte {
 	}
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(payload)))
 	frame = binary.BigEndian.AppendUint64(frame, seq)
-	frame = binary.BigEndian.AppendUint32(frame, 1000) // ms for the answer
+	frame = binary.BigEndian.AppendUint32(frame, 1000) // the timeout in milliseconds
 	frame = append(append(frame, byte(1+r.IntN(peer.MethodCopy))), payload...)
 	return append(binary.BigEndian.AppendUint32(b, crc32.Checksum(frame, crc32.MakeTable(crc32.Castagnoli))), frame...)
 }

@@ -16,14 +16,17 @@ import (
 // sites is the number of places among which the nodes of a simulation are distributed.
 const sites = 3
 
-// geography is the lasting network between the nodes of a simulation. The faults of links.go add to it. The zero
-// value has no delay and no limit.
+// geography describes the permanent latency and bandwidth between the nodes of a simulation. The faults in
+// links.go apply on top of it. The zero value has no delay and no bandwidth limit.
 type geography struct {
-	RoundTrips [sites]time.Duration // between the two other sites
-	Mbit       [sites]int           // likewise, in each direction between two nodes
+	// RoundTrips[i] is the round-trip time between the two sites other than site i.
+	RoundTrips [sites]time.Duration
+	// Mbit[i] is the bandwidth in Mbit/s between the two sites other than site i, for each pair of nodes
+	// and each direction.
+	Mbit [sites]int
 }
 
-// randomGeography returns a local network for one seed in three.
+// randomGeography returns a random geography. One time in three, it is a local network without delays.
 func randomGeography(r *rand.Rand) (g geography) {
 	if r.IntN(3) == 0 {
 		return g
@@ -39,7 +42,8 @@ func randomGeography(r *rand.Rand) (g geography) {
 
 func (g geography) local() bool { return g == geography{} }
 
-// path returns the round trip between two nodes, and the bytes per second. The rate is 0 within a site.
+// path returns the round-trip time and the bandwidth in bytes per second between two nodes. Within a site
+// both are 0, which means no delay and no limit.
 func (g geography) path(from, to string) (roundTrip time.Duration, rate int) {
 	a, b := siteOf(from), siteOf(to)
 	if a == b {
@@ -49,7 +53,8 @@ func (g geography) path(from, to string) (roundTrip time.Duration, rate int) {
 	return g.RoundTrips[third], g.Mbit[third] * 1e6 / 8
 }
 
-// siteOf puts n1, n2 and n3 at different sites, n4 beside n1, and so on.
+// siteOf returns the site of a node: n1, n2 and n3 are at different sites, n4 shares the site of n1, and so
+// on.
 func siteOf(id string) int {
 	if !strings.HasPrefix(id, "n") {
 		return 0
@@ -57,13 +62,14 @@ func siteOf(id string) int {
 	return int(id[len(id)-1]) % sites
 }
 
-// A wire is one direction between two nodes. All their connections share its bandwidth.
+// A wire carries the traffic in one direction between two nodes. All their connections share its bandwidth.
 type wire struct {
 	latency time.Duration
 	rate    int // bytes per second
 
-	mu   sync.Mutex
-	free time.Time // when the packets that it has accepted are sent
+	mu sync.Mutex
+	// free is the time at which all queued packets will have been sent.
+	free time.Time
 }
 
 // wire returns the wire from one node to another.
@@ -73,7 +79,7 @@ func (s *simulator) wire(from, to string) *wire {
 	return w.(*wire)
 }
 
-// reserve returns when a packet of n bytes will have been sent.
+// reserve queues a packet of n bytes, and returns the time at which it will have been sent.
 func (w *wire) reserve(n int) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,7 +90,8 @@ func (w *wire) reserve(n int) time.Time {
 	return w.free
 }
 
-// carry forwards the data of a connection, and then its end. Many packets can be in flight.
+// carry forwards data between two connections with the wire's latency and bandwidth, and closes the
+// destination when the source ends. Many packets can be in flight at once.
 func (w *wire) carry(to, from net.Conn) {
 	type packet struct {
 		data    []byte
@@ -96,7 +103,8 @@ func (w *wire) carry(to, from net.Conn) {
 		defer to.Close()
 		for p := range flight {
 			time.Sleep(time.Until(p.arrival))
-			_, _ = to.Write(p.data) // the opposite wire reports a closed connection
+			// If the connection is closed, the wire in the opposite direction notices.
+			_, _ = to.Write(p.data)
 		}
 	}()
 	buf := make([]byte, 16<<10)
@@ -110,14 +118,16 @@ func (w *wire) carry(to, from net.Conn) {
 	}
 }
 
-// dialFrom returns the function that connects a node to its peers. names has their ids by address.
+// dialFrom returns the dial function of the node with the given id. The map names translates peer addresses
+// to node ids.
 func (s *simulator) dialFrom(id string, names map[string]string) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		out, back := s.wire(id, names[address]), s.wire(names[address], id)
 		if out.rate == 0 {
 			return s.dial(ctx, network, address)
 		}
-		if !task.Sleep(ctx, out.latency+back.latency) { // TCP's handshake
+		// Simulate the round trip of the TCP handshake.
+		if !task.Sleep(ctx, out.latency+back.latency) {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
 		}
 		far, err := s.dial(ctx, network, address)

@@ -11,17 +11,22 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// invariants checks Raft's safety properties at the steps of all simulated nodes, so that a
-// violation is reported where it happens, whether or not a client could notice it.
+// invariants checks Raft's safety properties at the failpoints of all simulated nodes, so that a violation
+// is reported where it happens, whether or not a client could notice it.
 type invariants struct {
 	violated func(error)
 
-	mu         sync.Mutex
-	stored     map[position]uint64 // hash of each entry that a node has stored
-	committed  map[uint64]entry    // each entry that a node has applied, by index; zero = a no-op
-	applied    map[string]uint64   // index of each node's state
-	votes      map[ballot]string   // the candidate that got each vote
-	candidates map[ballot]bool     // votes of running nodes for themselves
+	mu sync.Mutex
+	// stored holds the hash of each entry that any node has stored.
+	stored map[position]uint64
+	// committed maps each index to the entry that was applied there. The zero entry stands for a no-op.
+	committed map[uint64]entry
+	// applied holds the last applied index of each node.
+	applied map[string]uint64
+	// votes holds the candidate that received each vote.
+	votes map[ballot]string
+	// candidates holds the votes that running nodes have cast for themselves.
+	candidates map[ballot]bool
 }
 
 type position struct{ index, term uint64 }
@@ -39,7 +44,7 @@ func newInvariants(violated func(error)) *invariants {
 	return v
 }
 
-// reset forgets everything, for a cluster that is restored.
+// reset discards all observations. It is called when the cluster is restored.
 func (v *invariants) reset() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -51,8 +56,9 @@ func (v *invariants) violate(format string, args ...any) {
 	v.violated(fmt.Errorf("invariant: %w", fmt.Errorf(format, args...)))
 }
 
-// opening is called when a node starts. Its state is empty, and it may have crashed after asking
-// for votes and before storing its own.
+// opening is called when a node starts. It forgets the node's applied index, because its state is empty. It
+// also forgets the node's votes for itself, because it may have crashed after requesting votes but before
+// storing its own vote.
 func (v *invariants) opening(id string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -109,7 +115,8 @@ func (v *invariants) apply(id string, l *raft.Log) {
 	if l.Index <= v.applied[id] {
 		v.violate("%s goes back from entry %d to entry %d", id, v.applied[id], l.Index)
 	}
-	for i := v.applied[id] + 1; i < l.Index; i++ { // no-op entries are not applied
+	// The skipped indexes must be no-op entries, which never reach the state machine.
+	for i := v.applied[id] + 1; i < l.Index; i++ {
 		if v.committed[i] != (entry{}) {
 			v.violate("%s skips entry %d", id, i)
 			break

@@ -13,11 +13,12 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// attemptTimeout is how long a request on the ledger waits before it is repeated on the next node.
+// attemptTimeout is how long a worker waits for a response before it retries on the next node.
 const attemptTimeout = 3 * time.Second
 
-// ledgerTables create the ledger of package check. A posting with a base overwrites the balance,
-// like a client that computes it from what it has read.
+// ledgerTables creates the ledger: the SQL accounts and postings that package check models. A posting whose
+// base is not NULL sets the balance to base plus amount, like a client that computes the balance from what
+// it has read.
 var ledgerTables = []string{
 	fmt.Sprintf("CREATE TABLE accounts AS SELECT value AS id, 0 AS balance, '' AS list, 0 AS drawn"+
 		" FROM generate_series(0, %d)",
@@ -50,16 +51,17 @@ func (w *worker) transfer() []check.Posting {
 	}
 }
 
-// post returns the statement of a posting in an open transaction. base may be nil.
+// post returns the statement that inserts p in an open transaction. If base is not nil, it is the balance
+// to which the amount is added.
 func post(p check.Posting, base *int) object {
 	const sql = `INSERT INTO postings VALUES (?, ?, ?, ?, random() % 1000000, CAST(unixepoch('now', 'subsec') * 1000 AS INTEGER))
 		RETURNING random, now`
 	return object{"sql": sql, "params": []any{p.ID, p.Account, p.Amount, base}}
 }
 
-// slowStatements returns statements without a lasting effect that are too slow to run within apply.
-// Most are so only by their kind, which costs no time. The others are near the quota, so that the meters of the
-// nodes disagree about them.
+// slowStatements returns statements that have no lasting effect, and that count as too slow to run while a
+// log entry is applied. Most are schema changes, which count as slow but take almost no time. The rest do
+// an amount of work close to the limit, so that the nodes disagree on whether they are slow.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
 		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
@@ -92,7 +94,8 @@ func (w *worker) singleTransfer(ctx context.Context) error {
 		path, body = "/v1/tx", object{"operations": append(statements, operation(op.Writes[0]))}
 	}
 	header := w.requestHeader(nil)
-	if w.random.IntN(4) == 0 { // The timeout may pass in the queue, in the lane, or just before the completion.
+	// The timeout may expire while the statement is queued, while it runs, or just before it completes.
+	if w.random.IntN(4) == 0 {
 		header.Set("Kiss-Statement-Timeout", fmt.Sprint(1<<w.random.IntN(10)))
 	}
 	var err error
@@ -117,7 +120,7 @@ func readAccounts(ctx context.Context, c *e2e.Client, history *check.History, id
 	return err
 }
 
-// singleQuery is readAccounts on the next node.
+// singleQuery reads the accounts on the next node, outside a transaction.
 func (w *worker) singleQuery(ctx context.Context) error {
 	if err := readAccounts(ctx, w.ledger.node(), w.history, w.id); err != nil && !transient(err) {
 		return fmt.Errorf("read the accounts: %w", err)
@@ -132,17 +135,18 @@ func (w *worker) nextNode() *e2e.Client {
 	return &c
 }
 
-// send is request for a POST.
+// send calls request with the method POST.
 func (w *worker) send(ctx context.Context, path string, body object, out any) (uint64, check.Outcome, error) {
 	return w.request(ctx, http.MethodPost, path, body, out)
 }
 
-// request sends a request to one node after the other, with the same idempotency key.
+// request sends a request, and retries it on one node after another with the same idempotency key.
 func (w *worker) request(ctx context.Context, method, path string, body, out any) (uint64, check.Outcome, error) {
 	return w.requestWith(ctx, w.requestHeader(out), method, path, body, out)
 }
 
-// requestHeader returns the result of keyHeader, sometimes with a statement timeout that never passes.
+// requestHeader returns the result of keyHeader, sometimes with a statement timeout that is too long to
+// expire.
 func (w *worker) requestHeader(out any) http.Header {
 	header := w.keyHeader(out)
 	if w.random.IntN(3) == 0 {
@@ -162,7 +166,8 @@ func (w *worker) requestWith(
 	})
 }
 
-// keyHeader returns a header with a new idempotency key, unless out is that of a query.
+// keyHeader returns a header with a new idempotency key. If the type of out shows that the request is a
+// query, the header is empty.
 func (w *worker) keyHeader(out any) http.Header {
 	if _, reads := out.(*accountRows); reads {
 		return http.Header{}
@@ -170,7 +175,8 @@ func (w *worker) keyHeader(out any) http.Header {
 	return http.Header{"Idempotency-Key": {w.unique()}}
 }
 
-// retry makes attempts at a request until one decides it or ctx ends. The error is nil if it is check.Done.
+// retry calls attempt until the outcome of the request is definite or ctx is done. The error is nil if the
+// outcome is check.Done.
 func retry(
 	ctx context.Context, attempt func(context.Context) (uint64, error),
 ) (offset uint64, outcome check.Outcome, err error) {
@@ -182,14 +188,19 @@ func retry(
 		switch {
 		case err == nil:
 			return offset, check.Done, nil
-		case wasAborted(err): // the idempotency key has stored that refusal
+		// The abort is stored under the idempotency key, so no attempt can have taken effect.
+		case wasAborted(err):
 			return 0, check.Never, err
-		case timedOut(err): // a timeout in the queue is not stored, so it does not decide an earlier attempt
+		// A timeout in the queue is not stored under the idempotency key, so it says nothing about earlier
+		// attempts.
+		case timedOut(err):
 			return 0, outcome, err
 		case !transient(err):
 			return offset, check.Refused, err
 		case !errors.As(err, &failure) || failure.Status == http.StatusGatewayTimeout:
-			outcome = check.Unknown // also if the connection was refused: net/http repeats requests with a key
+			// This holds even for a refused connection, because net/http itself retries requests that have
+			// an idempotency key.
+			outcome = check.Unknown
 		}
 	}
 	return 0, outcome, err

@@ -16,11 +16,16 @@ import (
 // link is the state of the connections from one node to another. The zero value is a
 // healthy network.
 type link struct {
-	Cut       bool          // nothing arrives, but connections stay open; the data arrives later
-	Delay     time.Duration // maximum latency; data is not reordered
-	Rate      int           // bytes per second; 0 = no limit
-	Late      time.Duration // one message in lateOdds is delayed by up to this
-	Duplicate bool          // each dial also opens a second connection that remains silent
+	// Cut holds back all data until it is cleared. The connections stay open.
+	Cut bool
+	// Delay is the maximum latency. Data is never reordered.
+	Delay time.Duration
+	// Rate is the bandwidth in bytes per second. Zero means no limit.
+	Rate int
+	// Late is the maximum extra delay, which one message in lateOdds suffers.
+	Late time.Duration
+	// Duplicate makes each dial open a second connection, which stays silent.
+	Duplicate bool
 	// Generation is incremented to make the existing connections half-open: one end is closed,
 	// and the other is not notified. New connections work.
 	Generation int
@@ -35,13 +40,17 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // links is a proxy for the connections that a node opens to its peers.
 type links struct {
-	dial    dialFunc
-	names   map[string]string // id by peer address
-	latency time.Duration     // added to the Delay of every link
+	dial dialFunc
+	// names maps peer addresses to node ids.
+	names map[string]string
+	// latency is added to the Delay of every link.
+	latency time.Duration
 
-	mu      sync.Mutex
-	state   map[string]link // by id
-	changed chan struct{}   // closed and replaced by set
+	mu sync.Mutex
+	// state maps the id of each peer to the link to that peer.
+	state map[string]link
+	// changed is closed and replaced whenever state changes.
+	changed chan struct{}
 }
 
 func newLinks(peers []node.Peer, dial dialFunc) *links {
@@ -145,12 +154,15 @@ func (l *links) dialIdle(ctx context.Context, network, address string) {
 type relay struct {
 	links      *links
 	address    string
-	generation int           // of the link when the connection was opened
-	closed     chan struct{} // by close
-	close      func()        // closes both ends
+	generation int // the link's Generation when the connection was opened
+	// closed is closed by the close function.
+	closed chan struct{}
+	// close closes both ends of the relay.
+	close func()
 }
 
-// copy forwards data, and the end of the connection, as the link allows.
+// copy forwards data in one direction, subject to the link's faults. It closes the relay when the
+// connection ends.
 func (r *relay) copy(to, from net.Conn) {
 	buf := make([]byte, 1<<10)
 	for {
@@ -159,7 +171,8 @@ func (r *relay) copy(to, from net.Conn) {
 		if !ok || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if state.Generation == r.generation { // otherwise the data is lost
+		// A connection from an older generation is half-open and drops its data.
+		if state.Generation == r.generation {
 			time.Sleep(state.transit(n))
 			if _, failed := to.Write(buf[:n]); !errors.Is(failed, net.ErrClosed) {
 				err = errors.Join(err, failed)

@@ -16,14 +16,16 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// machine is the simulated computer of a node: what outlives its restarts.
+// machine is the simulated computer of a node. It holds the state that survives restarts of the node.
 type machine struct {
 	links     *links
 	freeSpace atomic.Uint64
-	exhausted atomic.Bool // the peer port gets no file descriptors
+	// exhausted makes the peer listener fail as if the process had run out of file descriptors.
+	exhausted atomic.Bool
 	cache     pageCache
 	traps     traps
-	booted    time.Time // changed only while the node is down
+	// booted is the machine's boot time. It changes only while the node is down.
+	booted time.Time
 }
 
 // peerListener is the listener of a machine's peer port.
@@ -40,14 +42,16 @@ func (l peerListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// pageCache tracks which writes to the Raft log a power failure would lose. Other files count as
-// written through; the disks of package disk cover those.
+// pageCache tracks which writes to the Raft log a power failure would lose. Writes to other files count as
+// durable at once; package disk simulates their loss.
 type pageCache struct {
-	mu     sync.Mutex
-	onDisk map[string][]byte // content of each segment with unsynced writes, by path
+	mu sync.Mutex
+	// onDisk maps the path of each segment that has unsynced writes to its last synced content.
+	onDisk map[string][]byte
 }
 
-// observe records writes and syncs. If an append ends with unsynced writes, it returns their file.
+// observe records writes and syncs. If an append to the log completes while a file has unsynced writes, it
+// returns the path of that file.
 func (c *pageCache) observe(p failpoint.Point) (unsynced string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,7 +61,8 @@ func (c *pageCache) observe(p failpoint.Point) (unsynced string) {
 			c.onDisk = map[string][]byte{}
 		}
 		if _, dirty := c.onDisk[p.Path]; !dirty {
-			c.onDisk[p.Path], _ = os.ReadFile(p.Path) // the node has it open
+			// The file is readable, because the node has it open.
+			c.onDisk[p.Path], _ = os.ReadFile(p.Path)
 		}
 	case failpoint.AfterSync:
 		delete(c.onDisk, p.Path)
@@ -71,8 +76,8 @@ func (c *pageCache) observe(p failpoint.Point) (unsynced string) {
 	return ""
 }
 
-// dirtyFiles returns the cached content of the files with unsynced writes, and forgets those
-// that were removed.
+// dirtyFiles returns the current content of each file that has unsynced writes, by path. It stops tracking
+// files that were removed or are unchanged.
 func (c *pageCache) dirtyFiles() map[string][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,7 +92,8 @@ func (c *pageCache) dirtyFiles() map[string][]byte {
 	return files
 }
 
-// stillDirty returns a file that has not changed and was not synced since dirtyFiles returned it.
+// stillDirty returns the path of a file that has been neither changed nor synced since dirtyFiles returned
+// the map before. It returns "" if there is no such file.
 func (c *pageCache) stillDirty(before map[string][]byte) string {
 	if len(before) == 0 {
 		return ""
@@ -121,7 +127,8 @@ func (c *pageCache) drop(r *rand.Rand) (err error) {
 
 // copyDir copies a data directory, if it exists, and keeps its hard links.
 func copyDir(to, from string) error {
-	copies := map[uint64]string{} // by inode
+	// copies maps each inode to the path of its first copy.
+	copies := map[uint64]string{}
 	err := filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -130,7 +137,8 @@ func copyDir(to, from string) error {
 		if entry.IsDir() {
 			return os.Mkdir(target, 0o700)
 		}
-		if entry.Name() == "SPARE" { // large, and never written
+		// This file is large and never modified, so link it instead of copying it.
+		if entry.Name() == "SPARE" {
 			return os.Link(path, target)
 		}
 		info, err := entry.Info()
@@ -151,7 +159,7 @@ func copyDir(to, from string) error {
 	return err
 }
 
-// replaceDir moves the directory from to the place of dir.
+// replaceDir deletes dir and moves the other directory into its place.
 func replaceDir(dir, from string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err

@@ -10,8 +10,8 @@
 //
 //	run.go, verify.go, report.go      a run, the checks at its end, and its result
 //	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
-//	ledger.go, transaction.go         their transfers between accounts, and SQL transactions
-//	drafts.go                         those with drafts, and a fault at each of their requests
+//	ledger.go, transaction.go         transfers between SQL accounts, and SQL transactions
+//	drafts.go                         SQL transactions with drafts, and faults at their requests
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
@@ -21,8 +21,8 @@
 //	seeds.go, simulation.go           simulated runs, one process for each seed
 //	simnode.go, machine.go            a simulated node and its computer
 //	steps.go, invariants.go           faults and assertions at single steps of replication
-//	geography.go, progress.go         lasting latencies and bandwidths, and the progress that they allow
-//	scenarios.go                      faults that are timed against each other
+//	geography.go, progress.go         wide-area networks, and deadlines for progress on them
+//	scenarios.go                      precisely timed combinations of faults
 package main
 
 import (
@@ -44,7 +44,8 @@ func main() {
 	exit(command(os.Args[1:], os.Stdout))
 }
 
-// runChild does not return if this process was started to run a node or a seed.
+// runChild runs a node or simulates a seed, and then exits, if this process was started for that purpose.
+// Otherwise it returns at once.
 func runChild() {
 	if text := os.Getenv(nodeEnv); text != "" {
 		exit(runProcess(text, os.Stdin, os.Stderr))
@@ -128,7 +129,7 @@ func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
 	return err
 }
 
-// processPlan returns the defaults of a run with processes.
+// processPlan returns the default plan for a run in which the nodes are real processes.
 func processPlan(out io.Writer) plan {
 	return plan{
 		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,

@@ -20,13 +20,16 @@ import (
 type member struct {
 	*e2e.Client
 	platform platform
-	config   nodeConfig // takes effect at the next start
-	log      *os.File
+	// config holds the settings for the node's next start.
+	config nodeConfig
+	log    *os.File
 
 	done chan struct{} // closed when the instance has exited
-	err  error         // of the exit; read after done
+	// err is the instance's exit error. It is valid once done is closed.
+	err error
 
-	mu          sync.Mutex // guards what follows
+	// mu guards the fields below.
+	mu          sync.Mutex
 	instance    instance
 	environment environment
 }
@@ -49,7 +52,7 @@ func (p *member) start() error {
 	return nil
 }
 
-// configure changes the node's environment, also for later starts.
+// configure changes the node's environment. The change persists across restarts.
 func (p *member) configure(change func(*environment)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +60,7 @@ func (p *member) configure(change func(*environment)) {
 	p.instance.configure(p.environment)
 }
 
-// link changes the connections from the node to another one.
+// link changes the state of the link from p to another member.
 func (p *member) link(to *member, change func(*link)) {
 	p.configure(func(env *environment) {
 		l := env.Links[to.config.ID]
@@ -91,7 +94,7 @@ func (p *member) kill() error {
 	return err
 }
 
-// killIfUp is kill for a node that may have exited.
+// killIfUp kills the node unless it has already exited.
 func (p *member) killIfUp() { _ = p.kill() }
 
 // stop shuts the node down and waits for its exit.
@@ -138,13 +141,14 @@ func (p *member) healthy(ctx context.Context) error {
 	}
 	for _, m := range view.Members {
 		if !m.Voter || !m.Reachable {
-			return fmt.Errorf("%+v", m)
+			return fmt.Errorf("a member is not a reachable voter: %+v", m)
 		}
 	}
 	return nil
 }
 
-// waitClockSaved waits until the node has saved a time with which it can restart on a wrong clock.
+// waitClockSaved waits until the node has saved a trusted time in its CLOCK file. After that, it can safely
+// restart with a wrong wall clock.
 func (p *member) waitClockSaved() error {
 	return eventually(recoveryTimeout, p.config.ID+" to save its clock", func(context.Context) error {
 		saved, err := os.ReadFile(filepath.Join(p.config.Dir, "CLOCK"))
@@ -163,7 +167,8 @@ func (p *member) request(method, path string, body any) error {
 	})
 }
 
-// downloadBackup reads a backup from the node, which takes a snapshot for it. Faults may interrupt that.
+// downloadBackup downloads a backup, which makes the node take a snapshot. It ignores errors, because
+// faults may interrupt the download.
 func (p *member) downloadBackup() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -15,21 +15,23 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// moveLeader asks for a leadership transfer, to the victim or to any node.
+// moveLeader requests a leadership transfer, either to p or to any node.
 func moveLeader(_ *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	body := choose(r, map[string]any{}, map[string]any{"id": p.config.ID})
-	_, _ = p.Do(ctx, http.MethodPost, leaderPath, body, nil) // it may be refused
+	// The cluster is allowed to refuse the transfer.
+	_, _ = p.Do(ctx, http.MethodPost, leaderPath, body, nil)
 	return nil
 }
 
-// addMember adds a member through p, or changes its vote.
+// addMember asks p to add the node c as a member. If the node is already a member, it is promoted or
+// demoted.
 func (p *member) addMember(c nodeConfig, voter bool) error {
 	return p.request(http.MethodPost, membersPath, map[string]any{"id": c.ID, "address": c.Address, "voter": voter})
 }
 
-// remove removes a member through p.
+// remove asks p to remove the member with the given id.
 func (p *member) remove(id string) error {
 	return eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
 		_, err := p.Do(ctx, http.MethodDelete, membersPath+"/"+id, nil, nil)
@@ -40,7 +42,7 @@ func (p *member) remove(id string) error {
 	})
 }
 
-// removeMember removes a running member through p, and checks that it stays out, also after a
+// removeMember asks p to remove a running member, and checks that the member does not rejoin, even after a
 // restart.
 func (p *member) removeMember(removed *member, r *rand.Rand) error {
 	id := removed.config.ID
@@ -74,7 +76,8 @@ func joinAndLeave(c *cluster, p *member, r *rand.Rand) error {
 		ID: "guest", Dir: filepath.Join(c.dir, "guest"), Address: addresses[0], Listen: addresses[1],
 		Join: []string{p.config.Address}, NonVoter: r.IntN(4) == 0, Tuning: c.tuning,
 	}
-	if err := p.addMember(config, false); err != nil { // the previous guest was removed
+	// Add the guest explicitly, because an earlier guest with the same id may have been removed.
+	if err := p.addMember(config, false); err != nil {
 		return err
 	}
 	guest, err := c.add(config)
@@ -109,8 +112,8 @@ func leaveAndReturn(c *cluster, p *member, r *rand.Rand) error {
 	return through.addMember(p.config, true)
 }
 
-// returnByJoin removes a node that is down, and starts it with a setting to join, which brings it
-// back. Its messages are late, so that news of the removal arrives after that of the return.
+// returnByJoin removes p while it is down, and restarts it with the Join setting, which makes it a member
+// again. Its messages are delayed, so that news of the removal can arrive after news of the return.
 func returnByJoin(c *cluster, p *member, r *rand.Rand) error {
 	through := choose(r, c.others(p)...)
 	delay := func(late time.Duration) {
@@ -133,8 +136,8 @@ func returnByJoin(c *cluster, p *member, r *rand.Rand) error {
 	return inOrder(c.waitReady, func() error { return restartAfter(p, r, p.stop, nothing) })
 }
 
-// scale stops some of the nodes that an elastic cluster does not list, all at once. When they are
-// removed, they start again, with their data or without.
+// scale concurrently stops some nodes of an elastic cluster that are not founders. Once the cluster has
+// removed them, it starts them again, with or without their data.
 func scale(c *cluster, _ *member, r *rand.Rand) error {
 	leaving := c.nodes[founders+r.IntN(len(c.nodes)-founders):]
 	var stopping errgroup.Group
@@ -151,7 +154,7 @@ func scale(c *cluster, _ *member, r *rand.Rand) error {
 	return each(leaving, func(p *member) error { return restartAfter(p, r, nothing, choose(r, nothing, p.wipe)) })
 }
 
-// demote takes the vote of a member for a while.
+// demote makes p a non-voter for a while.
 func demote(c *cluster, p *member, r *rand.Rand) error {
 	through := choose(r, c.nodes...)
 	if err := through.addMember(p.config, false); err != nil {
@@ -161,7 +164,7 @@ func demote(c *cluster, p *member, r *rand.Rand) error {
 	return through.addMember(p.config, true)
 }
 
-// moveAddress restarts a node with another peer address, and later with its own.
+// moveAddress restarts p with a new peer address, and later with its original address.
 func moveAddress(c *cluster, p *member, r *rand.Rand) error {
 	other, err := c.platform.addresses(1)
 	if err != nil {
@@ -201,7 +204,7 @@ type adminRequest struct {
 
 const membersPath, leaderPath = "/v1/cluster/members", "/v1/cluster/leader"
 
-// refuses returns an error if the node accepts a request.
+// refuses sends q to the node, and returns an error if the node accepts it.
 func (p *member) refuses(q adminRequest) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
@@ -211,7 +214,7 @@ func (p *member) refuses(q adminRequest) error {
 	return nil
 }
 
-// makeMistake requests a change of the members that must be refused.
+// makeMistake requests an invalid change of the members or the leader, which must be refused.
 func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
 	return p.refuses(choose(r,
 		adminRequest{http.MethodPost, membersPath, map[string]any{"id": "x", "address": "no port"}},
@@ -222,8 +225,8 @@ func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
 	))
 }
 
-// keepsSoleVoter checks that a single node gives up neither its membership, its vote nor its
-// address, and that adding it again is harmless.
+// keepsSoleVoter checks that the only node of a cluster cannot be removed, be demoted, or lose its address
+// to another member, and that adding it again is harmless.
 func (p *member) keepsSoleVoter() error {
 	id, address := p.config.ID, p.config.Address
 	return errors.Join(
@@ -236,8 +239,8 @@ func (p *member) keepsSoleVoter() error {
 	)
 }
 
-// startStranger runs a node that has nothing to do with the cluster: one in memory, or the founder
-// of another cluster that is then told to join this one.
+// startStranger runs a node that does not belong to the cluster. The node either keeps its data only in
+// memory, or founds its own cluster and is then told to join c.
 func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	addresses, err := c.platform.addresses(2)
 	if err != nil {
@@ -252,7 +255,8 @@ func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	if r.IntN(2) == 0 {
 		config.Dir = filepath.Join(c.dir, config.ID)
 	} else if r.IntN(2) == 0 {
-		config.Address = config.Listen // a single node must work without its peer port
+		// Make the two ports collide. A single node must work even if it cannot open its peer port.
+		config.Address = config.Listen
 	}
 	stranger, err := c.add(config)
 	if err != nil {

@@ -11,20 +11,21 @@ import (
 // midwayTimeout is how long the transactions of restartMidway may be idle.
 const midwayTimeout = 5 * time.Second
 
-// midway is a client whose transactions continue on a node that restarts within them.
-type midway struct {
+// midwayClient is a client that restarts a node in the middle of an SQL transaction, and continues the
+// transaction on that node.
+type midwayClient struct {
 	*worker
 	node   *member
-	failed error // of the restart
+	failed error // the error of the restart, if any
 }
 
-// restartMidway restarts a node from a snapshot with an open SQL transaction, which then continues
-// there. The transaction has written, or a later commit has outdated what it has read.
+// restartMidway restarts p from a snapshot that contains an open SQL transaction, and continues the
+// transaction on p. The transaction has either written, or read data that a later commit has changed.
 func restartMidway(c *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
 	id := firstFaultClient + int(c.faultClients.Add(1))
-	m := &midway{worker: c.newWorker(id, r.Uint64(), workload{}), node: p}
+	m := &midwayClient{worker: c.newWorker(id, r.Uint64(), workload{}), node: p}
 	t := &sqlTransaction{w: m.worker, ctx: ctx, mode: choose(r, "immediate", "immediate", "deferred", "read")}
 	outdate := func() error { return m.outdate(t) }
 	steps := map[string][]func() error{
@@ -36,9 +37,10 @@ func restartMidway(c *cluster, p *member, r *rand.Rand) error {
 	return errors.Join(err, m.failed)
 }
 
-// outdate commits a transfer, restarts the node, and lets t read there. Meanwhile it holds the write
-// lock, because any further commit would outdate t again.
-func (m *midway) outdate(t *sqlTransaction) error {
+// outdate commits a transfer, which makes the snapshot of t stale. It then restarts the node and lets t
+// read there. During the restart it holds the SQL write lock, because a further commit would make t stale
+// again.
+func (m *midwayClient) outdate(t *sqlTransaction) error {
 	if err := inOrder(func() error { return m.singleTransfer(t.ctx) }, m.turnToNode); err != nil {
 		return err
 	}
@@ -48,17 +50,19 @@ func (m *midway) outdate(t *sqlTransaction) error {
 	return cmp.Or(err, queryErr)
 }
 
-// turnToNode sends the next request to the node, which has then applied all earlier ones.
-func (m *midway) turnToNode() error {
+// turnToNode directs the next request to m.node. When the node responds, it has applied all earlier
+// requests.
+func (m *midwayClient) turnToNode() error {
 	m.ledger.turnTo(m.node)
 	return nil
 }
 
-// restart lets the node take a snapshot and start from it.
-func (m *midway) restart() error {
+// restart makes m.node take a snapshot, and restarts it from that snapshot.
+func (m *midwayClient) restart() error {
 	m.node.downloadBackup()
 	if m.failed = inOrder(m.node.kill, m.node.start); m.failed == nil {
-		_ = eventually(midwayTimeout/2, "the node", m.node.ready) // other faults may prevent that
+		// A timeout is not an error, because other faults may keep the node from becoming ready.
+		_ = eventually(midwayTimeout/2, "the node", m.node.ready)
 	}
 	return m.turnToNode()
 }

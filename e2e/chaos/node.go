@@ -26,22 +26,35 @@ import (
 // nodeConfig holds the settings of a node.
 type nodeConfig struct {
 	ID, Dir, Listen string
-	Host            string        // name of its machine; empty = ID
-	Address         string        // of its peer port
-	Peers           []node.Peer   // all nodes of the cluster; the first of them found it
-	Join            []string      // the peer ports of a running one, to join it instead
-	NonVoter        bool          // with Join
-	Skew            time.Duration // of its clock
-	Certs           string        // directory of its certificate; empty = no TLS
-	Foreign         bool          // it belongs to another cluster, or is a twin: its steps are not observed
-	RealDisk        bool          // the disk reports the free space, not the environment
-	Backup          string        // directory of the continuous backup
-	Tuning          tuning
+	// Host is the name of the node's machine. It defaults to ID.
+	Host string
+	// Address is the address of the node's peer port.
+	Address string
+	// Peers lists all nodes of the cluster, starting with the founders.
+	Peers []node.Peer
+	// Join lists peer addresses of a running cluster. If it is set, the node joins that cluster instead of
+	// founding one.
+	Join []string
+	// NonVoter makes the node join as a read replica.
+	NonVoter bool
+	// Skew is added to the node's wall clock.
+	Skew time.Duration
+	// Certs is the directory with the node's certificate. If it is empty, TLS is off.
+	Certs string
+	// Foreign excludes the node from the invariant checks. It is set for nodes of other clusters, and for a
+	// second process with a member's id.
+	Foreign bool
+	// RealDisk makes the node ask the file system for the free space, instead of using
+	// environment.FreeSpace.
+	RealDisk bool
+	// Backup is the directory of the continuous backup.
+	Backup string
+	Tuning tuning
 }
 
 func (c nodeConfig) host() string { return cmp.Or(c.Host, c.ID) }
 
-// founders is how many nodes an elastic cluster lists.
+// founders is the number of permanent members of an elastic cluster.
 const founders = 3
 
 // membership returns the settings that say which cluster the node belongs to.
@@ -64,42 +77,46 @@ func (c nodeConfig) membership() (peers []node.Peer, join, permanent []string) {
 
 // tuning holds the settings that all nodes of a run share.
 type tuning struct {
-	Heartbeat        time.Duration // 0 = the product's default
+	Heartbeat        time.Duration // Zero means the default.
 	SnapshotInterval time.Duration
 	ChecksumInterval time.Duration
-	BackupInterval   time.Duration // 0 = no continuous backup
+	BackupInterval   time.Duration // Zero disables the continuous backup.
 	SnapshotEntries  uint64
-	TrailingLogs     uint64 // 0 = as many as LogBytes allows
+	TrailingLogs     uint64 // Zero keeps as many entries as LogBytes allows.
 	LogBytes         uint64
-	SegmentBytes     int64 // of the event log
-	Ring             int   // events in memory
+	SegmentBytes     int64 // the segment size of the event log
+	Ring             int   // the number of events kept in memory
 	ManyKeys         int64
-	Preferred        string // the node with a higher priority; empty = none
-	Elastic          bool   // the nodes beyond the founders are members while they run
-	TLS              bool   // between nodes
-	Traced           bool
-	Uncompressed     bool // clients do not ask for compressed responses
+	Preferred        string // the id of the preferred leader, if any
+	// Elastic means that nodes other than the founders are members only while they run.
+	Elastic bool
+	// TLS enables TLS between the nodes.
+	TLS    bool
+	Traced bool
+	// Uncompressed keeps clients from asking for compressed responses.
+	Uncompressed bool
 }
 
-// processTuning keeps a few seconds of writes in the log.
+// processTuning holds the settings for runs with real processes. Its log limit amounts to a few seconds of
+// writes.
 var processTuning = tuning{
 	SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, BackupInterval: 30 * time.Second,
 	SnapshotEntries: 100, LogBytes: 1 << 20, SegmentBytes: 256 << 10, Ring: 512, ManyKeys: 1, TLS: true,
 }
 
-// events retains all events, because the checkers need them.
+// events returns an event log configuration that retains all events, because the checkers need them.
 func (t tuning) events() event.Config {
 	return event.Config{SegmentBytes: t.SegmentBytes, Retention: 1 << 20, Ring: t.Ring}
 }
 
 // environment is the state of a node's network and disk.
 type environment struct {
-	Links     map[string]link // to other nodes, by their ids
+	Links     map[string]link // the links to the other nodes, by node id
 	FreeSpace uint64
 }
 
-// The free space of a node. With lowSpace it refuses writes at once, but finishes what it has
-// started and accepts deletes.
+// These are amounts of free disk space. With lowSpace, a node refuses new writes at once, but finishes the
+// writes in progress and accepts deletes.
 const (
 	ampleSpace = 10 << 30
 	lowSpace   = 160 << 20
@@ -112,7 +129,7 @@ const apiKey = "thirty-two bytes that all know.."
 type server struct {
 	node    node.Config
 	hooks   node.Hooks
-	address string // of the API
+	address string // the listen address of the API
 	listen  func(network, address string) (net.Listener, error)
 	opened  func() // called when the node is open
 }
@@ -135,7 +152,8 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		Wall: func() time.Time { return time.Now().Add(c.Skew) },
 	}
 	cfg.SQL.Open = true
-	cfg.SQL.MeterScale = func() float64 { return math.Exp2(2*rand.Float64() - 1) } // between half and double
+	// Scale the measured cost of SQL by a random factor from 0.5 to 2.
+	cfg.SQL.MeterScale = func() float64 { return math.Exp2(2*rand.Float64() - 1) }
 	if !c.RealDisk {
 		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(), nil }
 	}
@@ -159,8 +177,8 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 	}, nil
 }
 
-// run serves until ctx ends or the node fails; the end of abort cuts the shutdown short. Like
-// the product, it restarts a node whose data is damaged.
+// run serves until ctx is done or the node fails. Canceling abort cuts the graceful shutdown short. Like
+// `kissvdb serve`, it restarts a node whose data is damaged.
 func (s *server) run(ctx, abort context.Context) error {
 	for ctx.Err() == nil {
 		err := s.serve(ctx, abort)
@@ -195,7 +213,8 @@ func (s *server) serve(ctx, abort context.Context) error {
 	case <-ctx.Done():
 		resigning, cancel := context.WithTimeout(abort, 20*time.Second)
 		defer cancel()
-		_ = n.Members.Resign(resigning) // the others may need its vote
+		// Resigning fails if the other members still need this node's vote.
+		_ = n.Members.Resign(resigning)
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
 	case <-n.Members.Halted().Done():
@@ -204,7 +223,8 @@ func (s *server) serve(ctx, abort context.Context) error {
 	}
 	shutdown, cancel := context.WithTimeout(abort, 4*time.Second)
 	defer cancel()
-	_ = n.Members.StepDown(shutdown) // there may be no successor
+	// Stepping down fails if there is no successor.
+	_ = n.Members.StepDown(shutdown)
 	_ = server.Shutdown(shutdown)
 	return errors.Join(err, n.Close(shutdown))
 }

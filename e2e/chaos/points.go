@@ -31,7 +31,8 @@ func txOperations(writes []check.Write) (operations []map[string]any) {
 	return operations
 }
 
-// readPoints reads the vectors of a group with a find, or all vectors with a hybrid search.
+// readPoints reads vectors into r.Saw. It uses a find if r selects a group, and otherwise a hybrid search
+// that returns all vectors.
 func readPoints(ctx context.Context, c *e2e.Client, r *check.Read, query url.Values) (uint64, error) {
 	route, body := "/search?", map[string]any{
 		"vector": []int{1, 2, 3, 4}, "k": 256, "include_meta": true, "exact": true,

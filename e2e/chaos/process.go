@@ -16,14 +16,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// nodeEnv makes this program run a node; its value is a nodeConfig.
+// nodeEnv is the environment variable that makes this program run a node. Its value is a nodeConfig in
+// JSON.
 const nodeEnv = "KISSVDB_CHAOS_NODE"
 
 // processes is the platform that runs each node as a process, over TCP and in real time.
 type processes struct{}
 
 func (processes) addresses(n int) ([]string, error) {
-	first, _, err := ports.Claim(n) // until this process exits
+	// The ports stay reserved until this process exits.
+	first, _, err := ports.Claim(n)
 	return ports.List(first, n), err
 }
 
@@ -45,7 +47,7 @@ func (processes) start(config nodeConfig, env environment, log *os.File) (instan
 		return nil, err
 	}
 	p := &process{cmd: exec.Command(program)}
-	// As in the product's image, there is no directory for temporary files.
+	// As in the container image, the node has no directory for temporary files.
 	p.cmd.Env = append(os.Environ(), nodeEnv+"="+string(text), "TMPDIR=/nonexistent", "SQLITE_TMPDIR=/nonexistent")
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
@@ -58,7 +60,7 @@ func (processes) start(config nodeConfig, env environment, log *os.File) (instan
 	return p, nil
 }
 
-// process is an instance that runs runProcess.
+// process is a node instance in a child process, which executes runProcess.
 type process struct {
 	cmd   *exec.Cmd
 	stdin io.Writer
@@ -74,13 +76,14 @@ func (p *process) wait() error {
 	err := p.cmd.Wait()
 	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signaled() && status.Signal() == syscall.SIGTERM {
-		return nil // it had not installed its handler yet
+		// The signal arrived before the process had installed its handler.
+		return nil
 	}
 	return err
 }
 
-// runProcess runs a node in this process. It reads environments from in, and exits at the end
-// of in, so that no node outlives the runner.
+// runProcess runs a node in this process, with the JSON nodeConfig in text. It reads updates of the
+// environment from the reader, and exits at EOF, so that no node outlives the parent process.
 func runProcess(text string, in io.Reader, log io.Writer) error {
 	var c nodeConfig
 	if err := json.Unmarshal([]byte(text), &c); err != nil {

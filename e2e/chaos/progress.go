@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// The faults in this file run alone, and require progress in about the time that the geography needs.
+// The faults in this file never overlap with other faults. Each checks that the cluster makes progress
+// about as fast as the simulated network allows.
 
 // largestWrite is the size of the largest value that the nodes accept.
 const largestWrite = 8 << 20
@@ -27,8 +28,8 @@ func (s *simulator) progressFaults() []fault {
 	}
 }
 
-// load returns the bytes that keep the thinnest link busy for longer than any fixed timeout of a message, but not
-// for longer than the timeout of a request.
+// load returns a number of bytes that keeps the slowest link busy for longer than any fixed message
+// timeout, but not for longer than the request timeout.
 func (g geography) load() int {
 	if bytes := 6 * slices.Min(g.Mbit[:]) * 1e6 / 8; 0 < bytes && bytes < largestWrite {
 		return bytes
@@ -36,7 +37,7 @@ func (g geography) load() int {
 	return 1 << 20
 }
 
-// needs returns the time for some bytes and round trips on the worst links.
+// needs returns how long the given numbers of bytes and round trips take on the slowest links.
 func (g geography) needs(bytes, roundTrips int) time.Duration {
 	d := time.Duration(roundTrips) * slices.Max(g.RoundTrips[:])
 	if !g.local() {
@@ -45,13 +46,14 @@ func (g geography) needs(bytes, roundTrips int) time.Duration {
 	return d
 }
 
-// limit returns how long a cluster without other faults may take for some bytes and round trips.
+// limit returns the time that a healthy cluster is allowed for a task that needs the given numbers of bytes
+// and round trips.
 func (s *simulator) limit(bytes, roundTrips int) time.Duration {
 	return 5*time.Second + 3*s.delays.Snapshot + s.geography.needs(bytes*3/2, roundTrips)
 }
 
-// writeRefused puts a large value into the log, with a condition that apply refuses. The value thus crosses the
-// links once, and stays out of the history and the snapshots.
+// writeRefused writes a value of the given size with a condition that fails when the entry is applied. The
+// value is thus replicated once, but stays out of the history and the snapshots.
 func writeRefused(p *member, bytes int, timeout time.Duration) error {
 	body := map[string]any{"value": strings.Repeat("x", bytes), "if_revision": 1}
 	return eventually(timeout, fmt.Sprintf("a write of %d bytes", bytes), func(ctx context.Context) error {
@@ -59,7 +61,7 @@ func writeRefused(p *member, bytes int, timeout time.Duration) error {
 		if f, ok := errors.AsType[*e2e.Failure](err); ok && f.Status == http.StatusConflict {
 			return nil
 		}
-		return errors.Join(errors.New("it has not reached apply"), err)
+		return errors.Join(errors.New("the write was not applied"), err)
 	})
 }
 
@@ -67,14 +69,14 @@ func writeRefused(p *member, bytes int, timeout time.Duration) error {
 func (c *cluster) awaitLeader() (leader *member, err error) {
 	err = eventually(recoveryTimeout, "a leader", func(context.Context) error {
 		if leader = c.leader(); leader == nil {
-			return errors.New("no node names one")
+			return errors.New("no node reports a leader")
 		}
 		return nil
 	})
 	return leader, err
 }
 
-// writeLarge requires that one large request is committed.
+// writeLarge checks that a large write is committed in time.
 func (s *simulator) writeLarge(c *cluster, _ *member, _ *rand.Rand) error {
 	leader, err := c.awaitLeader()
 	if err != nil {
@@ -84,7 +86,8 @@ func (s *simulator) writeLarge(c *cluster, _ *member, _ *rand.Rand) error {
 	return writeRefused(leader, bytes, s.limit(bytes, 8))
 }
 
-// catchUp requires that a follower gets the many bytes that were written while it was down.
+// catchUp checks that a follower catches up in time on a large amount of data that was written while it was
+// down.
 func (s *simulator) catchUp(c *cluster, _ *member, r *rand.Rand) error {
 	leader, err := c.awaitLeader()
 	if err != nil {
@@ -105,7 +108,7 @@ func (s *simulator) catchUp(c *cluster, _ *member, r *rand.Rand) error {
 	return eventually(s.limit(2*bytes, 60), follower.config.ID+" to catch up", follower.ready)
 }
 
-// handOver requires that the leadership moves to a chosen node.
+// handOver checks that leadership can be transferred to p in time.
 func (s *simulator) handOver(c *cluster, p *member, _ *rand.Rand) error {
 	return eventually(s.limit(0, 30), p.config.ID+" to lead", func(ctx context.Context) error {
 		_, err := p.Do(ctx, http.MethodPost, leaderPath, map[string]string{"id": p.config.ID}, nil)
@@ -116,7 +119,7 @@ func (s *simulator) handOver(c *cluster, p *member, _ *rand.Rand) error {
 	})
 }
 
-// failOver requires that a write succeeds soon after the leader was killed.
+// failOver checks that a write is committed soon after the leader was killed.
 func (s *simulator) failOver(c *cluster, _ *member, r *rand.Rand) error {
 	leader, err := c.awaitLeader()
 	if err != nil {

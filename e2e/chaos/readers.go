@@ -17,20 +17,26 @@ import (
 // reader follows the stream during all faults and keeps its bytes.
 type reader struct {
 	name string
-	// follow reads the events after last until the stream breaks.
+	// follow reads the events after r.last until the stream breaks.
 	follow func(ctx context.Context, r *reader) error
-	bare   bool   // it sees the data of the events, not their frames
-	part   string // of the data of an event that it may see; empty = it may see all
+	// bare is set if the reader sees only the data of each event, without the SSE framing.
+	bare bool
+	// part is a substring that identifies the events that the reader may see. If it is empty, the reader
+	// may see all events.
+	part string
 
-	mu    sync.Mutex
-	text  strings.Builder
-	last  uint64
-	begin uint64            // of the epoch that it reads
-	past  map[uint64]string // what it has read of earlier ones, by where they began
+	mu   sync.Mutex
+	text strings.Builder
+	last uint64
+	// begin is the offset after which the reader's current epoch begins.
+	begin uint64
+	// past holds the text read in earlier epochs, keyed by their begin offsets.
+	past map[uint64]string
 }
 
-// readers returns a reader that continues on the next node after a lost connection,
-// like browsers, one that uses the Go client, and one that may only see the documents.
+// readers returns three stream readers. The first uses plain HTTP and, like a browser, reconnects when it
+// loses its connection. The second uses the Go client. The third has a token that may read only the
+// documents.
 func (r *run) readers() ([]*reader, error) {
 	token, err := access.Sign(apiKey, access.Claims{Read: []string{"doc/" + people},
 		RegisteredClaims: jwt.RegisteredClaims{ExpiresAt: jwt.NewNumericDate(time.Now().Add(r.Duration + time.Hour))}})
@@ -42,10 +48,11 @@ func (r *run) readers() ([]*reader, error) {
 		next++
 		s, err := r.cluster.nodes[next%len(r.cluster.nodes)].Stream(ctx, to.last)
 		if err != nil {
-			return nil // this node is down: the next one
+			// The node is down. The next call tries the next node.
+			return nil
 		}
 		defer s.Close()
-		// Change nodes without a fault, too.
+		// Switch nodes after a second, even if there is no fault.
 		defer time.AfterFunc(time.Second, func() { s.Close() }).Stop()
 		for {
 			e, err := s.Next()
@@ -105,7 +112,7 @@ func (r *reader) take(offset uint64, text string) error {
 	return nil
 }
 
-// restart begins a new epoch after an offset.
+// restart starts a new epoch, whose first event follows the offset begin.
 func (r *reader) restart(begin uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +131,7 @@ func (r *reader) run(ctx context.Context) error {
 	return nil
 }
 
-// seen returns a stream as the reader keeps it.
+// seen returns the text that the reader should have recorded for stream.
 func (r *reader) seen(stream string) string {
 	if !r.bare {
 		return stream
@@ -138,8 +145,9 @@ func (r *reader) seen(stream string) string {
 	return data.String()
 }
 
-// check waits until the reader has seen the whole stream, and compares. Of the epochs before,
-// it may have missed the end, or seen what a restore has undone.
+// check waits until the reader has seen all of stream, and compares the bytes. For earlier epochs it
+// compares only the common prefix, because the reader may have missed the end, or seen events that a
+// restore has undone.
 func (r *reader) check(before []epoch, stream string) error {
 	stream = r.seen(stream)
 	err := eventually(recoveryTimeout, r.name+" to see all", func(context.Context) error {

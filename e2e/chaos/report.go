@@ -12,19 +12,20 @@ import (
 
 // report is the result of a run, or the sum of several.
 type report struct {
-	Outcomes map[check.Outcome]int // of writes
+	Outcomes map[check.Outcome]int // the number of writes with each outcome
 	Reads    int
 	Events   int
 	Faults   map[string]int
-	Terms    uint64        // of Raft
-	Took     time.Duration // on the clock of the run
+	Terms    uint64        // the number of Raft terms
+	Took     time.Duration // the duration of the run, in real or simulated time
 	Gap      time.Duration // longest time without an acknowledged write
 	Progress time.Duration // longest time from the end of a fault to a write
 	Recovery time.Duration // longest time from the end of a fault until all nodes were ready
 	Results  []*check.Result
 }
 
-// count counts operations. Gap ignores those that began after the clients were told to stop.
+// count computes Outcomes, Reads and Gap from ops. Gap ignores the operations that began after stopped, the
+// time at which the clients were told to stop.
 func (r *report) count(ops []check.Op, stopped time.Duration) {
 	r.Outcomes = map[check.Outcome]int{}
 	var last time.Duration

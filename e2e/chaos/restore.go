@@ -22,13 +22,14 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// epoch is the stream up to a restore.
+// epoch is the part of the event stream between the founding or a restore of the cluster and the next
+// restore.
 type epoch struct {
 	begin  uint64 // its first event is after this offset
 	stream string
 }
 
-// loseMajority loses all nodes but one forever, and restores the cluster from that one.
+// loseMajority destroys all nodes except survivor, and restores the cluster from the survivor's data.
 func loseMajority(c *cluster, survivor *member, r *rand.Rand) error {
 	for _, p := range c.nodes {
 		if p == survivor {
@@ -54,7 +55,7 @@ func loseMajority(c *cluster, survivor *member, r *rand.Rand) error {
 // backupDelay is how far the continuous backup may be behind.
 const backupDelay = 5 * time.Second
 
-// loseAll loses all nodes forever, and restores the cluster from the continuous backup.
+// loseAll destroys all nodes, and restores the cluster from the continuous backup.
 func loseAll(c *cluster, p *member, r *rand.Rand) error {
 	var now uint64
 	err := eventually(recoveryTimeout, "the continuous backup to work", func(ctx context.Context) (err error) {
@@ -84,14 +85,14 @@ func loseAll(c *cluster, p *member, r *rand.Rand) error {
 	return c.restore(p, archive.Target{Name: c.backup()}, least, r)
 }
 
-// backup is the folder of the continuous backup.
+// backup returns the directory of the continuous backup.
 func (c *cluster) backup() string { return filepath.Join(c.dir, "backup") + "/" }
 
-// backedUp returns an error unless the leader says that the backup has an offset.
+// backedUp returns an error unless the leader reports that the continuous backup has reached offset.
 func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	leader := c.leader()
 	if leader == nil {
-		return errors.New("nobody leads")
+		return errors.New("there is no leader")
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, leader.URL+"/v1/metrics", nil)
 	if err != nil {
@@ -106,21 +107,21 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		if value, ok := strings.CutPrefix(lines.Text(), "kissvdb_backup_offset "); ok {
 			if has, err := strconv.ParseFloat(value, 64); err != nil || uint64(has) < offset {
-				return fmt.Errorf("it has offset %s of %d", value, offset)
+				return fmt.Errorf("the backup is at offset %s, want %d", value, offset)
 			}
 			return nil
 		}
 	}
-	return errors.New("there is none")
+	return errors.New("the leader reports no backup offset")
 }
 
-// restore makes a new cluster of a backup, or of what first has left if source is empty, and
-// starts all nodes, which are down. The source must have everything up to an offset, and one
-// of the nodes' folders at least as much as the source: it supplies the stream.
+// restore creates a new cluster from the backup source or, if source is empty, from the data directory of
+// first. All nodes must be down, and restore starts them. The source must reach minOffset. At least one
+// data directory must reach as far as the source, because the old cluster's stream is read from it.
 //
-// All of it happens in a folder aside. This process serves the nodes' disks, and would hang if
-// it mapped a file there.
-func (c *cluster) restore(first *member, source archive.Target, least uint64, r *rand.Rand) (err error) {
+// The work is done in a scratch directory, because this process serves the nodes' simulated disks and would
+// hang if it memory-mapped a file on them.
+func (c *cluster) restore(first *member, source archive.Target, minOffset uint64, r *rand.Rand) (err error) {
 	began := time.Now()
 	defer func() {
 		c.rebooted.Store(new(time.Now()))
@@ -138,7 +139,8 @@ func (c *cluster) restore(first *member, source archive.Target, least uint64, r 
 			return err
 		}
 	}
-	// A cluster that lost its majority may have backed up more than its survivor had.
+	// Select the current cluster in the backup. An earlier cluster that lost its majority may have backed
+	// up more than its survivor had.
 	point := offline.RestorePoint{Cluster: c.id}
 	if source.Name == "" {
 		source.Name, point = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
@@ -150,10 +152,10 @@ func (c *cluster) restore(first *member, source archive.Target, least uint64, r 
 		return fmt.Errorf("restore: %w", err)
 	}
 	fmt.Fprintf(first.log, "restored: %+v\n", *restored)
-	if restored.Offset < least {
-		return fmt.Errorf("restored up to offset %d, and %d must be there", restored.Offset, least)
+	if restored.Offset < minOffset {
+		return fmt.Errorf("restored up to offset %d, want at least %d", restored.Offset, minOffset)
 	}
-	stream, err := "", errors.New("no folder is left")
+	stream, err := "", errors.New("no node has a data directory")
 	for i := 0; i < len(left) && err != nil; i++ {
 		stream, err = readFolder(left[i], restored.Offset, log)
 	}
@@ -180,7 +182,7 @@ func (c *cluster) restore(first *member, source archive.Target, least uint64, r 
 	return nil
 }
 
-// readFolder returns the stream up to an offset from the data folder of a node that is down.
+// readFolder returns the stream up to the offset last from dir, the data directory of a stopped node.
 func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err error) {
 	work, err := os.MkdirTemp(filepath.Dir(dir), "replay-")
 	if err != nil {
@@ -196,7 +198,7 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 		return "", err
 	}
 	if store.Offset() < last {
-		return "", fmt.Errorf("it ends at offset %d, before %d", store.Offset(), last)
+		return "", fmt.Errorf("the data ends at offset %d, before %d", store.Offset(), last)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
@@ -215,8 +217,8 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 	return text.String(), nil
 }
 
-// joined returns what clients did and the events of all epochs, given the stream of the last,
-// as if there had been one.
+// joined returns the clients' operations and the events of all epochs, renumbered as if there had been no
+// restore. The argument is the stream of the current epoch.
 func (r *run) joined(stream string) ([]check.Op, []check.Event, error) {
 	var epochs []check.Epoch
 	current := epoch{r.cluster.origin, stream}

@@ -24,29 +24,29 @@ type plan struct {
 	Nodes    int
 	Clients  int
 	Faults   []fault
-	Overlap  int // the most faults at a time
+	Overlap  int // the maximum number of concurrent faults
 	Platform platform
 	Tuning   tuning
 	Workload workload
-	Dir      string // for data and logs; it remains after a failure
+	Dir      string // the directory for data and logs, which is kept after a failure
 	Out      io.Writer
 }
 
-// run is one run: a cluster, its clients, and what happens to them.
+// run is one execution of a plan: a cluster, its clients, and the faults injected into it.
 type run struct {
 	plan
 	cluster *cluster
 	history *check.History
-	random  *rand.Rand // of the faults
+	random  *rand.Rand // the random source that chooses the faults
 	report  report
 	stopped time.Duration // when the clients were told to stop
-	lastID  int           // of a client
+	lastID  int           // the last client id assigned
 
 	mu   sync.Mutex
 	errs []error
 }
 
-// maxErrors is how many errors a run keeps; the later ones follow from the first.
+// maxErrors is the number of errors that a run keeps. Later errors are usually consequences of the first.
 const maxErrors = 10
 
 func (r *run) fail(err error) {
@@ -76,7 +76,8 @@ func (r *run) execute(p plan) (*report, error) {
 	if r.cluster, err = bootstrap(p.Platform, p.Tuning, p.Dir, p.Nodes); err != nil {
 		return nil, err
 	}
-	defer func() { _ = r.cluster.close(r.failed()) }() // after an early return
+	// Close the cluster on early returns too.
+	defer func() { _ = r.cluster.close(r.failed()) }()
 	r.cluster.history = r.history
 	if err := r.prepare(); err != nil {
 		return nil, err
@@ -116,7 +117,8 @@ func (r *run) execute(p plan) (*report, error) {
 	watching.Wait()
 	r.report.Took = r.history.Now()
 	r.checkHistory(stream)
-	r.fail(r.cluster.close(r.failed())) // its disks are in the folder that may be removed
+	// Close the cluster first, because its disks are mounted in the directory that finish may remove.
+	r.fail(r.cluster.close(r.failed()))
 	return &r.report, r.finish()
 }
 
@@ -156,7 +158,7 @@ func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
 	return nil
 }
 
-// prepare creates what the clients write to.
+// prepare creates the SQL tables and the vector collection that the clients use.
 func (r *run) prepare() error {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
@@ -171,7 +173,7 @@ func (r *run) prepare() error {
 	return c.Vectors(points).Create(ctx, 4, client.Cosine)
 }
 
-// client returns a Go client of all nodes, which may be down.
+// client returns a Go client for the whole cluster. It can be created while the nodes are down.
 func (r *run) client(key string) (*client.Client, error) {
 	var urls []string
 	for _, p := range r.cluster.nodes {
@@ -180,7 +182,7 @@ func (r *run) client(key string) (*client.Client, error) {
 	return client.Open(client.Config{Endpoints: urls, APIKey: key, WaitForNodes: true, HTTP: r.cluster.httpClient()})
 }
 
-// clients returns the API of each client: plain HTTP and the Go client in turn.
+// clients returns a clientAPI for each worker, alternating between plain HTTP and the Go client.
 func (r *run) clients() ([]clientAPI, error) {
 	var apis []clientAPI
 	for i := range r.Clients {
@@ -233,7 +235,8 @@ func (r *run) injectFaults(stop func()) {
 	}
 }
 
-// nextRound picks faults that may overlap. Only benign ones share a victim with another.
+// nextRound picks a set of faults to inject concurrently. Only a benign fault may hit the same node as
+// another fault.
 func (r *run) nextRound() []fault {
 	round := []fault{choose(r.random, r.Faults...)}
 	if round[0].alone {

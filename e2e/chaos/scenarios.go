@@ -10,14 +10,15 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// Scenarios time several faults against each other by the steps of the nodes. Independent faults
-// would meet like this too rarely.
+// The scenarios in this file use the nodes' failpoints to time several faults precisely. Independent random
+// faults would coincide in these ways too rarely.
 
 // compactDuringStall makes the leader compact its log while a follower's response to a large batch
 // is overdue. The leader then sends a snapshot of entries that the follower has.
 func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) error {
 	leader := c.leader()
-	if leader == nil || !s.compacting.TryLock() { // with two stalled followers nothing would commit
+	// Run only one such fault at a time, because nothing would commit with two stalled followers.
+	if leader == nil || !s.compacting.TryLock() {
 		return nil
 	}
 	defer s.compacting.Unlock()
@@ -30,7 +31,9 @@ func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) erro
 	defer follower.add(failpoint.BeforeApply, delay(200*time.Millisecond))()
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	snapshot.Go(func() { // it starts before the batch is sent, ends after that, and has no successor in time
+	// Make the leader take a snapshot that starts before the batch is sent and ends afterwards. The trap
+	// also delays any following snapshot.
+	snapshot.Go(func() {
 		time.Sleep(lag / 2)
 		defer s.machine(leader.config.ID).traps.add(failpoint.BeforePersist, block(2*lag+lag/4))()
 		leader.downloadBackup()
@@ -54,8 +57,8 @@ func (s *simulator) deposeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	return s.isolateAt(c, leader, failpoint.BeforeAppend, r, nothing)
 }
 
-// supersedeLeader isolates the leader just before it proposes an entry, and holds it there until
-// it stores a later term. It is slow to receive its successor's messages.
+// supersedeLeader isolates the leader just before it proposes an entry, and blocks the proposal until the
+// node has stored a later term. The new leader's messages reach the node with a delay.
 func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
 	if leader == nil {
@@ -70,23 +73,26 @@ func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 		stored := traps.after(0, failpoint.StableWrite, block(0))
 		c.cutTo(leader, false)
 		stored(stepTimeout)
-		n.sleep(time.Microsecond) // until that write has ended
+		// Let the write of the new term finish.
+		n.sleep(time.Microsecond)
 		return nil
 	})(stepTimeout)
 	return nil
 }
 
-// orphanEntry deposes the leader with an entry that no other node has. It refuses all messages
-// until its successor, whose disk is slow, has stored a first entry. So the successor backs off,
-// and commits that entry while it prepares a message without it.
+// orphanEntry deposes the leader while it has an entry that no other node has. The old leader rejects all
+// messages until the new leader, whose disk is slow, has stored its first entry. The new leader therefore
+// backs off, and commits its first entry while it is preparing a message that lacks that entry.
 func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
-	if leader == nil || !s.orphaning.TryLock() { // a second one would prolong the refusals
+	// Run only one such fault at a time, because a second would make the node reject messages for longer.
+	if leader == nil || !s.orphaning.TryLock() {
 		return nil
 	}
 	defer s.orphaning.Unlock()
 	traps := &s.machine(leader.config.ID).traps
-	slow := block(between(r, c.tuning.Heartbeat, c.tuning.Heartbeat*3/2)) // longer would cause a handover
+	// A longer delay would make the new leader transfer its leadership.
+	slow := block(between(r, c.tuning.Heartbeat, c.tuning.Heartbeat*3/2))
 	defer c.isolate(leader, false)
 	defer traps.add(failpoint.BeforeReceive, func(*simNode) error { return syscall.ECONNRESET })()
 	traps.after(0, failpoint.BeforePropose, func(*simNode) error { c.isolate(leader, true); return nil })(stepTimeout)
@@ -97,7 +103,7 @@ func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	return nil
 }
 
-// awaitVote waits until one of the nodes gets a vote, and calls action at that step. It gives up
+// awaitVote waits until one of nodes is granted a vote, and calls action at that failpoint. It gives up
 // after stepTimeout.
 func (s *simulator) awaitVote(nodes []*member, action func(*simNode)) {
 	var once sync.Once
@@ -115,8 +121,8 @@ func (s *simulator) awaitVote(nodes []*member, action func(*simNode)) {
 	}
 }
 
-// longOutage isolates all nodes from each other when one has stored an entry, for longer than the
-// store's clock may be wrong. That entry is applied only afterwards.
+// longOutage isolates all nodes from each other just after p has stored an entry, so that the entry is
+// applied only after the outage. The outage lasts longer than the tolerated error of the store's clock.
 func (s *simulator) longOutage(c *cluster, p *member, r *rand.Rand) error {
 	cutAll := func(cut bool) {
 		for _, one := range c.nodes {
@@ -124,7 +130,8 @@ func (s *simulator) longOutage(c *cluster, p *member, r *rand.Rand) error {
 		}
 	}
 	defer cutAll(false)
-	// The first records of a term must be applied by then, or the clock may fall behind (decision 8).
+	// Wait for a few appends. If the outage began before the first records of a term were applied, the
+	// store's clock would be allowed to fall behind. See docs/decisions/0008-store-time.md.
 	const settled = 5
 	traps := &s.machine(p.config.ID).traps
 	var newTerm, cut atomic.Bool
@@ -142,17 +149,18 @@ func (s *simulator) longOutage(c *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// replaceFounder restores the cluster on one node, and then replaces that node. It is isolated
-// when it has only a snapshot, which may still name it as the only voter.
+// replaceFounder restores the cluster on p, and then wipes p. While p rejoins, it is isolated at the moment
+// when it has only a snapshot, which may still name p as the only voter.
 func (s *simulator) replaceFounder(c *cluster, p *member, r *rand.Rand) error {
 	if err := inOrder(func() error { return loseMajority(c, p, r) }, c.waitReady, p.kill, p.wipe); err != nil {
 		return err
 	}
-	defer s.machine(p.config.ID).traps.add(failpoint.BeforeRestore, delay(500*time.Millisecond))() // it joins meanwhile
+	// Delay the snapshot's restore, so that the node joins in the meantime.
+	defer s.machine(p.config.ID).traps.add(failpoint.BeforeRestore, delay(500*time.Millisecond))()
 	return s.isolateAt(c, p, failpoint.AfterRestore, r, p.start)
 }
 
-// isolateAt calls begin, and cuts all links of a node for a while when it reaches a step.
+// isolateAt calls begin, and cuts all links of p for a while when p reaches the failpoint step.
 func (s *simulator) isolateAt(c *cluster, p *member, step failpoint.Name, r *rand.Rand, begin func() error) error {
 	defer c.isolate(p, false)
 	wait := s.machine(p.config.ID).traps.after(0, step, func(*simNode) error { c.isolate(p, true); return nil })
@@ -162,20 +170,20 @@ func (s *simulator) isolateAt(c *cluster, p *member, step failpoint.Name, r *ran
 	return err
 }
 
-// isolate cuts or heals all links of a node.
+// isolate cuts or heals all links of p.
 func (c *cluster) isolate(p *member, cut bool) {
 	c.cutFrom(p, cut)
 	c.cutTo(p, cut)
 }
 
-// cutFrom cuts or heals the connections that a node opens.
+// cutFrom cuts or heals the connections that p opens to other nodes.
 func (c *cluster) cutFrom(p *member, cut bool) {
 	for _, other := range c.others(p) {
 		p.link(other, func(l *link) { l.Cut = cut })
 	}
 }
 
-// cutTo cuts or heals the connections that the others open to a node.
+// cutTo cuts or heals the connections that other nodes open to p.
 func (c *cluster) cutTo(p *member, cut bool) {
 	for _, other := range c.others(p) {
 		other.link(p, func(l *link) { l.Cut = cut })

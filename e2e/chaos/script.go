@@ -8,16 +8,16 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// A flaw is statements that make their request fail.
+// A flaw is a piece of SQL that must make its request fail.
 type flaw struct {
 	sql  string
-	code string // of the error; see refusedAs
-	ends bool   // it rolls an open transaction back
+	code string // the expected error code; see refusedAs
+	ends bool   // whether the error rolls back an open transaction
 }
 
 const orphanPosting = "INSERT INTO postings (account, amount) VALUES (99, 1)"
 
-// flaws returns those that are one statement.
+// flaws returns the flaws that consist of a single statement.
 func flaws() []flaw {
 	return []flaw{
 		{sql: orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
@@ -31,7 +31,7 @@ func flaws() []flaw {
 	}
 }
 
-// scriptFlaws returns those that are noticed only at the end of a script.
+// scriptFlaws returns the flaws that are detected only at the end of a script.
 func scriptFlaws() []flaw {
 	return []flaw{
 		{sql: "PRAGMA defer_foreign_keys=ON; " + orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
@@ -42,14 +42,15 @@ func scriptFlaws() []flaw {
 	}
 }
 
-// cascade is a part of a script without a lasting effect. It fails unless a delete cascades.
+// cascade is a script fragment that fails unless ON DELETE CASCADE works. It has no lasting effect.
 const cascade = `CREATE TABLE parents (id INTEGER PRIMARY KEY);
 	CREATE TABLE children (parent REFERENCES parents ON DELETE CASCADE, siblings CHECK (siblings = 0));
 	INSERT INTO parents VALUES (1); INSERT INTO children VALUES (1, 0); DELETE FROM parents;
 	INSERT INTO children SELECT NULL, count(*) FROM children;
 	DROP TABLE children; DROP TABLE parents`
 
-// scriptTransfer makes a transfer in a script. One with a flaw must be refused, and have no effect.
+// scriptTransfer makes a transfer with an SQL script. If the script contains a flaw, it must be refused and
+// have no effect.
 func (w *worker) scriptTransfer(ctx context.Context) error {
 	postings := w.transfer()
 	var parts []string

@@ -18,7 +18,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// seedEnv makes this program simulate one seed; its value is a seedJob.
+// seedEnv is the environment variable that makes this program simulate one seed. Its value is a seedJob in
+// JSON.
 const seedEnv = "KISSVDB_CHAOS_SEED"
 
 // seedJob is the input of a process that simulates one seed. The process writes the schedule to
@@ -35,7 +36,8 @@ func runSeed(text string) error {
 	if err := json.Unmarshal([]byte(text), &job); err != nil {
 		return err
 	}
-	signal.Ignore(os.Interrupt) // the campaign waits for this seed
+	// After an interrupt, the parent process waits for this seed to finish.
+	signal.Ignore(os.Interrupt)
 	simulate(job.Seed, job.Faults, job.Dir, os.Stderr, func(r *report, err error) {
 		if err != nil && r != nil {
 			fmt.Fprint(os.Stderr, r)
@@ -50,12 +52,16 @@ func runSeed(text string) error {
 
 // campaign simulates consecutive seeds, each in its own process.
 type campaign struct {
-	First    uint64        // seed
-	Seeds    int           // at most; 0 = no limit
-	Duration time.Duration // of real time, after which no seed is started
+	First uint64 // the first seed
+	// Seeds is the maximum number of seeds to run. Zero means no limit.
+	Seeds int
+	// Duration is the real time after which no further seed is started.
+	Duration time.Duration
 	Workers  int
-	Faults   []string // empty = each seed picks some
-	Continue bool     // after a failure
+	// Faults names the faults to inject. If it is empty, each seed picks its own.
+	Faults []string
+	// Continue keeps the campaign running after a seed has failed.
+	Continue bool
 	Out      io.Writer
 
 	mu      sync.Mutex
@@ -66,12 +72,12 @@ type campaign struct {
 	errs    []error
 }
 
-// hangTimeout is how much real time a seed may take. Simulated time stands still while a
-// goroutine spins, or waits for a mutex whose holder waits for time. A hang never ends, so the limit
-// leaves room for a busy machine.
+// hangTimeout is how much real time a seed may take. A simulation can hang, because simulated time stands
+// still while a goroutine spins or waits for a mutex whose holder sleeps. Such a hang is permanent, so the
+// limit can be generous enough for a busy machine.
 const hangTimeout = 10 * time.Minute
 
-// run simulates seeds until the time is up or ctx ends, and prints their sum.
+// run simulates seeds until the time is up or ctx is done, and prints the combined report.
 func (c *campaign) run(ctx context.Context) error {
 	began := time.Now()
 	var workers sync.WaitGroup
@@ -121,7 +127,7 @@ func (c *campaign) runOne(seed uint64) {
 		again += " --faults " + strings.Join(c.Faults, ",")
 	}
 	fmt.Fprintf(c.Out, "seed %d\n%s\n", seed, &schedule)
-	c.errs = append(c.errs, fmt.Errorf("seed %d: %w; the same faults: %s", seed, err, again))
+	c.errs = append(c.errs, fmt.Errorf("seed %d: %w; to repeat these faults, run: %s", seed, err, again))
 }
 
 // spawnSeed runs a job in a new process and a new directory, which remains after a failure.
@@ -144,7 +150,8 @@ func spawnSeed(job seedJob, schedule io.Writer) (r *report, cpu time.Duration, e
 	if err := cmd.Start(); err != nil {
 		return nil, 0, err
 	}
-	defer time.AfterFunc(hangTimeout, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }).Stop() // prints the stacks
+	// SIGQUIT makes a hung process print its goroutine stacks.
+	defer time.AfterFunc(hangTimeout, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }).Stop()
 	if err := cmd.Wait(); err != nil {
 		return nil, 0, fmt.Errorf("%w, files in %s", err, job.Dir)
 	}

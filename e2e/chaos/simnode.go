@@ -20,22 +20,25 @@ import (
 // simulator is the platform that runs all nodes in one synctest bubble, on one processor, with
 // real files and a network in memory.
 type simulator struct {
-	network    simnet.Network
-	outside    *simnet.Host // of the clients and the links
-	delays     delays
-	geography  geography
-	wires      sync.Map // from the ids of two nodes to a *wire
+	network simnet.Network
+	// outside is the host on which the clients and the link proxies run.
+	outside   *simnet.Host
+	delays    delays
+	geography geography
+	// wires maps a pair of node ids to a *wire.
+	wires      sync.Map
 	invariants *invariants
-	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
+	// crashing ensures that only one goroutine at a time calls quiesce.
+	crashing   sync.Mutex
 	compacting sync.Mutex // held by compactDuringStall
 	orphaning  sync.Mutex // held by orphanEntry
 
 	mu       sync.Mutex
 	ports    int
-	machines map[string]*machine // by nodeConfig.host
+	machines map[string]*machine // the machines, keyed by nodeConfig.host
 }
 
-// delays says how long things take at most without a fault.
+// delays holds the maximum delays of a message, a failpoint and a snapshot when no fault is active.
 type delays struct {
 	Link     time.Duration
 	Step     time.Duration
@@ -109,7 +112,8 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
 	hooks.Listen = func(network, address string) (net.Listener, error) {
 		if !c.Foreign {
-			s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot
+			// This is early enough, because a node opens its peer port before Raft restores a snapshot.
+			s.invariants.opening(c.ID)
 		}
 		l, err := n.host.Listen(network, address)
 		if err != nil {
@@ -128,21 +132,23 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	return n, nil
 }
 
-// simNode is an instance in a simulation. Goroutines cannot be killed, so a crash copies the data
-// directory and disconnects the node. When its goroutines have ended, the copy replaces what
-// they have left.
+// simNode is a node instance in a simulation. Goroutines cannot be killed, so a crash is simulated by
+// copying the data directory and disconnecting the node. When the node's goroutines have ended, the copy
+// replaces the data directory.
 type simNode struct {
 	simulator *simulator
 	machine   *machine
 	config    nodeConfig
 	log       *os.File
 	host      *simnet.Host
-	stop      func()          // begins an orderly shutdown
-	alive     context.Context // ends with a crash or the exit
-	die       func()
-	done      chan struct{} // closed after the exit
-	crashed   bool          // guarded by simulator.crashing
-	err       error         // read after done
+	// stop begins a graceful shutdown.
+	stop func()
+	// alive is canceled when the node crashes or exits.
+	alive   context.Context
+	die     func()
+	done    chan struct{} // closed after the exit
+	crashed bool          // guarded by simulator.crashing
+	err     error         // the exit error, valid once done is closed
 }
 
 func (n *simNode) configure(env environment) {
@@ -180,7 +186,7 @@ func (n *simNode) running() bool { return n.alive.Err() == nil }
 
 func (n *simNode) image() string { return n.config.Dir + ".image" }
 
-// crash ends the node as SIGKILL would. It may be called at any step of the node itself.
+// crash ends the node as SIGKILL would. It may be called from any of the node's own failpoints.
 func (n *simNode) crash() {
 	n.simulator.crashing.Lock()
 	defer n.simulator.crashing.Unlock()
@@ -208,7 +214,7 @@ func (n *simNode) exit(err error) {
 	}
 }
 
-// failpoint is called at each step of the node.
+// failpoint is the node's failpoint hook. It checks the invariants and runs the traps that are set for p.
 func (n *simNode) failpoint(p failpoint.Point) (err error) {
 	if n.running() {
 		n.simulator.invariants.observe(n.config.ID, p)
@@ -219,15 +225,18 @@ func (n *simNode) failpoint(p failpoint.Point) (err error) {
 	}
 	switch {
 	case p.Key == "CurrentTerm" && err != nil:
-		n.crash() // raft would panic, and end all nodes
+		// Crash instead of returning the error. Raft would panic, which would end all nodes in this
+		// process.
+		n.crash()
 		err = nil
 	case p.Name == failpoint.BeforeSync && err == nil:
-		return n.alive.Err() // a node that has crashed commits nothing
+		// Fail the sync if the node has crashed, so that it cannot commit anything.
+		return n.alive.Err()
 	}
 	return err
 }
 
-// sleep delays the calling goroutine of the node, but not beyond a crash.
+// sleep blocks the calling goroutine for d, or until the node crashes.
 func (n *simNode) sleep(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

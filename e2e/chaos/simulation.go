@@ -16,9 +16,9 @@ import (
 // seedDuration is how long faults are injected under one seed, in simulated time.
 const seedDuration = 90 * time.Second
 
-// simulationPlan derives a run from a seed: the cluster, its tiny limits, its clients, and a subset
-// of the faults. Few kinds at a time reach states that all together would disturb too early. If
-// names are given, the run has exactly those faults.
+// simulationPlan derives a plan from seed: the cluster, its deliberately tiny limits, its clients, and a
+// subset of the faults. A subset can reach states that the full set would disrupt too early. If names is
+// not empty, the plan has exactly the named faults.
 func simulationPlan(seed uint64, names []string, violated func(error)) (plan, error) {
 	const ms = time.Millisecond
 	r := rand.New(rand.NewPCG(seed, 1<<32))
@@ -45,7 +45,8 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			Traced:           r.IntN(10) == 0,
 			Uncompressed:     true,
 		},
-		// Only every other seed is coordinated: renewals keep a cluster from being idle.
+		// Only every other seed uses the lock and the queue, because lease renewals keep a cluster from
+		// being idle.
 		Workload: workload{LargeValue: 2 << 10, BulkRows: 4, Coordinated: seed%2 == 1},
 	}
 	p.Workload.Products = []int{0, smallCatalog, largeCatalog, smallCatalog}[seed%4]
@@ -54,7 +55,8 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	if slices.Contains(names, "restore") {
 		p.Tuning.BackupInterval = 30 * time.Second
 	}
-	if p.Tuning.BackupInterval > 0 { // the log must last until it is backed up
+	// The log must retain entries until they are backed up.
+	if p.Tuning.BackupInterval > 0 {
 		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
 	}
 	s.spread(&p, rand.New(rand.NewPCG(seed, 2<<32)))
@@ -69,7 +71,8 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		return p, err
 	}
 	all = slices.DeleteFunc(all, func(f fault) bool { return f.needs != nil && !f.needs(p.Nodes, p.Tuning.Elastic) })
-	exclusiveOdds := choose(r, 3, 6, 12) // these take long
+	// Exclusive faults are picked less often, because they take a long time.
+	exclusiveOdds := choose(r, 3, 6, 12)
 	for p.Faults = nil; len(p.Faults) < 3; {
 		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
 			odds := 2
@@ -90,17 +93,18 @@ func (s *simulator) spread(p *plan, r *rand.Rand) {
 	}
 	s.delays.Link = time.Millisecond / 5
 	p.Progress += s.geography.needs(0, 30)
-	p.Tuning.Heartbeat = 2 * time.Second // as in the product
+	p.Tuning.Heartbeat = 2 * time.Second // the production default
 	p.Tuning.TLS = r.IntN(3) == 0
-	// With this hook, raft drops the entries that the product keeps for a member while it copies a snapshot. A copy
-	// that takes longer than the interval of the snapshots would then repeat for ever.
+	// If TrailingLogs is set, Raft drops the entries that a leader normally keeps for a member that is
+	// copying a snapshot. A copy that takes longer than the snapshot interval would then repeat forever.
 	p.Tuning.TrailingLogs = 0
-	if r.IntN(2) == 0 { // a follower catches up from the log
+	// With a large log, a follower catches up from the log instead of a snapshot.
+	if r.IntN(2) == 0 {
 		p.Tuning.LogBytes = 32 << 20
 	}
 }
 
-// chooseCluster sets the size and the kind of the cluster, so that it is fit for all required faults.
+// chooseCluster picks a cluster size and kind that support all the required faults.
 func (p *plan) chooseCluster(r *rand.Rand, required []fault) error {
 	type shape struct {
 		nodes   int
@@ -110,7 +114,7 @@ func (p *plan) chooseCluster(r *rand.Rand, required []fault) error {
 	for _, f := range required {
 		shapes = slices.DeleteFunc(shapes, func(s shape) bool { return f.needs != nil && !f.needs(s.nodes, s.elastic) })
 		if len(shapes) == 0 {
-			return fmt.Errorf("the fault %q needs another kind of cluster than those before it", f.name)
+			return fmt.Errorf("the fault %q needs a different kind of cluster than the preceding faults", f.name)
 		}
 	}
 	chosen := choose(r, shapes...)
@@ -121,7 +125,8 @@ func (p *plan) chooseCluster(r *rand.Rand, required []fault) error {
 // simulate runs one seed in a synctest bubble, and passes the result to exit, which must end the
 // process. A process runs one seed only, so that no goroutine or pooled object outlives its bubble.
 func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(*report, error)) {
-	runtime.GOMAXPROCS(1) // see quiesce
+	// quiesce relies on there being only one processor.
+	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(400)
 	inBubble := func(*testing.T) {
 		r := &run{}

@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// The steps of a node, by what a fault may do there.
+// A step is a failpoint that a node passes. A fault may delay the node at blockingSteps, inject an error at
+// fallibleSteps, and crash the node at allSteps.
 var (
 	blockingSteps = []failpoint.Name{
 		failpoint.BeforePropose, failpoint.BeforeReceive,
@@ -30,13 +31,13 @@ var (
 	})
 )
 
-// trap runs an action whenever a node reaches a step.
+// trap runs an action whenever a node reaches the failpoint step.
 type trap struct {
 	step   failpoint.Name
 	action func(*simNode) error
 }
 
-// traps are those that are set on a machine.
+// traps holds the traps that are set on one machine.
 type traps struct {
 	mu  sync.Mutex
 	set []*trap // copied on write
@@ -55,15 +56,17 @@ func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove fu
 	}
 }
 
-// once sets a trap for one of the next few times that a node reaches a step.
+// once sets a trap that fires once, at a random one of the next few times that the node reaches step. See
+// after for the result.
 func (t *traps) once(
 	step failpoint.Name, r *rand.Rand, action func(*simNode) error,
 ) (wait func(timeout time.Duration)) {
 	return t.after(r.IntN(1<<r.IntN(3)), step, action)
 }
 
-// after sets a trap that springs once, when a node has passed a step skip times. The returned
-// function waits until the action has run, or has not begun within the timeout, and removes the trap.
+// after sets a trap that ignores the first skip times that the node reaches step, and then fires once. The
+// returned function waits for the action to finish and removes the trap. It gives up if the action has not
+// begun within timeout.
 func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error) (wait func(timeout time.Duration)) {
 	var mu sync.Mutex
 	sprung := make(chan struct{})
@@ -94,8 +97,8 @@ func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error
 	}
 }
 
-// spring runs the traps of a step. A step that may block also takes a random time, which
-// varies the order of goroutines.
+// spring runs the traps that are set for step. If the step may block, it also adds a random delay, which
+// varies the interleaving of goroutines.
 func (t *traps) spring(n *simNode, step failpoint.Name) (err error) {
 	t.mu.Lock()
 	set := t.set
@@ -121,7 +124,8 @@ func (s *simulator) faults() []fault {
 			return s.crashAtStep(p, r, choose(r, allSteps...), nothing)
 		}},
 		{name: "power", inject: s.cutPower},
-		{name: "vacuum", inject: vacuumOffline}, // it maps files, which would hang on a disk of package disk
+		// A vacuum memory-maps files, which would hang on the FUSE disks that real processes use.
+		{name: "vacuum", inject: vacuumOffline},
 		{name: "io-error", inject: s.failStep},
 		{name: "no-links", benign: true, inject: s.failLinks},
 		{name: "no-files", benign: true, inject: s.exhaustFiles},
@@ -142,11 +146,11 @@ func (s *simulator) faults() []fault {
 	}
 }
 
-// stepTimeout is how long a fault waits for a node to reach a step.
+// stepTimeout is how long a fault waits for a node to reach a failpoint.
 const stepTimeout = 1500 * time.Millisecond
 
-// atStep runs an action at a step of the running node, or of its next start: only a node that
-// catches up reaches some steps. Then it restarts the node.
+// atStep runs action when p reaches the failpoint step, and then restarts p. Sometimes it also restarts p
+// beforehand, because some failpoints are reached only while a node catches up.
 func (s *simulator) atStep(
 	p *member, r *rand.Rand, step failpoint.Name, action func(*simNode) error, whileDown func() error,
 ) error {
@@ -164,7 +168,8 @@ func (s *simulator) atStep(
 		}
 	}
 	wait(stepTimeout)
-	time.Sleep(rand.N(50 * time.Millisecond)) // the node may act on an error
+	// Give the node time to react to an injected error.
+	time.Sleep(rand.N(50 * time.Millisecond))
 	return restartAfter(p, r, func() error { p.killIfUp(); return nil }, whileDown)
 }
 
@@ -195,8 +200,9 @@ func (s *simulator) exhaustFiles(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// cutPower crashes a node between a write to its log and the sync. It loses that write or finds
-// it in the page cache, and then the machine reboots.
+// cutPower crashes p between a write to its log and the fsync. Either the machine reboots at once, which
+// may lose the write, or p first restarts and finds the write in the page cache, and the machine reboots
+// later.
 func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
 	m := s.machine(p.config.ID)
 	reboot := func() error {
@@ -217,7 +223,7 @@ func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, reboot)
 }
 
-// block returns an action that takes a fixed time.
+// block returns a trap action that sleeps for d.
 func block(d time.Duration) func(*simNode) error {
 	return func(n *simNode) error {
 		n.sleep(d)
@@ -225,7 +231,7 @@ func block(d time.Duration) func(*simNode) error {
 	}
 }
 
-// delay returns an action that takes a random time.
+// delay returns a trap action that sleeps for a random time up to longest.
 func delay(longest time.Duration) func(*simNode) error {
 	return func(n *simNode) error {
 		n.sleep(rand.N(longest))
@@ -233,7 +239,7 @@ func delay(longest time.Duration) func(*simNode) error {
 	}
 }
 
-// slowStep delays one step of a node every time, as a slow disk or a busy processor would.
+// slowStep delays p whenever it passes one randomly chosen failpoint, as a slow disk or a busy CPU would.
 func (s *simulator) slowStep(_ *cluster, p *member, r *rand.Rand) error {
 	longest := choose(r, 5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond)
 	defer s.machine(p.config.ID).traps.add(choose(r, blockingSteps...), delay(longest))()
@@ -242,8 +248,8 @@ func (s *simulator) slowStep(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// stallStep blocks one step of a node twice. During the first stall the node falls behind. The
-// second may outlast raft's timeout, so that the leader misses the response to a large batch.
+// stallStep blocks p twice at one failpoint. During the first stall, p falls behind. The second stall may
+// outlast Raft's timeout, so that the leader misses the response to a large batch.
 func (s *simulator) stallStep(_ *cluster, p *member, r *rand.Rand) error {
 	traps, step := &s.machine(p.config.ID).traps, choose(r, choose(r, blockingSteps...), failpoint.AfterAppend)
 	defer traps.add(failpoint.BeforeApply, delay(choose(r, time.Microsecond, 20*time.Millisecond)))()

@@ -12,16 +12,17 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// sqlTransaction is an open transaction on the ledger. Without a journal, each of its requests goes to the
-// next node.
+// sqlTransaction is an open SQL transaction on the ledger tables. Unless it has a journal, its requests go
+// to the nodes round-robin.
 type sqlTransaction struct {
 	check.Transaction
-	w       *worker
-	ctx     context.Context // of all its requests
-	id      string
-	mode    string
-	locked  bool     // it has the write lock
-	journal *journal // nil = it has no drafts
+	w      *worker
+	ctx    context.Context // the context of all requests
+	id     string
+	mode   string
+	locked bool // whether the transaction holds the write lock
+	// journal is nil unless the transaction uses drafts.
+	journal *journal
 }
 
 // transact runs a random transaction. It commits, rolls back or is abandoned.
@@ -38,7 +39,8 @@ func (w *worker) transact(ctx context.Context) error {
 	return t.run(timeout, end, slices.Repeat([]func() error{t.work}, 1+w.random.IntN(2))...)
 }
 
-// run begins the transaction, takes steps, and records it. end is "commit", "rollback" or empty.
+// run begins the transaction, calls steps in order, and records the transaction in the history. The
+// argument end is "commit", "rollback", or empty to abandon the transaction.
 func (t *sqlTransaction) run(timeout time.Duration, end string, steps ...func() error) error {
 	op := check.Op{Client: t.w.id, Call: t.w.history.Now(), Outcome: check.Never, Transaction: &t.Transaction}
 	err := t.begin(timeout)
@@ -71,8 +73,9 @@ func (t *sqlTransaction) begin(timeout time.Duration) error {
 	return err
 }
 
-// outdated reports whether err is an allowed SQLITE_BUSY_SNAPSHOT. A query may get it too, from a
-// node that has restarted or installed a snapshot.
+// outdated reports whether err is SQLITE_BUSY_SNAPSHOT in a transaction that does not hold the write lock,
+// where that error is allowed. Even a query may get it, from a node that has restarted or installed a
+// snapshot.
 func (t *sqlTransaction) outdated(err error) bool {
 	return !t.locked && refusedAs(err, "SQLITE_BUSY_SNAPSHOT")
 }
@@ -99,7 +102,8 @@ func (t *sqlTransaction) work() error {
 	return t.readAndTransfer()
 }
 
-// savepoint makes a transfer within a savepoint that ends with verb.
+// savepoint makes a transfer within a savepoint, and ends the savepoint with verb, which is RELEASE or
+// ROLLBACK TO.
 func (t *sqlTransaction) savepoint(verb string) error {
 	before := slices.Clip(t.Postings)
 	control := func(sql string) func() error {
@@ -117,19 +121,21 @@ func (t *sqlTransaction) savepoint(verb string) error {
 	return t.query()
 }
 
-// fail sends a request that is refused after it has written.
+// fail sends a request that inserts postings and then fails its expect_rows check, so that they must be
+// rolled back.
 func (t *sqlTransaction) fail() error {
 	postings := t.w.transfer()
 	last := post(postings[1], nil)
 	last["expect_rows"] = 2
 	if err := t.exec(post(postings[0], nil), last); !refusedAs(err, "rows_mismatch") {
-		return err // if that is nil, the checker finds the postings
+		// If the request wrongly succeeded, err is nil, and the checker reports the unexpected postings.
+		return err
 	}
 	return nil
 }
 
-// stumble sends a statement with a flaw, which must be refused. If that ends the transaction, so
-// must its commit.
+// stumble sends a flawed statement, which must be refused. If the flaw rolls the transaction back, a
+// subsequent commit must be refused too.
 func (t *sqlTransaction) stumble() error {
 	bad := choose(t.w.random, flaws()...)
 	switch err := t.exec(object{"sql": bad.sql}); {
@@ -144,7 +150,8 @@ func (t *sqlTransaction) stumble() error {
 	return cmp.Or(err, wronglyAccepted("a commit after "+bad.sql))
 }
 
-// wronglyAccepted returns an error that is not transient.
+// wronglyAccepted returns a permanent error which reports that a node has accepted something that it should
+// have refused.
 func wronglyAccepted(what string) error {
 	return &e2e.Failure{Status: http.StatusOK, Message: what + " is accepted"}
 }
@@ -160,7 +167,8 @@ func (t *sqlTransaction) readAndTransfer() error {
 	return t.post(&t.Queries[len(t.Queries)-1].Saw)
 }
 
-// post sends the postings of a transfer in two requests. read may be nil.
+// post sends the two postings of a transfer in separate requests. If read is not nil, the new balances are
+// computed from it.
 func (t *sqlTransaction) post(read *check.Accounts) error {
 	for _, p := range t.w.transfer() {
 		var base *int
@@ -208,7 +216,8 @@ func (t *sqlTransaction) send(route string, body object, out any) (uint64, check
 	body["transaction"] = t.id
 	offset, outcome, err := t.request(route, body, out)
 	if err == nil && len(t.Queries) > 0 && t.Last == 0 {
-		t.Last = offset // the first query has fixed the snapshot
+		// The transaction's snapshot is no newer than its first query.
+		t.Last = offset
 	}
 	return offset, outcome, err
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Faults in which two processes run as the same node.
+// This file contains the faults in which two processes run with the same node id.
 
 // twinOf returns the settings of a second process for a node, on another machine.
 func (c *cluster) twinOf(p *member) (nodeConfig, error) {
@@ -25,7 +25,7 @@ func (c *cluster) twinOf(p *member) (nodeConfig, error) {
 	return config, nil
 }
 
-// waitSays waits until /readyz of a node contains a text.
+// waitSays waits until the node's /readyz response contains text.
 func (p *member) waitSays(text string) error {
 	what := fmt.Sprintf("%s to say %q", p.config.host(), text)
 	return eventually(recoveryTimeout, what, func(ctx context.Context) error {
@@ -36,8 +36,8 @@ func (p *member) waitSays(text string) error {
 	})
 }
 
-// runCopy runs a copy of a node's directory at another address. Once it is refused, it must stay
-// out while the original pauses or restarts, and across its own restart.
+// runCopy starts a second process, at another address, on a copy of p's data directory. Once the cluster
+// has rejected the copy, it must keep doing so, even if p pauses or restarts, or the copy restarts.
 func runCopy(c *cluster, p *member, r *rand.Rand) error {
 	config, err := c.twinOf(p)
 	if err != nil {
@@ -76,9 +76,9 @@ func runCopy(c *cluster, p *member, r *rand.Rand) error {
 	)
 }
 
-// replaceRunning gives the peer address of a node to a replacement with an empty volume, while the
-// old process runs on with the connections that it has. Another node restarts meanwhile. All but
-// the old process must become ready.
+// replaceRunning gives the peer address of p to a replacement with an empty volume, while the old process
+// keeps running with its existing connections. Another node restarts meanwhile. All nodes except the old
+// process must become ready.
 func replaceRunning(c *cluster, p *member, r *rand.Rand) error {
 	config, err := c.twinOf(p)
 	if err != nil {

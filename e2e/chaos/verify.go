@@ -37,9 +37,10 @@ func (r *run) compare() (string, error) {
 	return stream, errors.Join(err, r.compareRows(ctx, ops), r.measureLogs())
 }
 
-// measureLogs checks that the log of every node is within its limit. Segments may be deleted
-// meanwhile. The oldest segment counts with at most its nominal size: one message from the leader can
-// overfill a segment, which must stay for as long as it has the last entry of the newest snapshot.
+// measureLogs checks that the Raft log of every node is within its size limit. Segments may be deleted
+// during the check. The oldest segment is counted at no more than its nominal size, because one message
+// from the leader can overfill a segment, and a segment must be kept while it holds the last entry of the
+// newest snapshot.
 func (r *run) measureLogs() error {
 	for _, p := range r.cluster.nodes {
 		what := "the log of " + p.config.ID + " to be within its bound"
@@ -66,7 +67,7 @@ func (r *run) measureLogs() error {
 	return nil
 }
 
-// compareRows compares the tables of all nodes, and their rows with what the
+// compareRows checks that the audit table is the same on all nodes, and that its rows match what the
 // clients wrote.
 func (r *run) compareRows(ctx context.Context, ops []check.Op) error {
 	var values []string

@@ -8,12 +8,12 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// viewChanges is after how many changes a view begins anew.
+// viewChanges is the number of changes after which a live view is reopened.
 const viewChanges = 1000
 
-// view keeps a group of documents in view until ctx ends. It notes every state of the view as
-// a read at its offset, so that the checkers compare the two, and notice a part of a transaction.
-// Unless first is 0, the view has only so many documents, in the order of their values.
+// view maintains a live view of one group of documents until ctx is done. It records each state of the view
+// as a read at the view's offset, so that the checkers detect wrong contents and partial transactions. If
+// first is not 0, the view is sorted by value and limited to that many documents.
 func (r *run) view(ctx context.Context, id, group, first int) error {
 	want := client.Events{Collection: people, Filter: client.Filter{"g": group}}
 	if first > 0 {

@@ -18,10 +18,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// Faults of the nodes' volumes, as an orchestrator causes them. No operator has asked for a second
-// cluster in any of them.
+// This file contains the faults that an orchestrator can cause with the nodes' volumes. None of them may
+// result in a second cluster.
 
-// detach takes the volume from a node that is down, so that it starts on an empty one.
+// detach moves the data directory of a stopped node aside, so that the node starts on an empty volume.
 func (p *member) detach() error { return os.Rename(p.config.Dir, p.detached()) }
 
 // attach returns the detached volume to a node that is down.
@@ -29,8 +29,8 @@ func (p *member) attach() error { return replaceDir(p.config.Dir, p.detached()) 
 
 func (p *member) detached() string { return p.config.Dir + ".detached" }
 
-// watchForSecondCluster fails if one of the nodes decides on a write for another cluster than that
-// of the run, within a time. The write is conditional, and has no effect.
+// watchForSecondCluster probes nodes for the duration d, and returns an error if any of them processes a
+// write as a member of a different cluster. The probe is a conditional write that has no effect.
 func (c *cluster) watchForSecondCluster(d time.Duration, nodes ...*member) error {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
 		if err := each(nodes, c.checkWriter); err != nil {
@@ -45,7 +45,8 @@ func (c *cluster) checkWriter(p *member) error {
 	defer cancel()
 	view, err := p.Cluster(ctx)
 	if err != nil || view.Cluster == "" || view.Cluster == c.id || view.Leader == nil {
-		return nil // a node that does not answer takes no writes
+		// The node is unreachable, has no leader, or is not in a different cluster.
+		return nil
 	}
 	_, _, err = p.Put(ctx, "absent", e2e.Put{Value: json.RawMessage("1"), IfRevision: new(uint64(1 << 62))})
 	if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusConflict {
@@ -57,8 +58,8 @@ func (c *cluster) checkWriter(p *member) error {
 // splitTime is how long nodes are given to form a second cluster.
 const splitTime = 15 * time.Second
 
-// loseFounders starts all listed nodes of an elastic cluster on empty volumes. Their own come back,
-// unless the other nodes are a majority.
+// loseFounders restarts all founders of an elastic cluster on empty volumes. Later they get their old
+// volumes back. If the other nodes form a majority, the old volumes may be lost for good instead.
 func loseFounders(c *cluster, _ *member, r *rand.Rand) error {
 	listed := c.nodes[:founders]
 	err := inOrder(
@@ -76,9 +77,9 @@ func loseFounders(c *cluster, _ *member, r *rand.Rand) error {
 	return each(listed, func(p *member) error { return restartAfter(p, r, p.kill, p.attach) })
 }
 
-// restoreAtStart makes the first node lose its volume and restore a backup at its next start, as an
-// init container would. It starts before all others, or together with another listed node that has
-// lost its volume too. In the end, the operator wipes it.
+// restoreAtStart makes the first node lose its volume and restore a backup at its next start, as an init
+// container would. The node starts either before all other nodes, or together with another founder that has
+// lost its volume too. Finally it is wiped, as an operator would do.
 func restoreAtStart(c *cluster, _ *member, r *rand.Rand) error {
 	first := c.nodes[0]
 	var early, late []*member
@@ -105,7 +106,8 @@ func restoreAtStart(c *cluster, _ *member, r *rand.Rand) error {
 	)
 }
 
-// restoreInPlace replaces the data of a node that is down with a new cluster that is restored from it.
+// restoreInPlace restores a new cluster from the data directory of the stopped node p, and replaces that
+// directory with the result.
 func (c *cluster) restoreInPlace(p *member) error {
 	if err := p.detach(); err != nil {
 		return err
@@ -119,8 +121,8 @@ func (c *cluster) restoreInPlace(p *member) error {
 	return errors.Join(err, os.RemoveAll(p.detached()))
 }
 
-// missVolume starts a node once on an empty volume. It is stopped while it copies the data, and
-// starts on its own volume.
+// missVolume starts p once on an empty volume, kills it while it is copying the data, and restarts it on
+// its original volume.
 func (s *simulator) missVolume(c *cluster, p *member, r *rand.Rand) error {
 	if err := inOrder(p.kill, p.detach); err != nil {
 		return err

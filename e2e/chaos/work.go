@@ -11,51 +11,61 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// How many items of each model the clients share.
+// These are the numbers of items in each data model, which all clients share.
 const (
 	keys      = 12
 	documents = 20
 	vectors   = 20
-	groups    = 4 // of documents and vectors, for finds and deletes
+	// groups is the number of groups into which documents and vectors are divided. Finds and bulk deletes
+	// select one group.
+	groups = 4
 )
 
 const (
 	// retryPause is how long a client waits after a failure.
 	retryPause = 20 * time.Millisecond
-	// requestTimeout is how long it waits for a response.
+	// requestTimeout is how long a client waits for a response.
 	requestTimeout = 15 * time.Second
-	// largeEvery says how many values are written for each large one.
+	// largeEvery makes about one in this many values large.
 	largeEvery = 20
 )
 
-// workload says how hard the clients work.
+// workload configures the load that the clients generate.
 type workload struct {
-	Think       time.Duration // mean pause of a client between two requests
-	LargeValue  int           // size of the values that fill the log
-	BulkRows    int           // see tables
-	Coordinated bool          // there are also clients of the lock and the queue
-	Products    int           // the size of the catalog; 0 = it has no clients
+	// Think is a client's mean pause between two requests.
+	Think time.Duration
+	// LargeValue is the size in bytes of the occasional large values that fill the log.
+	LargeValue int
+	// BulkRows is the number of rows in the SQL table bulk; see the function tables.
+	BulkRows int
+	// Coordinated adds clients that use the lock and the queue.
+	Coordinated bool
+	// Products is the size of the catalog. Zero disables the catalog's clients.
+	Products int
 }
 
 // worker is a client that sends one request after the other and records the responses.
 type worker struct {
-	id       int
-	api      clientAPI
-	ledger   httpClient // for the requests on the ledger and the catalog
-	token    string     // for those requests; empty = the API key
+	id  int
+	api clientAPI
+	// ledger picks the nodes for requests on the SQL ledger and the product catalog.
+	ledger httpClient
+	// token authenticates the ledger and catalog requests. If it is empty, the API key is used.
+	token    string
 	history  *check.History
 	random   *rand.Rand
 	workload workload
 
 	writes    int
-	seen      uint64            // the highest offset it was shown
-	revisions map[string]uint64 // of the keys it has read
+	seen      uint64            // the highest offset in any response
+	revisions map[string]uint64 // the revision at which each key was last read
 }
 
-// firstFaultClient is above the ids of all clients but those that faults start.
+// firstFaultClient is where the ids of the clients that faults start begin. All other clients have lower
+// ids.
 const firstFaultClient = 1000
 
-// newWorker returns a worker without an api.
+// newWorker returns a worker whose api field is not set yet.
 func (c *cluster) newWorker(id int, seed uint64, load workload) *worker {
 	return &worker{
 		id: id, ledger: httpClient{nodes: c.nodes, next: id}, history: c.history, workload: load,
@@ -102,16 +112,16 @@ func (w *worker) think() time.Duration {
 	return time.Duration(w.random.ExpFloat64() * float64(w.workload.Think))
 }
 
-// unique returns a text that nobody else uses.
+// unique returns a string that is unique within the run.
 func (w *worker) unique() string {
 	w.writes++
 	return fmt.Sprintf("%d-%d", w.id, w.writes)
 }
 
-// value returns a value that nobody else writes.
+// value returns a unique JSON string.
 func (w *worker) value() string { return `"` + w.unique() + `"` }
 
-// maybeLarge returns a value that nobody else writes, and that fills a log now and then.
+// maybeLarge returns a unique JSON string, which is occasionally padded so that the log fills up.
 func (w *worker) maybeLarge() string {
 	value := w.value()
 	if w.writes%largeEvery == 0 {
@@ -120,7 +130,7 @@ func (w *worker) maybeLarge() string {
 	return value
 }
 
-// change generates one write.
+// change generates a write of a key (model 0 or 1), a document (2), a vector (3) or an SQL row (4).
 func (w *worker) change(model int) check.Write {
 	switch model {
 	case 0, 1:
@@ -139,7 +149,7 @@ func (w *worker) change(model int) check.Write {
 	return check.Write{Name: check.SQLRows, Value: w.value()}
 }
 
-// documents generates writes of n different documents, of which a view may show any.
+// documents generates writes of n different documents, any of which may appear in a live view.
 func (w *worker) documents(n int) (writes []check.Write) {
 	for i, id := range w.random.Perm(documents)[:n] {
 		writes = append(writes, check.Write{
@@ -165,7 +175,9 @@ func (w *worker) write(ctx context.Context) error {
 	switch pick := w.random.IntN(10); {
 	case pick < 6:
 		writes = []check.Write{w.change(w.random.IntN(5))}
-	case pick < 8: // a transaction over all models; what may refuse it comes last, when there is something to undo
+	// Write to all models in one transaction. The conditional write comes last, so that its refusal has
+	// something to undo.
+	case pick < 8:
 		writes = slices.Concat(w.documents(3), w.points(), []check.Write{w.change(4), w.change(1)})
 	case pick < 9:
 		ttl := time.Duration(100+w.random.IntN(2000)) * time.Millisecond
@@ -206,13 +218,14 @@ func (w *worker) clear(ctx context.Context) error {
 	return w.record(&op, offset, err)
 }
 
-// grouped returns a value that nobody else writes, in a group.
+// grouped returns a unique JSON object that belongs to a random group.
 func (w *worker) grouped() string { return fmt.Sprintf(`{"v":%s,%s`, w.value(), w.group()) }
 
-// group returns what the documents and vectors of a group contain.
+// group picks a random group, and returns the JSON text with which the values of that group end.
 func (w *worker) group() string { return fmt.Sprintf(`"g":%d}`, w.random.IntN(groups)) }
 
-// record records a write with its answer.
+// record adds the write op to the history, with the outcome that err implies. It returns an error if a
+// correct store would never respond with err.
 func (w *worker) record(op *check.Op, offset uint64, err error) error {
 	op.Offset = offset
 	if err != nil {

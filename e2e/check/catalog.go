@@ -13,36 +13,40 @@ import (
 const (
 	// Catalog is the name of the collection, whose documents are Products.
 	Catalog = "catalog"
-	// CatalogPrefix begins the names of its documents in a Store.
+	// CatalogPrefix is the prefix of the names of the catalog's documents in a Store.
 	CatalogPrefix = "doc:" + Catalog + ":"
 )
 
 // Product is a document of the catalog.
 type Product struct {
-	Version string   `json:"v"` // unique for each put
+	Version string   `json:"v"` // a value that is unique to each put
 	Owner   string   `json:"owner"`
-	Group   int      `json:"g"` // from 1
+	Group   int      `json:"g"` // Groups are numbered from 1.
 	Rank    int      `json:"n"`
 	Words   []string `json:"words"`
-	Mark    string   `json:"mark,omitempty"` // of the Update that has written it; empty = a put has
+	// Mark identifies the Update that wrote this version. It is empty if a put wrote it.
+	Mark string `json:"mark,omitempty"`
 }
 
 func parseProduct(value string) (p Product) {
-	_ = json.Unmarshal([]byte(value), &p) // atMostOnce finds a value that nobody wrote
+	// A malformed value is reported by atMostOnce, because no client wrote it.
+	_ = json.Unmarshal([]byte(value), &p)
 	return p
 }
 
-// updated reports whether an Update has written a value, so that no Write has it.
+// updated reports whether value was produced by an Update, in which case it appears in no Write.
 func updated(value string) bool { return strings.Contains(value, `"mark":`) }
 
-// Filter selects products. Its zero fields select all.
+// Filter selects products. A field with the zero value imposes no restriction.
 type Filter struct {
-	Owner   string // by the rule of the client's token
+	// Owner is the owner to which the client's token is restricted.
+	Owner   string
 	Group   int
 	MinRank int
 	Word    string
 
-	Sort  int // 1 = by ascending rank, -1 = by descending rank; then by id
+	// Sort is 1 for ascending rank and -1 for descending rank. Ties are ordered by id.
+	Sort  int
 	Limit int
 }
 
@@ -76,12 +80,16 @@ func (f *Filter) run(store Store) (names []string, count int) {
 // Update is an update by filter.
 type Update struct {
 	Filter
-	Mark     string // unique within a history
-	NewGroup int    // 0 = unchanged
+	// Mark identifies the update within a history, and is written to each changed product.
+	Mark string
+	// NewGroup is the group to assign. Zero leaves the group unchanged.
+	NewGroup int
 	AddRank  int
-	Expect   *int // refused unless it changes so many
+	// Expect, if not nil, makes the update fail unless it changes exactly this many documents.
+	Expect *int
 
-	Changed []Change // from the response
+	// Changed lists the documents in the response.
+	Changed []Change
 }
 
 // Change is a document as an Update has left it.
@@ -98,7 +106,7 @@ func (u *Update) apply(p Product) Product {
 	return p
 }
 
-// refusedBy reports whether the update must be refused in a state.
+// refusedBy reports whether the update must be refused when the state is store.
 func (u *Update) refusedBy(store Store) bool {
 	names, _ := u.run(store)
 	return u.Expect != nil && *u.Expect != len(names)
@@ -115,20 +123,21 @@ func (u *Update) diff(store Store, changes []Change) string {
 	}
 	for _, c := range changes {
 		if want := u.apply(parseProduct(store[c.Name].Value)); !reflect.DeepEqual(parseProduct(c.Value), want) {
-			return fmt.Sprintf("it makes %+v of %s, and has written %s", want, c.Name, c.Value)
+			return fmt.Sprintf("it should write %+v to %s, but has written %s", want, c.Name, c.Value)
 		}
 	}
 	return ""
 }
 
-// Products checks the updates and the rules of the catalog. Check covers its puts, deletes and reads.
+// Products checks the updates by filter and the access rules of the catalog. The function Check covers its
+// puts, deletes and reads.
 func Products(ops []Op, stream []Event) []*Result {
 	return []*Result{updatesByFilter(ops, stream), rulesHold(ops, stream)}
 }
 
-// effect is the consecutive events of one Update.
+// effect describes the consecutive events that one Update caused.
 type effect struct {
-	after   uint64 // the offset before them
+	after   uint64 // the offset just before the first event
 	changes []Change
 }
 
@@ -162,7 +171,8 @@ func updatesByFilter(ops []Op, stream []Event) *Result {
 		op      *Op
 		changes []Change
 	}
-	happened := map[uint64][]placed{} // by the offset before them
+	// happened groups the updates by the offset just before their events.
+	happened := map[uint64][]placed{}
 	unclaimed := effects(stream)
 	for i := range ops {
 		op := &ops[i]
@@ -213,17 +223,19 @@ func replay(stream []Event, visit func(offset uint64, store Store)) {
 	}
 }
 
-// forbiddenBy reports whether the rule of a write refuses it in a state.
+// forbiddenBy reports whether the client's access rule forbids w when the state is store.
 func (w *Write) forbiddenBy(store Store) bool {
 	item, exists := store[w.Name]
 	return w.Owner != "" && exists && parseProduct(item.Value).Owner != w.Owner
 }
 
-// rulesHold checks that no put under a rule has replaced the product of another owner.
+// rulesHold checks that no client whose token is restricted to one owner has overwritten a product of
+// another owner.
 func rulesHold(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "writes under a rule replace only what it matches"}
 	at := written(stream)
-	happened := map[uint64]*Write{} // by the offset before them
+	// happened holds each restricted write under the offset just before its event.
+	happened := map[uint64]*Write{}
 	for i := range ops {
 		for j, w := range ops[i].Writes {
 			if offsets := at[nameValue{w.Name, w.Value}]; w.Owner != "" && len(offsets) > 0 {

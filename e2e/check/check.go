@@ -14,39 +14,53 @@ import (
 // Outcome is the result of a write as its client observed it.
 type Outcome string
 
-// The outcomes.
+// These are the possible outcomes of a write.
 const (
-	Done    Outcome = "done"    // acknowledged
-	Refused Outcome = "refused" // its condition did not hold
-	Never   Outcome = "never"   // according to the response, nothing was written
-	Unknown Outcome = "unknown" // no response: it took effect once or never
+	Done    Outcome = "done"    // The write was acknowledged.
+	Refused Outcome = "refused" // The write's condition did not hold.
+	Never   Outcome = "never"   // The response says that nothing was written.
+	Unknown Outcome = "unknown" // The write took effect either once or never.
 )
 
 // Write is a requested change. Values are unique within a history.
 type Write struct {
-	Name       string // of the item, as in a Store; SQLRows for a row
-	Value      string // JSON; empty = a delete
+	// Name is the item's name in a Store, or SQLRows for the insert of a row.
+	Name string
+	// Value is the new JSON value. It is empty for a delete.
+	Value      string
 	IfRevision *uint64
-	TTL        time.Duration // 0 = no expiry
-	Patch      bool          // refused unless the item exists
-	Owner      string        // refused if the item is the Product of another; empty = no rule
+	TTL        time.Duration // Zero means no expiry.
+	// Patch marks a write that is refused unless the item exists.
+	Patch bool
+	// Owner, if not empty, makes the write fail if the item is a Product of another owner.
+	Owner string
 
-	Revision uint64 // from the response; 0 = none
+	// Revision is the revision in the response, or 0 if the response had none.
+	Revision uint64
 }
 
 // Read is a read request and its result.
 type Read struct {
-	Name     string  // of one item
-	Prefix   string  // or of all items with this name prefix
-	Contains string  // and whose values contain this
-	Filter   *Filter // or of products
-	Latest   bool    // linearizable
-	AtLeast  uint64  // the offset it must reflect
-	Saw      Store
+	// Name selects a single item.
+	Name string
+	// Prefix selects all items whose names start with it. It applies if neither Name nor Filter is set.
+	Prefix string
+	// Contains restricts a read by Prefix to the values that contain this text.
+	Contains string
+	// Filter selects products of the catalog.
+	Filter *Filter
+	// Latest is set for a linearizable read.
+	Latest bool
+	// AtLeast is the minimum offset that the read must reflect.
+	AtLeast uint64
+	Saw     Store
 
-	First int      // only so many items, by ascending value; 0 = all
-	Order []string // their names, as shown
-	Count *int     // of all matches of Filter, as shown
+	// First limits the result to this many items, in ascending order of value. Zero means no limit.
+	First int
+	// Order lists the names of the items in the order of the response.
+	Order []string
+	// Count is the total number of matches of Filter, according to the response.
+	Count *int
 }
 
 // Clear is a bulk delete of all items whose name begins with Prefix and whose value contains
@@ -55,22 +69,25 @@ type Clear struct {
 	Prefix   string
 	Contains string
 	Filter   *Filter
-	Deleted  int // from the response
+	Deleted  int // the number of deleted items, according to the response
 }
 
 // Op is a request that received a response, or a write that did not.
 type Op struct {
-	Client    int
-	Call, End time.Duration // since the history began
+	Client int
+	// Call and End are when the operation started and ended, relative to the start of the history.
+	Call, End time.Duration
 	Outcome   Outcome
-	Offset    uint64  // Kiss-Offset of the response
-	Writes    []Write // more than one is a transaction
-	Read      *Read
-	Clear     *Clear
-	Add       *Add
-	Update    *Update
+	Offset    uint64 // Kiss-Offset of the response
+	// Writes lists the requested changes. Several writes form a transaction.
+	Writes []Write
+	Read   *Read
+	Clear  *Clear
+	Add    *Add
+	Update *Update
 
-	Transaction *Transaction // its Writes take effect with it
+	// Transaction is the SQL part of the operation, if any. Writes takes effect atomically with it.
+	Transaction *Transaction
 }
 
 // History records the operations of all clients. It is safe for concurrent use.
@@ -107,8 +124,9 @@ const maxExamples = 10
 
 // Result is the result of a checker.
 type Result struct {
-	Name     string
-	Checked  int // number of checked facts; with 0, the result is meaningless
+	Name string
+	// Checked is the number of facts that were checked. If it is 0, the result proves nothing.
+	Checked  int
 	Violated int
 	Examples []string // the first violations
 }

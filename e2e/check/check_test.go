@@ -82,7 +82,7 @@ func TestGoodHistory(t *testing.T) {
 func TestBadHistories(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(ops []Op)
-		want   string // of the violation
+		want   string // part of the expected violation
 	}{
 		"an acknowledged write is lost":           {func(ops []Op) { ops[0].Writes[0].Value = `"z"` }, "is lost"},
 		"an acknowledged write is past the end":   {func(ops []Op) { ops[0].Offset = 99 }, "is lost"},
@@ -163,7 +163,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestHistoryIsKept: a history saved as JSON can be checked again.
+// TestHistoryIsKept checks that a history that was saved as JSON can be checked again.
 func TestHistoryIsKept(t *testing.T) {
 	text, err := json.Marshal(history())
 	if err != nil {
@@ -178,8 +178,8 @@ func TestHistoryIsKept(t *testing.T) {
 	}
 }
 
-// TestJoin: after a restore to offset 5, the history continues at other offsets, and the
-// responses about offsets 6 and 7 are void.
+// TestJoin checks that, after a restore to offset 5, the history continues at new offsets, and the
+// responses about offsets 6 and 7 are disregarded.
 func TestJoin(t *testing.T) {
 	const begin = 1000
 	all := events(t, stream)

@@ -8,7 +8,7 @@ import (
 
 // The names that counters, the lock and the queue use.
 const (
-	// CounterPrefix begins the keys that only additions change.
+	// CounterPrefix is the prefix of the counter keys, which only additions change.
 	CounterPrefix = "count"
 	// Fenced is the key to which holders of the lock write a Fence, on condition that they hold it.
 	Fenced = "fenced"
@@ -16,14 +16,14 @@ const (
 	Queue = "jobs"
 	// Pushed is the key to which the transaction that pushes a job writes a Receipt.
 	Pushed = "pushed"
-	// Acked is the same for the transaction that acknowledges it.
+	// Acked is the key to which the transaction that acknowledges a job writes a Receipt.
 	Acked = "acked"
 
 	jobPrefix, lockPrefix = "doc:" + Queue + ":", "doc:locks:"
 )
 
-// computed reports whether the store or a client library chooses the values of an item, so
-// that no Write has them.
+// computed reports whether the values of the named item are chosen by the store or by a client library, and
+// therefore appear in no Write.
 func computed(name string) bool {
 	return strings.HasPrefix(name, CounterPrefix) ||
 		strings.HasPrefix(name, jobPrefix) ||
@@ -34,20 +34,20 @@ func computed(name string) bool {
 type Add struct {
 	Name string
 	By   int64
-	Sum  int64 // from the response
+	Sum  int64 // the counter's new value, according to the response
 }
 
-// Fence is the value of a write under the lock.
+// Fence is the value that a client writes while it holds the lock.
 type Fence struct {
 	Token  uint64 `json:"token"`
-	Holder string `json:"holder"` // unique for each time that the lock was granted
-	Write  int    `json:"write"`  // makes the value unique
+	Holder string `json:"holder"` // a unique id for each acquisition of the lock
+	Write  int    `json:"write"`  // a sequence number that makes the value unique
 }
 
-// Receipt is the value of a write that accompanies a job.
+// Receipt is the value that a client writes in the transaction that pushes or acknowledges a job.
 type Receipt struct {
-	Payload string `json:"payload"` // unique for each job
-	Write   string `json:"write"`   // makes the value unique
+	Payload string `json:"payload"` // the job's payload, which is unique
+	Write   string `json:"write"`   // an id that makes the value unique
 }
 
 // Coordination checks the counters, the lock and the queue. It relies on Check, which ties
@@ -56,18 +56,20 @@ func Coordination(ops []Op, stream []Event) []*Result {
 	return []*Result{counted(ops, stream), fenced(stream), settled(stream)}
 }
 
-// counted checks that each counter is the sum of its acknowledged additions, and of some of
-// those whose outcome is unknown.
+// counted checks that each counter is the sum of all its acknowledged additions and a subset of the
+// additions whose outcome is unknown.
 func counted(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "a counter is the sum of its answered additions"}
 	type step struct {
 		offset uint64
 		sum    int64
 	}
-	steps, sums := map[Add][]step{}, map[string]int64{} // by name and amount; by name
+	// steps holds the events of each counter and amount. sums holds the current value of each counter.
+	steps, sums := map[Add][]step{}, map[string]int64{}
 	for i := range stream {
 		if e := &stream[i]; strings.HasPrefix(e.Data.Key, CounterPrefix) {
-			sum, _ := strconv.ParseInt(string(e.Data.Value), 10, 64) // otherwise nobody has added the difference
+			// A malformed value is reported below, as an amount that no client added.
+			sum, _ := strconv.ParseInt(string(e.Data.Value), 10, 64)
 			add := Add{Name: e.Data.Key, By: sum - sums[e.Data.Key]}
 			steps[add] = append(steps[add], step{e.Offset, sum})
 			sums[add.Name] = sum
@@ -97,10 +99,10 @@ func counted(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// fenced checks that the writes of two holders never interleave: their tokens rise, and each
-// belongs to one holder.
+// fenced checks that the writes of two lock holders never interleave: the fencing tokens never decrease,
+// and each token belongs to one holder.
 //
-// A restore may undo a release, so that several holders from before it are valid again. Their
+// A restore may undo a release, so that several holders from before the restore are valid again. Their
 // order is not checked, but all of them must precede the holders that have queued since.
 func fenced(stream []Event) *Result {
 	v := &Result{Name: "the fencing tokens of accepted writes never fall"}
@@ -131,7 +133,8 @@ func settled(stream []Event) *Result {
 	store, places := Store{}, map[string]int{} // how often each payload is acknowledged or queued
 	var pushed []string
 	payload := func(value string) string {
-		var r Receipt // a job has this member, too
+		// A job also has a payload field, so it can be decoded as a Receipt.
+		var r Receipt
 		_ = json.Unmarshal([]byte(value), &r)
 		return r.Payload
 	}

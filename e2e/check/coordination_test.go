@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// updates returns a stream of events. Each is a key and its new value, or only a key that is deleted.
+// updates returns one event for each of changes, starting at the offset first. A change is "key=value" for
+// a write, or "key" for a delete.
 func updates(t *testing.T, first uint64, changes ...string) []Event {
 	t.Helper()
 	var lines []string
@@ -21,7 +22,8 @@ func updates(t *testing.T, first uint64, changes ...string) []Event {
 	return events(t, strings.Join(lines, "\n"))
 }
 
-// wantViolation checks that a result has a violation with a text; empty = that it has none.
+// wantViolation checks that v reports a violation that contains text. If text is empty, v must report no
+// violation.
 func wantViolation(t *testing.T, name string, v *Result, text string) {
 	t.Helper()
 	if v.Checked == 0 || (v.Violated > 0) != (text != "") || !strings.Contains(v.String(), text) {
@@ -31,7 +33,7 @@ func wantViolation(t *testing.T, name string, v *Result, text string) {
 
 func TestCounted(t *testing.T) {
 	for name, tt := range map[string]struct {
-		second Outcome // of adding 20 after 1
+		second Outcome // the outcome of the second addition, which adds 20
 		sums   []string
 		want   string
 	}{

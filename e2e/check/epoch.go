@@ -13,7 +13,7 @@ type Epoch struct {
 // rolled back prove nothing: such writes become Unknown, and such reads are dropped.
 func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 	var joined []Event
-	starts := make([]uint64, len(epochs)) // number of events before each
+	starts := make([]uint64, len(epochs)) // the number of events before each epoch
 	for i, epoch := range epochs {
 		starts[i] = uint64(len(joined))
 		shift := func(offset uint64) uint64 { return starts[i] + offset - epoch.Begin }
@@ -66,8 +66,8 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 	return slices.DeleteFunc(ops, func(op Op) bool { return op.Read != nil && op.Outcome == Never }), joined
 }
 
-// renumbered returns a copy with the offsets of the joined stream. If a restore may have rolled its
-// snapshot back, that has no Last.
+// renumbered returns a copy of t with the offsets of the joined stream. If a restore may have rolled back
+// the snapshot that t read, Last is 0 in the copy.
 func (t Transaction) renumbered(renumber func(uint64) (at uint64, undone bool)) *Transaction {
 	t.First, _ = renumber(t.First)
 	last, undone := renumber(t.Last)

@@ -11,7 +11,7 @@ import (
 const (
 	// Postings is the table that gets a row for each Posting.
 	Postings = "postings"
-	// ListBytes is how much of the end of its list an Account keeps.
+	// ListBytes is the maximum length of Account.List. A longer list is cut at the front.
 	ListBytes = 60
 )
 
@@ -21,16 +21,16 @@ type Posting struct {
 	Account int
 	Amount  int
 
-	// In an open transaction, SQL chooses these by random() and 'now', and returns them. Otherwise
-	// they are 0.
+	// Random and Now are the results of random() and 'now' that the INSERT returned in an open transaction.
+	// For other postings they are 0.
 	Random, Now int64
 }
 
 // Account is a row of the ledger.
 type Account struct {
 	Balance int
-	List    string // ids of its postings, each after a space
-	Drawn   int64  // the sum of their Random and Now
+	List    string // the ids of the latest postings, each preceded by a space
+	Drawn   int64  // the sum of Random and Now over the account's postings
 }
 
 // Accounts is a state of the ledger. The zero value is the initial one.
@@ -47,30 +47,33 @@ func (all Accounts) with(postings []Posting) Accounts {
 	return all
 }
 
-// Transaction is an SQL transaction on the ledger, or a single request. Its Op is Done if it has
-// committed postings, and Never if it has none or has not tried to commit them.
+// Transaction is an SQL transaction on the ledger, or a single SQL request. The outcome of its Op is Done
+// if it committed postings, and Never if it has no postings or did not try to commit.
 type Transaction struct {
-	Postings []Posting // without those that a failure or a savepoint has undone
+	// Postings lists the transaction's postings, except for any that a failure or a rollback to a savepoint
+	// has undone.
+	Postings []Posting
 	Queries  []Query
-	// Its snapshot is that of an offset from First to Last. 0 = no response has named one.
+	// First and Last bound the offset of the snapshot that the transaction read. Each is 0 if no response
+	// has revealed it.
 	First, Last uint64
 }
 
 // Query is a read of all accounts.
 type Query struct {
-	Own []Posting // the postings of its transaction at that time
+	Own []Posting // the postings that the transaction had made before the query
 	Saw Accounts
 }
 
-// version is the state of the ledger from an offset on.
+// version is a state of the ledger, and the offset at which it took effect.
 type version struct {
 	offset   uint64
 	accounts Accounts
 }
 
-// Serializable checks that the transactions on the ledger are equivalent to running them one at a
-// time, in the order of their commits in the stream. Those without a commit must have read a single
-// version.
+// Serializable checks that the transactions on the ledger are equivalent to running them one at a time, in
+// the order of their commits in the stream. A transaction that did not commit must have read a single
+// version of the ledger.
 func Serializable(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "SQL transactions are serializable in the order of their commits"}
 	versions, commits := replayLedger(v, ops, stream)
@@ -107,8 +110,9 @@ func Serializable(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// replayLedger returns all versions of the ledger, and the index of the one that each op has made.
-// It checks that every event with postings is the only commit of one whole transaction.
+// replayLedger returns all versions of the ledger and, for each committed operation, the index of the
+// version that it created. It checks that every event with postings contains exactly one whole transaction,
+// and that no transaction commits twice.
 func replayLedger(v *Result, ops []Op, stream []Event) (versions []version, commits map[*Op]int) {
 	byFirstID := map[int64]*Op{}
 	for i := range ops {
@@ -156,7 +160,8 @@ func versionAt(versions []version, offset uint64) int {
 	return next - 1
 }
 
-// diff describes a query that has not seen s plus its own postings, or returns "" if there is none.
+// diff describes the first query whose result differs from version s plus the transaction's own postings.
+// It returns "" if all queries match.
 func (t *Transaction) diff(s version) string {
 	for i, q := range t.Queries {
 		if want := s.accounts.with(q.Own); q.Saw != want {

@@ -18,7 +18,7 @@ var (
 	afterSecond = Accounts{{-5, " 1", 0}, {3, " 2 3", 0}, {2, " 4", 0}}
 )
 
-// The ops of ledgerHistory.
+// These are the indexes of the operations in ledgerHistory.
 const (
 	writer = iota
 	unknownWriter
@@ -58,7 +58,7 @@ func TestBadLedgerHistories(t *testing.T) {
 	for name, tt := range map[string]struct {
 		op     int
 		change func(*Op, *Transaction)
-		want   string // of the violation
+		want   string // part of the expected violation
 	}{
 		"a lost update":                 {unknownWriter, func(_ *Op, t *Transaction) { t.Queries[0].Saw = Accounts{} }, "the state before its commit"},
 		"a writer misses its own write": {unknownWriter, func(_ *Op, t *Transaction) { t.Queries[1].Saw = afterFirst }, "the state before its commit"},
@@ -98,7 +98,8 @@ func TestUnknownCommitHappensTwice(t *testing.T) {
 	}
 }
 
-// TestJoinLedger: a restore to offset 1 voids the reads of a later snapshot, and no others.
+// TestJoinLedger checks that a restore to offset 1 makes the checker disregard exactly the reads of later
+// snapshots.
 func TestJoinLedger(t *testing.T) {
 	epochs := []Epoch{{Events: events(t, ledgerStream)[:1]}, {Begin: 1000}}
 	later := Op{Outcome: Never, Transaction: &Transaction{First: 1000, Last: 1000, Queries: []Query{{Saw: afterFirst}}}}

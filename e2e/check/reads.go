@@ -17,7 +17,9 @@ func realTimeOrder(ops []Op, stream []Event) *Result {
 	ended := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.End, b.End) })
 	called := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 	at := written(stream)
-	before, next := Op{}, 0 // the completed op with the highest offset; the first in ended that is still pending
+	// before is the completed operation with the highest offset so far. next is the index in ended of the
+	// first operation that has not completed yet.
+	before, next := Op{}, 0
 	for i := range called {
 		op := &called[i]
 		for ; next < len(ended) && ended[next].End < op.Call; next++ {
@@ -145,7 +147,9 @@ func (r *Read) diff(store Store) string {
 	for name, item := range want {
 		saw, exists := r.Saw[name]
 		if !exists && item.Expires != 0 {
-			continue // expired but not yet deleted; wellFormed checks the time of the delete
+			// The item may have expired without being deleted yet. wellFormed checks the time of the
+			// delete.
+			continue
 		}
 		if strings.HasPrefix(name, vectorPrefix) {
 			saw.Expires = item.Expires // search results omit the expiry

@@ -30,7 +30,7 @@ type Event struct {
 		} `json:"changes"`
 	} `json:"data"`
 
-	epoch uint64 // the Begin of its Epoch
+	epoch uint64 // the Begin offset of the event's Epoch
 }
 
 // Parse decodes a stream of server-sent events.
@@ -61,9 +61,9 @@ const vectorPrefix = "vector:"
 
 // Item is an entry of a Store.
 type Item struct {
-	Value    string // JSON; for a vector, its metadata
-	Revision uint64 // 0 for a vector
-	Expires  int64  // Unix ms; 0 = never
+	Value    string // the JSON value, or the metadata of a vector
+	Revision uint64 // Vectors have revision 0.
+	Expires  int64  // the expiry time in Unix milliseconds, or 0 for none
 }
 
 // Store is a model of the cluster's state, built by replaying the stream.
@@ -95,7 +95,8 @@ func (s Store) Apply(e *Event) string {
 		if len(e.postings()) > 0 {
 			return ""
 		}
-		rows, _ := strconv.Atoi(s[SQLRows].Value) // absent = 0
+		// A missing count is treated as 0.
+		rows, _ := strconv.Atoi(s[SQLRows].Value)
 		s[SQLRows] = Item{Value: strconv.Itoa(rows + e.Data.RowsAffected)}
 		return SQLRows
 	}

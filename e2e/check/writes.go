@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxSkew is the tolerated difference between the store's time and the clients', however wrong
-// the clocks of a minority are.
+// maxSkew is the tolerated difference between the store's time and the clients' clock. It must hold however
+// wrong the clocks of a minority of the nodes are.
 const maxSkew = 10 * time.Second
 
 // nameValue identifies a write, because values are unique within a history.
@@ -162,8 +162,8 @@ func clockSkew(began time.Time, ops []Op, stream []Event) *Result {
 	return v
 }
 
-// times returns the store's times during an acknowledged op: that of its event, and those that its
-// SQL got for 'now'.
+// times returns the store's timestamps that an acknowledged operation reveals: the time of its event, and
+// the values of 'now' in its SQL.
 func (op *Op) times(stream []Event) (ms []int64) {
 	if op.Outcome != Done {
 		return nil
