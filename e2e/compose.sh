@@ -3,11 +3,11 @@
 # program that writes to all models and follows the stream, while the leader is
 # killed and restarted. No write may be lost or duplicated.
 #
-#   bash e2e/compose.sh                       ends after that
+#   bash e2e/compose.sh                       runs only this test
 #   bash e2e/compose.sh --faults              also cuts networks, freezes containers, loses a volume
 #   bash e2e/compose.sh --memory              also installs a snapshot and restores a key under the memory limit
 #   bash e2e/compose.sh --upgrade [REVISION]  begins with the newest release, or another revision, and
-#                                             replaces one node after the other by the work tree's
+#                                             upgrades one node at a time to the working tree
 #
 # Needs the ports 9917, 9927 and 9937; leaves only the images behind.
 set -euo pipefail

@@ -3,7 +3,7 @@
 # for machines that can not pull it. It holds the tool chain, a shell, git, the root
 # certificates, the modules that go.mod names and their compiled form, so a
 # build needs no network and little time. An image that was pulled is left alone,
-# and so is one that this script has made of the same modules.
+# and so is an image that this script has built from the same modules.
 #
 #   bash e2e/images.sh         for this tree
 #   bash e2e/images.sh DIR...  for other trees of the same Dockerfile too
@@ -52,8 +52,8 @@ mkdir -m 1777 "$root/tmp"
 mkdir -p "$root/usr/local" "$root/go" "$root/root"
 cp -R "$(go env GOROOT)" "$root/usr/local/go"
 
-# The modules come from this machine's cache where they are there already. What
-# the program is made of beside its own code is compiled as the Dockerfile does it.
+# The modules come from this machine's cache if possible. The program's
+# dependencies are precompiled with the same flags as in the Dockerfile.
 cache=$(go env GOMODCACHE)/cache/download
 export CGO_ENABLED=0 GOMODCACHE="$root/go/pkg/mod" GOCACHE="$root/root/.cache/go-build"
 for tree in "${trees[@]}"; do
@@ -65,7 +65,7 @@ for tree in "${trees[@]}"; do
   )
 done
 
-# What only tests need is most of the files, and slows each step of a build.
+# Leave out test files. They are the majority of all files, and slow down each build step.
 tar -C "$root" -c --exclude='*_test.go' --exclude=testdata --exclude=./usr/local/go/test . | docker import \
   --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPATH=/go GOTOOLCHAIN=local HOME=/root' \
   --change 'WORKDIR /go' --change "LABEL modules='$sums'" - "$image" >/dev/null

@@ -15,7 +15,7 @@ if command -v docker >/dev/null; then
   bash e2e/images.sh
   docker build --quiet --build-arg GOPROXY --tag kissvdb:dev .
   docker build --quiet --build-arg GOPROXY --target build --tag kissvdb:build .
-  # What it has compiled is also what a release is made of.
+  # Reuse the image's build cache, because a release compiles the same packages.
   container=$(docker create kissvdb:build true)
   docker cp "$container:/root/.cache/go-build" "$work/cache"
   docker rm "$container" >/dev/null
@@ -24,7 +24,7 @@ fi
 mmdebstrap --quiet --variant=apt --include=systemd-sysv --dpkgopt=force-unsafe-io \
   --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$work/system" http://deb.debian.org/debian &
 system=$!
-# A release is made of a commit: here of the files as they are.
+# A release is built from a commit, so commit the working tree to a temporary repository.
 git init --quiet "$work/clone"
 git --git-dir "$work/clone/.git" --work-tree . add --all
 git -C "$work/clone" -c user.name=test -c user.email=test@localhost commit --quiet --message test

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Runs the configurations of docs/PROXIES.md in front of three nodes, which are
 # killed and restarted, and has a browser and other programs follow the stream
-# through them. Installs nothing; needs these packages of Debian.
+# through them. It needs the Debian packages listed below, and does not install them.
 #
-#   bash e2e/proxies.sh               everything, some minutes
+#   bash e2e/proxies.sh               all tests, which take a few minutes
 #   bash e2e/proxies.sh -run TestProxies/nginx
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
 missing=()
-need() { # a package, and a command that succeeds where it is installed
+need() { # The arguments are a package, and a command that succeeds if it is installed.
   local package=$1
   shift
   "$@" >/dev/null 2>&1 || missing+=("$package")

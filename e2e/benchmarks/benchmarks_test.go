@@ -46,7 +46,7 @@ BenchmarkHnswlibSearch/ef=300 1 1000 QPS 0.995 recall@10
 	}
 }
 
-// TestPage checks that the page has a place for each table, and no other tables.
+// TestPage checks that docs/BENCHMARKS.md has a placeholder for each table, and no other tables.
 func TestPage(t *testing.T) {
 	content, err := os.ReadFile("../../" + page)
 	if err != nil {

@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// machine describes where and what a run measures.
+// machine describes the hardware and the software versions of a benchmark run.
 type machine struct {
 	Processor, Memory, System, Disk string
 	Cores                           int
-	Go, Etcd, Hnswlib               string // versions
+	// The following fields hold the version of each program.
+	Go, Etcd, Hnswlib               string
 	Xapian, SQLite, Postgres, Redis string
 	Commit, Date                    string
-	Load                            string // average of the minute before the run
+	Load                            string // the one-minute load average before the run
 	Duration                        time.Duration
 }
 
@@ -68,7 +69,7 @@ func checkIdle(times func() (idle, total float64, err error), window time.Durati
 	return nil
 }
 
-// cpuTimes returns for how many ticks all cores have been idle, and have run at all.
+// cpuTimes returns the idle time and the total time of all cores, in clock ticks.
 func cpuTimes() (idle, total float64, err error) {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {

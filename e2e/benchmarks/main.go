@@ -43,7 +43,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r := &run{
+	r := &invocation{
 		vectors: *vectors, cranfield: *cranfield, tables: flag.Args(),
 		write: *write, buildOnly: *build, size: fullSize,
 	}
@@ -56,11 +56,12 @@ func main() {
 	}
 }
 
-// run is one invocation of the command.
-type run struct {
+// invocation holds the flags and arguments of the command.
+type invocation struct {
 	vectors   string
 	cranfield string
-	tables    []string // empty = all
+	// tables names the tables to measure. If it is empty, all are measured.
+	tables    []string
 	size      size
 	write     bool
 	buildOnly bool
@@ -68,7 +69,7 @@ type run struct {
 
 // do compiles the programs and measures the tables. A table that fails does not stop the
 // others.
-func (r *run) do(ctx context.Context) error {
+func (r *invocation) do(ctx context.Context) error {
 	bin, err := os.MkdirTemp("", "kissvdb-benchmarks-")
 	if err != nil {
 		return err
@@ -79,7 +80,8 @@ func (r *run) do(ctx context.Context) error {
 		return err
 	}
 	var host *machine
-	if len(r.tables) == 0 { // The description needs all peers to be installed.
+	// Describe the machine only in a full run, because that needs all compared programs to be installed.
+	if len(r.tables) == 0 {
 		if host, err = describeMachine(); err != nil {
 			return err
 		}
@@ -113,7 +115,7 @@ func (r *run) do(ctx context.Context) error {
 }
 
 // selectTables checks the arguments, and returns the tables that they name.
-func (r *run) selectTables(bin string) ([]table, error) {
+func (r *invocation) selectTables(bin string) ([]table, error) {
 	if r.write && r.size != fullSize {
 		return nil, errors.New("the figures of -quick do not belong in the page")
 	}
@@ -142,7 +144,7 @@ func (r *run) selectTables(bin string) ([]table, error) {
 	return selected, nil
 }
 
-// fillCaches runs the commands of tables whose work later runs reuse.
+// fillCaches runs only the commands whose results are cached for later runs.
 func fillCaches(ctx context.Context, tables []table) error {
 	for _, t := range tables {
 		for _, c := range t.commands {
@@ -158,10 +160,11 @@ func fillCaches(ctx context.Context, tables []table) error {
 }
 
 // measure runs the commands of a table and publishes it.
-func (r *run) measure(ctx context.Context, t table) error {
+func (r *invocation) measure(ctx context.Context, t table) error {
 	found := results{}
 	for _, c := range t.commands {
-		unix.Sync() // the last command's writes must not slow this one
+		// Flush the previous command's writes, so that they do not slow down this command.
+		unix.Sync()
 		out, err := c.output(ctx)
 		if err != nil {
 			return err
@@ -172,7 +175,7 @@ func (r *run) measure(ctx context.Context, t table) error {
 }
 
 // publish prints a table, and writes it to the page if that was requested.
-func (r *run) publish(name string, data any) error {
+func (r *invocation) publish(name string, data any) error {
 	text, err := render(name, data)
 	if err != nil {
 		return err
@@ -194,11 +197,12 @@ func (r *run) publish(name string, data any) error {
 
 // command is a program with its arguments.
 type command struct {
-	dir  string // relative to the repository's root
+	dir  string // the working directory, relative to the repository's root
 	env  []string
 	args []string
 
-	fillsCache bool // -build runs it too
+	// fillsCache marks a command whose results later runs reuse. It also runs under the -build flag.
+	fillsCache bool
 }
 
 // output runs the command and returns its standard output, which it also copies to
@@ -208,7 +212,7 @@ func (c command) output(ctx context.Context) (string, error) {
 	cmd := exec.CommandContext(ctx, c.args[0], c.args[1:]...)
 	cmd.Dir, cmd.Env = c.dir, append(os.Environ(), c.env...)
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, os.Stderr), os.Stderr
-	// The nodes that it starts must end with it.
+	// Use a process group, so that the nodes that the command starts are killed with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	if err := cmd.Run(); err != nil {

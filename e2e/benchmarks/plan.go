@@ -11,13 +11,13 @@ import (
 // dataSet names the vectors that are searched.
 const dataSet = "glove100"
 
-// size scales the measurements. The page's text describes fullSize.
+// size scales the measurements. The text of docs/BENCHMARKS.md assumes fullSize.
 type size struct {
-	runs      int // of most measurements
+	runs      int // how often most measurements are repeated
 	failovers int
-	duration  time.Duration // of a run under load
+	duration  time.Duration // the length of each run under load
 	keys      int
-	megabytes int // of the disk writes
+	megabytes int // the amount of data for BenchmarkDiskWrites
 }
 
 var (
@@ -25,21 +25,22 @@ var (
 	quickSize = size{runs: 1, failovers: 1, duration: 500 * time.Millisecond, keys: 1000, megabytes: 2}
 )
 
-// table is a table of the page, by its name in tables.tmpl, and the commands that measure it.
+// table is a table in docs/BENCHMARKS.md. It has the name of its template in tables.tmpl, and the commands
+// that measure it.
 type table struct {
 	name     string
-	needs    string // a file of a data set, or empty
+	needs    string // the path of a required data set file, if any
 	commands []command
 }
 
-// uses reports whether a command of the table runs the program at path, or passes it on.
+// uses reports whether path appears in the arguments or the environment of any of the table's commands.
 func (t table) uses(path string) bool {
 	return slices.ContainsFunc(t.commands, func(c command) bool {
 		return slices.ContainsFunc(slices.Concat(c.args, c.env), func(s string) bool { return strings.HasSuffix(s, path) })
 	})
 }
 
-// builds returns the commands that compile the programs of some tables into the directory bin.
+// builds returns the commands that compile the programs needed by tables into the directory bin.
 func builds(bin string, tables []table) []command {
 	var needed []command
 	add := func(program, dir string, args ...string) {
@@ -58,20 +59,20 @@ func builds(bin string, tables []table) []command {
 	return needed
 }
 
-// plan returns all tables but that of the machine.
+// plan returns all tables except the description of the machine.
 func plan(bin, vectors, cranfield string, s size) []table {
 	kissvdb := filepath.Join(bin, "kissvdb")
 	option := func(name string, value any) string { return fmt.Sprintf("-%s=%v", name, value) }
 	times := func(n int) string { return fmt.Sprint(n, "x") }
 
-	// bench runs the Go benchmarks of a package.
+	// bench returns a command that runs the Go benchmarks of pkg that match pattern.
 	bench := func(pkg, pattern string, runs int, benchtime string, options ...string) command {
 		return command{dir: pkg, env: []string{"KISSVDB_PROGRAM=" + kissvdb, "KISSVDB_VECTOR_DATA=" + vectors},
 			args: append([]string{filepath.Join(bin, filepath.Base(pkg)+".test"), "-test.run=^$",
 				option("test.bench", pattern), option("test.count", runs),
 				option("test.benchtime", benchtime)}, options...)}
 	}
-	// cluster runs a benchmark of package e2e whose duration does not depend on b.N.
+	// cluster returns a command that runs a benchmark of package e2e whose duration does not depend on b.N.
 	cluster := func(pattern string, runs, keys int) command {
 		return bench("e2e", pattern, runs, "1x",
 			option("duration", s.duration), option("keys", keys), option("megabytes", s.megabytes))
@@ -85,7 +86,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			option("count", runs), option("duration", s.duration), option("keys", keys), mode}}
 	}
 	hnswlib := command{
-		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"}, // huge pages, which KissVDB uses too
+		// Give hnswlib huge pages, because KissVDB uses them too.
+		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"},
 		args: append([]string{filepath.Join(bin, "hnswlib"), filepath.Join(vectors, dataSet), fmt.Sprint(s.runs)},
 			strings.Fields("64 72 80 88 96 104 112 128 192 224 256 272 288 304 320 352 384 448")...),
 	}

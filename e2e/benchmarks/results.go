@@ -44,8 +44,8 @@ func (r results) values(name, unit string) ([]float64, error) {
 	return values, nil
 }
 
-// Sub returns the results of a benchmark, under the name "", and those of its sub-benchmarks,
-// under their own names.
+// Sub returns the results of the named benchmark and its sub-benchmarks, with name removed from the front
+// of their names. The benchmark itself gets the name "".
 func (r results) Sub(name string) (results, error) {
 	sub := results{}
 	for m, values := range r {
@@ -77,8 +77,8 @@ func (r results) Max(name, unit string) (float64, error) {
 	return values[len(values)-1], nil
 }
 
-// Fastest returns the highest median of queries per second among the sub-benchmarks of parent
-// that reach a recall.
+// Fastest returns the highest median of queries per second among the sub-benchmarks of parent that reach
+// the given recall.
 func (r results) Fastest(parent string, recall float64) (float64, error) {
 	var fastest float64
 	for m, recalls := range r {

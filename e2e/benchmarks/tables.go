@@ -36,7 +36,8 @@ func number(x float64) string {
 	if x < 10 {
 		digits = 2
 	}
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'e', digits-1, 64), 64) // it is a number
+	// The output of FormatFloat always parses.
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'e', digits-1, 64), 64)
 	decimals := 0
 	if rounded > 0 {
 		decimals = max(0, digits-1-int(math.Floor(math.Log10(rounded))))

@@ -28,8 +28,9 @@ const casesKey = "0123456789abcdef0123456789abcdef"
 
 // A driver runs the calls of the cases with one client; see api/client/testdata/README.md.
 type driver struct {
-	name    string
-	command []string // nil = the Go client, in this process
+	name string
+	// command starts the driver's process. It is nil for the Go client, which runs in this process.
+	command []string
 }
 
 var drivers = []driver{

@@ -15,7 +15,8 @@ import (
 // testContext returns a context with a generous deadline.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // for the whole test, on a busy machine
+	// The timeout must cover a whole test on a busy machine.
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -37,7 +38,8 @@ func TestState(t *testing.T) {
 	if written.Revision != 1 || written.Key != key || time.Until(written.Expires) < 50*time.Minute {
 		t.Errorf("written: %+v", written)
 	}
-	for range 6 { // each node twice: none may miss the write
+	// Read from each of the three nodes twice. Every read must see the write.
+	for range 6 {
 		item, err := c.Get(ctx, key)
 		must(t, err)
 		var got job

@@ -13,7 +13,8 @@ import (
 
 type object = map[string]any
 
-// A crowd is calls that are made together, with the replies that they would get alone.
+// A crowd is a set of concurrent calls, together with the replies that they would get if they were made
+// separately.
 type crowd struct{ calls, replies []any }
 
 func (c *crowd) add(call string, args, reply object) {
@@ -24,7 +25,7 @@ func (c *crowd) add(call string, args, reply object) {
 // crowdSize is the number of items of each model in a crowd.
 const crowdSize = 12
 
-// items returns a call for each key and each document of a name.
+// items returns a crowd that gets or puts crowdSize keys and as many documents, all named after name.
 func items(verb, name string) *crowd {
 	c := &crowd{}
 	for i := range crowdSize {
@@ -50,14 +51,16 @@ func items(verb, name string) *crowd {
 	return c
 }
 
-// A sharing watches the requests of a crowd. It holds single ones back until a shared one arrives.
+// A sharing intercepts the requests of concurrent calls. It delays requests with a single call until a
+// request with combined calls arrives.
 type sharing struct {
-	t      *testing.T
-	first  interceptor // for the first shared request; nil = pass it on
+	t *testing.T
+	// first handles the first combined request. If it is nil, the request is forwarded.
+	first  interceptor
 	shared chan struct{}
 
 	mu     sync.Mutex
-	bodies map[string]string // by idempotency key
+	bodies map[string]string // the request bodies, by idempotency key
 }
 
 func isShared(r *http.Request) bool {
@@ -95,7 +98,8 @@ func (s *sharing) intercept(w http.ResponseWriter, r *http.Request, gateway http
 	}
 }
 
-// together makes the calls of a crowd, some of which must share a request.
+// together makes the calls in c concurrently, and checks that the client combines some of them into one
+// request.
 func (s *suite) together(t *testing.T, c *crowd, first interceptor) {
 	t.Helper()
 	watcher := &sharing{t: t, first: first, shared: make(chan struct{}), bodies: map[string]string{}}
@@ -145,7 +149,8 @@ var combinedCases = map[string]func(*testing.T, *suite){
 		s.nodes.locked(func() {
 			for _, gateway := range s.nodes.all {
 				if gateway.member == leader {
-					gateway.close() // restart opens it
+					// The "restart" fault below reopens the gateway.
+					gateway.close()
 				}
 			}
 		})
@@ -154,7 +159,8 @@ var combinedCases = map[string]func(*testing.T, *suite){
 	"a node without batch_get is asked for each key": func(t *testing.T, s *suite) {
 		s.together(t, items("put", "old"), nil)
 		s.together(t, items("get", "old"), func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
-			r.URL.Path = "/v1/state/key" // as version 0.3 sees it
+			// A node of version 0.3 treats "batch_get" in the path as the name of a key.
+			r.URL.Path = "/v1/state/key"
 			gateway.ServeHTTP(w, r)
 		})
 	},
@@ -174,7 +180,8 @@ var combinedCases = map[string]func(*testing.T, *suite){
 	},
 }
 
-// TestCombinedCalls: in each language, calls that share a request behave as they do alone.
+// TestCombinedCalls checks for each client that calls that are combined into one request behave like
+// separate calls.
 func TestCombinedCalls(t *testing.T) {
 	t.Parallel()
 	for _, d := range drivers {

@@ -25,7 +25,8 @@ func TestOneEndpoint(t *testing.T) {
 		if r.Header.Get("Authorization") != "" || r.URL.Path != "/readyz" {
 			leaked.Add(1)
 		}
-		w.Header().Set("Kiss-Node", "n2") // of another cluster
+		// Pose as node n2 of another cluster.
+		w.Header().Set("Kiss-Node", "n2")
 		w.Header().Set("Kiss-Cluster", "another")
 	}))
 	defer impostor.Close()
@@ -54,7 +55,7 @@ func TestOneEndpoint(t *testing.T) {
 	given.Kill()
 	write(2)
 	if item, err := one.Get(ctx, "k"); err != nil || string(item.Value) != "2" {
-		t.Errorf("%s, %v", item.Value, err)
+		t.Errorf("got %s, %v; want 2", item.Value, err)
 	}
 	if n := leaked.Load(); n > 0 {
 		t.Errorf("a stranger was sent the key or a request %d times", n)

@@ -16,15 +16,17 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// A doubtCase hides the result of a put whose first attempt takes effect.
+// A doubtCase describes a put whose first attempt takes effect, but whose response never reaches the
+// client.
 type doubtCase struct {
 	name    string
 	status  int    // a proxy's response to the first attempt
-	regrant bool   // the token gets other permissions before the retry
-	refusal string // a node's error for the retries; empty = they succeed
+	regrant bool   // whether the token's permissions change before the retry
+	refusal string // the error code for the retries, or empty if they succeed
 }
 
-// TestWriteInDoubt checks that such a put takes effect once, and is not reported as refused.
+// TestWriteInDoubt checks that a put whose first response is lost takes effect once, and is not reported as
+// refused.
 func TestWriteInDoubt(t *testing.T) {
 	t.Parallel()
 	for _, d := range drivers {
@@ -82,7 +84,7 @@ func (c doubtCase) run(t *testing.T, s *suite) {
 	must(t, s.call(&step{Call: "get", Args: object{"key": c.name}, Want: object{"revision": 1.0}}))
 }
 
-// writeToken replaces a file with a token that may read and write some resources.
+// writeToken writes to file a token that may read and write the given resources.
 func writeToken(file string, resources ...string) error {
 	claims := access.Claims{Read: resources, Write: resources}
 	claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(time.Hour))

@@ -19,13 +19,14 @@ import (
 type goDriver struct {
 	ctx    context.Context
 	client *client.Client
-	next   func() (any, error, bool) // of the stream or view
-	stop   func()
-	token  atomic.Value
+	// next returns the next value of the open stream or view.
+	next  func() (any, error, bool)
+	stop  func()
+	token atomic.Value
 
-	held    map[string]*client.Lock // by name
-	waiting chan acquired           // of lock.start
-	jobs    map[string]*client.Job  // by the name of their claim
+	held    map[string]*client.Lock // the held locks, by name
+	waiting chan acquired           // the result of the call lock.start
+	jobs    map[string]*client.Job  // the claimed jobs, by the name of the claim
 }
 
 // drive reads calls from in and writes their results to out, until in ends.
@@ -88,12 +89,13 @@ func (c *goDriver) sequence(calls []driverCall) (replies []any) {
 	return replies
 }
 
-// credential returns the current token, which is in tokenFile unless that name is empty.
+// credential returns the current token. It reads the token from tokenFile, if that is set.
 func (c *goDriver) credential(tokenFile string) string {
 	if tokenFile == "" {
 		return c.token.Load().(string)
 	}
-	token, _ := os.ReadFile(tokenFile) // A node refuses the empty token.
+	// After a read error the token is empty, which a node refuses.
+	token, _ := os.ReadFile(tokenFile)
 	return string(token)
 }
 

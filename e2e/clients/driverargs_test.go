@@ -32,10 +32,11 @@ type args struct {
 	Linearizable        bool
 	By                  float64
 	Min, Max            *int64
-	Prefix              any // of keys, or whether the text of a search is one
-	Operations          []args
-	Atomic              bool
-	Op                  string
+	// Prefix is either a key prefix or, in a text search, a bool that enables prefix matching.
+	Prefix     any
+	Operations []args
+	Atomic     bool
+	Op         string
 
 	Filter client.Filter
 	Sort   []string
@@ -182,7 +183,7 @@ func (a *args) delete() (options []client.DeleteOption) {
 	return options
 }
 
-// increase returns old with By added to it, or to its member n.
+// increase decodes the old value and adds a.By to it. If the value is an object, it adds to the field n.
 func (a *args) increase(decode func(into any) error) (any, error) {
 	var old any
 	err := decode(&old)

@@ -115,8 +115,8 @@ func TestEndpoints(t *testing.T) {
 func TestSlowNodeIsAwaited(t *testing.T) {
 	t.Parallel()
 	slowNode := func(id string) *fakeNode {
-		// One probe is that of discovery. The watchdog sends its second only if the
-		// first did not make it fail over.
+		// The first probe comes from discovery, and the next two from the client's watchdog. The watchdog
+		// probes a second time only if its first probe did not cause a failover.
 		var probes atomic.Int64
 		probed := make(chan struct{})
 		healthy := func(r *http.Request) bool {
@@ -170,7 +170,8 @@ func TestWaitForNodes(t *testing.T) {
 	node := newFakeNode(t, "n1", nil, ok)
 	var dials atomic.Int64
 	late := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if dials.Add(1) <= 5 { // more than a call without WaitForNodes attempts
+		// Fail more dials than a call without WaitForNodes would attempt.
+		if dials.Add(1) <= 5 {
 			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
@@ -181,12 +182,12 @@ func TestWaitForNodes(t *testing.T) {
 	must(t, err)
 }
 
-// TestRetriedErrors checks the errors that a call retries, always with the same key.
+// TestRetriedErrors checks which errors a call retries, and that the retries use the same idempotency key.
 func TestRetriedErrors(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		status  int
-		code    string // "" = not from a node
+		code    string // empty if the response does not come from a node
 		minWait time.Duration
 	}{
 		{http.StatusServiceUnavailable, "overloaded", time.Second},

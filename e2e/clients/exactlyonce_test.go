@@ -19,7 +19,8 @@ func TestResponseCutAtEveryByte(t *testing.T) {
 	must(t, err)
 	t.Cleanup(stop)
 	ctx := testContext(t)
-	budgets := make(chan int64, 2) // of the next connections
+	// budgets holds the number of response bytes that each upcoming connection may carry.
+	budgets := make(chan int64, 2)
 	p := newProxy(t, node, func() int64 { return <-budgets })
 	c, err := client.Open(client.Config{Endpoints: []string{p.url}, HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	must(t, err)
@@ -28,7 +29,8 @@ func TestResponseCutAtEveryByte(t *testing.T) {
 	written := uint64(0)
 	for size := int64(0); p.cuts.Load() == size; size++ {
 		for len(budgets) > 0 {
-			<-budgets // the previous response was complete
+			// Discard any budget that the previous iteration did not use.
+			<-budgets
 		}
 		budgets <- size
 		budgets <- -1

@@ -28,29 +28,38 @@ type gateways struct {
 	cluster *clienttest.Cluster
 	all     []*gateway
 
-	mu         sync.Mutex
-	answered   *gateway  // served the last request, not counting streams and discovery
-	streaming  *gateway  // served the last stream
-	lose       bool      // drop the next response to a write
-	discovered bool      // the client has fetched the membership
-	opened     time.Time // when the current client was
-	version    string    // "old" or "updating": what the nodes pretend to be
-	cut        bool      // cut the next stream after an event of a transaction
-	more       int       // how many more deletes by filter report that items are left
-	expire     func()    // ends the last stream as if its token had expired
-	intercept  interceptor
+	mu sync.Mutex
+	// answered is the gateway that served the last request, not counting streams and discovery.
+	answered *gateway
+	// streaming is the gateway that served the last stream.
+	streaming *gateway
+	// lose drops the next response to a write.
+	lose bool
+	// discovered is set once the client has fetched the list of members.
+	discovered bool
+	// opened is when the current client was opened.
+	opened time.Time
+	// version is "old" or "updating" while the gateways imitate a cluster with old nodes.
+	version string
+	// cut breaks the next stream after an event of a transaction.
+	cut bool
+	// more is the number of upcoming deletes by filter whose responses claim that more items match.
+	more int
+	// expire ends the last stream as if its token had expired.
+	expire    func()
+	intercept interceptor
 }
 
 // An interceptor handles a request in place of a gateway, which it may call.
 type interceptor func(w http.ResponseWriter, r *http.Request, gateway http.Handler)
 
-// A gateway is the reverse proxy of one node. It is down while the node is.
+// A gateway is the reverse proxy of one node. It is down whenever its node is down.
 type gateway struct {
 	*gateways
 	member   *clienttest.Member
 	address  string
-	server   *http.Server // nil = down
-	isolated bool         // cut off from the other nodes
+	server   *http.Server // nil while the gateway is down
+	isolated bool         // whether the node is partitioned from the other nodes
 }
 
 func newGateways(t *testing.T, n int) *gateways {
@@ -144,7 +153,8 @@ func (f *gateway) open(t *testing.T) {
 		if r.URL.Path == "/v1/cluster" {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.discovered = f.discovered || arrived.After(f.opened) // not by the previous client
+			// Ignore requests that the previous client has sent.
+			f.discovered = f.discovered || arrived.After(f.opened)
 		}
 	})}
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
@@ -210,7 +220,7 @@ func (f *gateway) close() {
 	}
 }
 
-// observe records which node responded. An error breaks the connection instead.
+// observe records which node responded. It returns an error to make the proxy break the connection.
 func (f *gateway) observe(res *http.Response) error {
 	path := res.Request.URL.Path
 	f.mu.Lock()
@@ -266,7 +276,8 @@ func (f *gateways) fault(t *testing.T, fault, node string) {
 	case "cut":
 		f.locked(func() { f.cut = true })
 	case "more":
-		f.locked(func() { f.more = 10 }) // bounded, so that a client that loops fails
+		// The count is finite, so that a client that wrongly loops fails the test instead of hanging.
+		f.locked(func() { f.more = 10 })
 	case "old", "updating":
 		f.locked(func() { f.version = fault })
 	case "expire":
@@ -325,7 +336,8 @@ func (f *gateways) restart(t *testing.T) {
 		clienttest.WaitFor(t, m.ID+" to reach all", func() error {
 			view, err := m.Node.Members.Cluster(t.Context())
 			for _, other := range view.Members {
-				if !other.Reachable { // its URL would not be advertised
+				// Wait for the member, because clients are not told the URL of an unreachable member.
+				if !other.Reachable {
 					err = errors.Join(err, fmt.Errorf("%s is out of reach", other.ID))
 				}
 			}

@@ -12,7 +12,7 @@ import (
 var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestGeneratedCalls")
 
 const (
-	generatedCallers = 48 // enough for every client to form groups
+	generatedCallers = 48 // enough to make every client combine calls
 	callsPerCaller   = 6
 )
 
@@ -28,7 +28,7 @@ type generatedCall struct {
 	} `json:"args"`
 }
 
-// forbiddenKey is not covered by the token, so a node refuses a group that has it.
+// forbiddenKey is not covered by the token, so a node refuses any combined request that includes it.
 const forbiddenKey = "forbidden"
 
 // generateCalls returns the calls of one caller. Its values sort in the order of their puts.
@@ -41,7 +41,8 @@ func generateCalls(rng *rand.Rand, key string) []generatedCall {
 		case n < 25:
 			c.Call, c.Args.Value = "get", ""
 		case n < 32:
-			c.Args.IdempotencyKey = c.Args.Value // It goes alone.
+			// A call with its own idempotency key is never combined.
+			c.Args.IdempotencyKey = c.Args.Value
 		case n < 34:
 			c.Args.Key = forbiddenKey
 		}
@@ -62,10 +63,11 @@ type generatedReply struct {
 		Revision int
 	}
 	Error, Message string
-	Unknown        bool // is set only by the driver for Go
+	// Unknown reports an unknown outcome. Only the Go driver sets it.
+	Unknown bool
 }
 
-// inDoubt reports whether the error allows that the write has taken effect.
+// inDoubt reports whether the write may have taken effect despite the error.
 func (r generatedReply) inDoubt() bool {
 	return r.Unknown || slices.Contains([]string{"unknown_outcome", "TimeoutError", "CancelledError"}, r.Error)
 }
@@ -91,7 +93,8 @@ func violationOf(c generatedCall, r generatedReply, written []string, seen int) 
 	if c.Call == "get" {
 		value = r.Result.Value
 	}
-	revision := slices.Index(written, value) + 1 // 0 = it was not written
+	// The revision is 0 if the value was never written.
+	revision := slices.Index(written, value) + 1
 	failed := r.Error != "" && (c.Call == "put" || r.Error != "not_found")
 	mayFail := c.Args.Timeout > 0 || c.Args.Cancel > 0 || c.Args.Key == forbiddenKey
 	switch {
@@ -109,7 +112,8 @@ func violationOf(c generatedCall, r generatedReply, written []string, seen int) 
 	return ""
 }
 
-// runGenerated runs the calls of a seed through a saboteur, and checks the replies.
+// runGenerated generates calls from seed, runs them while a saboteur injects failures, and checks the
+// replies.
 func (s *suite) runGenerated(t *testing.T, seed uint64, combine bool) {
 	network := newSaboteur(t, seed)
 	s.nodes.locked(func() { s.nodes.intercept = nil })

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestConsoleScript runs the cases of transaction control through the console's parser.
+// TestConsoleScript checks that the console's SQL parser recognizes transaction control statements.
 func TestConsoleScript(t *testing.T) {
 	t.Parallel()
 	needNode(t)

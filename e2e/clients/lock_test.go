@@ -122,7 +122,8 @@ func testLockOrder(t *testing.T, c, other *client.Client) {
 			lock, err := other.Lock(ctx, "order", time.Hour)
 			results <- fmt.Sprint(i, " ", err)
 			if err == nil {
-				_ = lock.Unlock(ctx) // the next result depends on it
+				// If Unlock fails, the next waiter's result reveals it.
+				_ = lock.Unlock(ctx)
 			}
 		}()
 		waiters(t, c, "order", i+2)
@@ -147,7 +148,8 @@ func testLockOrder(t *testing.T, c, other *client.Client) {
 	waiters(t, c, "order", 0)
 }
 
-// testLockRenewal takes a short lock, again if a busy machine loses it, until it was renewed.
+// testLockRenewal checks that a lock with a short TTL is renewed. It tries again if a busy machine loses
+// the lock before the renewal.
 func testLockRenewal(t *testing.T, c *client.Client) {
 	ctx := testContext(t)
 	for renewed := false; !renewed; {

@@ -1,4 +1,4 @@
-// The tests of the Go, JavaScript and Python clients that need nodes.
+// Package clients_test tests the Go, JavaScript and Python clients against running nodes.
 package clients_test
 
 import (
@@ -17,7 +17,8 @@ const clientDir = "../../api/client/"
 var url string
 
 func TestMain(m *testing.M) {
-	testenv.Setup(3) // with many more clusters at once, elections time out on a busy machine
+	// Limit the parallelism. With many more clusters at once, elections time out on a busy machine.
+	testenv.Setup(3)
 	var stop func()
 	var err error
 	if url, stop, err = clienttest.Serve(); err != nil {

@@ -101,7 +101,7 @@ func TestDocumentChanges(t *testing.T) {
 	wg.Wait()
 	doc, err := counters.Patch(ctx, "a", map[string]any{"Other": nil, "b": 1}, client.IfRevision(20))
 	if err != nil || string(doc.Doc) != `{"N":20,"b":1}` || doc.Revision != 21 {
-		t.Errorf("%+v, %v", doc, err)
+		t.Errorf("got %+v, %v; want N=20 and b=1 at revision 21", doc, err)
 	}
 	if _, err := counters.Patch(ctx, "b", 1); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("patch nothing: %v", err)
@@ -116,7 +116,7 @@ func TestDocumentChanges(t *testing.T) {
 	}
 	all, err := c.DocumentCollections(ctx)
 	if err != nil || len(all) != 1 || all[0] != (client.DocumentCollection{Name: "counters", Count: 1}) {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("got %+v, %v; want only the collection counters, with one document", all, err)
 	}
 	if _, err := counters.DeleteMatching(ctx, client.Filter{}); !errors.Is(err, client.ErrInvalidArgument) {
 		t.Errorf("delete by no filter: %v", err)
@@ -202,7 +202,7 @@ func TestSQLRows(t *testing.T) {
 			failed = err
 		}
 		if !errors.Is(failed, client.ErrSQLite) {
-			t.Errorf("%s: %v", sql, failed)
+			t.Errorf("%s: got %v, want ErrSQLite", sql, failed)
 		}
 	}
 }

@@ -21,7 +21,9 @@ import (
 type proxy struct {
 	url    string
 	target string
-	budget func() int64 // response bytes that the next connection may carry; negative = no limit
+	// budget returns the number of response bytes that the next connection may carry. A negative number
+	// means no limit.
+	budget func() int64
 	cuts   atomic.Int64
 	wg     sync.WaitGroup
 }
@@ -66,7 +68,8 @@ func (p *proxy) forward(downstream net.Conn) {
 	if _, err := io.CopyN(downstream, upstream, limit); err == nil {
 		p.cuts.Add(1)
 		if limit%2 == 0 {
-			_ = downstream.(*net.TCPConn).SetLinger(0) // half of them as a reset
+			// End half of the cut connections with a TCP reset.
+			_ = downstream.(*net.TCPConn).SetLinger(0)
 		}
 	}
 }
@@ -107,7 +110,7 @@ func cuts(proxies []*proxy) (n int64) {
 	return n
 }
 
-// between returns a function that draws budgets from [lo, hi).
+// between returns a function that returns random numbers in [lo, hi).
 func between(lo, hi int64) func() int64 {
 	return func() int64 { return lo + rand.Int64N(hi-lo) }
 }

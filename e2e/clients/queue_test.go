@@ -22,7 +22,7 @@ func TestQueue(t *testing.T) {
 	t.Run("effects once", func(t *testing.T) { testAckInTransaction(t, c) })
 }
 
-// testWorkers pushes jobs to workers, of which every tenth fails and becomes a dead letter.
+// testWorkers pushes jobs to workers. Every tenth job fails and becomes a dead letter.
 func testWorkers(t *testing.T, clients ...*client.Client) {
 	const jobs = 60
 	ctx, stop := context.WithCancel(testContext(t))
@@ -69,7 +69,8 @@ func testWorkers(t *testing.T, clients ...*client.Client) {
 
 func testInterruptedWorker(t *testing.T, c *client.Client) {
 	ctx, queue := testContext(t), c.Queue("interrupted", client.MaxAttempts(1))
-	for range 2 { // the second is a repeat
+	// The second push has the same idempotency key, and must not add a job.
+	for range 2 {
 		id, err := c.WithKey("job-1").Queue("interrupted").Push(ctx, nil, 0)
 		if err != nil || id != "job-1" {
 			t.Fatal(id, err)
@@ -86,7 +87,8 @@ func testInterruptedWorker(t *testing.T, c *client.Client) {
 	}
 }
 
-// testWorkerLosesClaim deletes a job while it is handled. The next extension notices that.
+// testWorkerLosesClaim deletes a job while a worker handles it. The worker must notice when it next extends
+// its claim.
 func testWorkerLosesClaim(t *testing.T, c *client.Client) {
 	ctx, stop := context.WithCancel(testContext(t))
 	defer stop()
@@ -103,7 +105,8 @@ func testWorkerLosesClaim(t *testing.T, c *client.Client) {
 	}), context.Canceled)
 }
 
-// testAckInTransaction lets two claims on one job each try to count it.
+// testAckInTransaction claims one job twice. Each claim tries to acknowledge and count the job in a
+// transaction, and only one may succeed.
 func testAckInTransaction(t *testing.T, c *client.Client) {
 	ctx, queue := testContext(t), c.Queue("once")
 	_, err := queue.Push(ctx, nil, 0)
@@ -122,6 +125,6 @@ func testAckInTransaction(t *testing.T, c *client.Client) {
 	must(t, count(current))
 	mustBe(t, count(current), client.ErrRevisionMismatch)
 	if sum, err := c.Add(ctx, "counted", 0); err != nil || sum.Value != 1 {
-		t.Errorf("%+v, %v", sum, err)
+		t.Errorf("got %+v, %v; want the job counted once", sum, err)
 	}
 }

@@ -24,35 +24,37 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// A mishap is what happens to an attempt.
+// A mishap is a failure that is injected into one attempt of a request.
 type mishap int
 
 const (
 	noMishap     mishap = iota
-	overRate            // The node refuses the request.
+	overRate            // The node's rate limit refuses the request.
 	requestLost         // The connection breaks before the node has the request.
 	responseLost        // The connection breaks after the node has responded.
 	proxyError          // A proxy replaces the response, and the token of a write expires meanwhile.
-	tooLarge            // A proxy refuses a group.
+	tooLarge            // A proxy refuses a combined request as too large.
 )
 
-// hangUpTime limits the wait for the sign that a client has closed a connection.
+// hangUpTime is how long the saboteur waits to see whether a client has closed its connection.
 const hangUpTime = 5 * time.Second
 
 // generatedName matches a key of generateCalls, or a value, which begins with its key.
 var generatedName = regexp.MustCompile(`gen-[\w-]+(=\d+)?`)
 
-// A saboteur lets the attempts of generated calls fail. It passes one request at a time to the node, so that
-// it knows the order of the writes.
+// A saboteur injects failures into the requests of generated calls. It passes one request at a time to the
+// node, so that it knows the order of the writes.
 type saboteur struct {
 	seed      uint64
-	tokenFile string // has the current token
+	tokenFile string // the file with the current token
 
-	mu        sync.Mutex
-	plans     map[string][]mishap // has the remaining mishaps of each request
-	expired   map[[2]string]bool  // has the tokens that have expired for an idempotency key
-	tokenLife time.Duration       // grows, so that all tokens differ
-	written   map[string][]string // has the values of each key, oldest first
+	mu    sync.Mutex
+	plans map[string][]mishap // the remaining mishaps of each request
+	// expired holds the pairs of token and idempotency key for which the token is treated as expired.
+	expired map[[2]string]bool
+	// tokenLife grows with each new token, so that all tokens differ.
+	tokenLife time.Duration
+	written   map[string][]string // the values written to each key, oldest first
 	groups    int
 	err       error
 }
@@ -94,7 +96,8 @@ func (s *saboteur) nextMishap(calls string, shared bool) mishap {
 	return plan[0]
 }
 
-// planMishaps returns the mishaps of the first attempts of a request. Groups are few, so more of them fail.
+// planMishaps returns the mishaps of the first attempts of a request. Combined requests are rare, so they
+// are made to fail more often.
 func planMishaps(rng *rand.Rand, shared bool) (plan []mishap) {
 	if !shared && rng.IntN(3) > 0 {
 		return nil
@@ -109,7 +112,7 @@ func planMishaps(rng *rand.Rand, shared bool) (plan []mishap) {
 	return plan
 }
 
-// isOvertaken reports whether a later value has been written to the key of a value.
+// isOvertaken reports whether a later value than the given value has already been written to the same key.
 func (s *saboteur) isOvertaken(value string) bool {
 	key, _, isValue := strings.Cut(value, "=")
 	return isValue && len(s.written[key]) > 0 && slices.Max(s.written[key]) > value
@@ -129,7 +132,9 @@ func (s *saboteur) intercept(w http.ResponseWriter, r *http.Request, gateway htt
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.ContainsFunc(names, s.isOvertaken) && s.isAbandoned(r) {
-		return // No client can recall a request that is on its way.
+		// Drop an abandoned request that arrives late. It would reorder the writes, but no client can
+		// prevent that.
+		return
 	}
 	if isShared(r) {
 		s.groups++
@@ -192,7 +197,8 @@ func (s *saboteur) forward(r *http.Request, gateway http.Handler, names []string
 	return res
 }
 
-// refuseOverRate responds as the node does to a token that is over its rate, but asks for no pause of a second.
+// refuseOverRate responds like a node whose rate limit is exceeded, but does not ask the client to wait for
+// a second.
 func refuseOverRate(w http.ResponseWriter, gateway http.Handler) {
 	health := httptest.NewRecorder()
 	gateway.ServeHTTP(health, httptest.NewRequest(http.MethodGet, "/v1/health", nil))

@@ -18,7 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// patient keeps transactions open on a busy machine.
+// patient has a long timeout, so that transactions do not expire on a busy machine.
 var patient = client.SQLTxOptions{Timeout: time.Minute}
 
 // roundTripFunc implements http.RoundTripper.
@@ -26,8 +26,8 @@ type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// openSQL returns a client of a node with the table t. after, unless nil, is called with each
-// response, which its error replaces.
+// openSQL starts a node with a table t, and returns a client for it. If after is not nil, it is called
+// after each request, and an error that it returns replaces the response.
 func openSQL(t *testing.T, after func(*http.Request) error) (*client.Client, context.Context) {
 	t.Parallel()
 	node, stop, err := clienttest.Serve()
@@ -104,7 +104,8 @@ func TestSQLTx(t *testing.T) {
 	wantError(t, err, client.ErrInvalidArgument, "")
 }
 
-// TestTransactRollsBack: with a timeout of a minute, only a rollback lets the next one begin.
+// TestTransactRollsBack checks that Transact rolls back when its callback fails. Otherwise the next
+// transaction could not begin until the one-minute timeout.
 func TestTransactRollsBack(t *testing.T) {
 	c, ctx := openSQL(t, nil)
 	failure := errors.New("failure")
@@ -186,8 +187,8 @@ func TestSQLTxAfterUnknownOutcome(t *testing.T) {
 	wantRows(t, c, "[2]")
 }
 
-// TestKeepAlive outlasts a transaction that began later with the same timeout. It leaves the
-// snapshot of a deferred transaction open.
+// TestKeepAlive checks that transactions with KeepAlive outlast an idle transaction with the same timeout.
+// The keep-alive requests must not fix the snapshot of a deferred transaction.
 func TestKeepAlive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a timeout")
@@ -200,7 +201,8 @@ func TestKeepAlive(t *testing.T) {
 	must(t, err)
 	idle, err := c.Begin(ctx, client.SQLTxOptions{Timeout: timeout})
 	must(t, err)
-	_, err = c.Exec(ctx, "INSERT INTO t VALUES (1)") // waits for the lock
+	// This write waits for the lock until the idle transaction has timed out.
+	_, err = c.Exec(ctx, "INSERT INTO t VALUES (1)")
 	must(t, err)
 	wantError(t, idle.Commit(ctx), client.ErrTransactionEnded, "")
 	mustExec(t, deferred, "INSERT INTO t VALUES (2)")
@@ -227,8 +229,8 @@ func TestExpectRows(t *testing.T) {
 	wantRows(t, c, "[1]")
 }
 
-// TestExpectRowsIsNeverIgnored: a node of release 1e10f4e refuses unknown members only at the
-// top of a body.
+// TestExpectRowsIsNeverIgnored checks that an old node refuses ExpectRows instead of ignoring it. A node of
+// commit 1e10f4e refuses unknown JSON fields only at the top level of a body.
 func TestExpectRowsIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	known := map[string][]string{"/v1/tx": {"operations"}, "/v1/sql/exec": {"sql", "params", "statements", "script", "rows", "big_integers"}}
@@ -287,11 +289,13 @@ func TestRowKeys(t *testing.T) {
 	}
 }
 
-// TestDraftsOutliveTheirNode: the node that has answered statements is killed before they are in the log.
+// TestDraftsOutliveTheirNode checks that a transaction survives when a node is killed after it has answered
+// statements as drafts, but before they are in the log.
 func TestDraftsOutliveTheirNode(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	var drafter atomic.Value // the node of the last response, if that was a draft
+	// drafter holds the id of the node that last answered a statement as a draft.
+	var drafter atomic.Value
 	c := open(t, client.Config{HTTP: &http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 		res, err := http.DefaultTransport.RoundTrip(r)
 		if err == nil && r.URL.Path == "/v1/sql/exec" && res.Header.Get("Kiss-Drafts") != "" {
@@ -327,7 +331,8 @@ func TestDraftsOutliveTheirNode(t *testing.T) {
 	wantRows(t, c, string(want))
 }
 
-// TestCommitByTheIDIsWholeOrRefused takes the id from the requests of a client, as a proxy could.
+// TestCommitByTheIDIsWholeOrRefused commits a client's transaction on another node with nothing but its id,
+// as a proxy could. The commit must either include all statements or be refused.
 func TestCommitByTheIDIsWholeOrRefused(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})

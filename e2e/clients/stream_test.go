@@ -122,7 +122,7 @@ func TestTokenExpires(t *testing.T) {
 	defer node.Close()
 	for event, err := range open(t, client.Config{APIKey: "a.b.c"}, node.URL).Stream(t.Context(), client.Events{}) {
 		if !errors.Is(err, client.ErrUnauthorized) {
-			t.Errorf("%+v, %v", event, err)
+			t.Errorf("got %+v, %v; want ErrUnauthorized", event, err)
 		}
 	}
 }

@@ -36,7 +36,8 @@ func TestVectorBatches(t *testing.T) {
 				{Call: "vector.upsert_batch", Args: keyed, Want: want},
 				{Call: "vector.find", Args: object{"collection": name}, Length: new(299)},
 				{Call: "vector.delete_matching", Args: object{"collection": name, "filter": object{"$id": object{"$ne": ""}}}},
-				// A repetition replays every part, and writes nothing.
+				// A retry with the same idempotency key gets the stored response for every part, and writes
+				// nothing.
 				{Call: "vector.upsert_batch", Args: keyed, Want: want},
 				{Call: "vector.count", Args: object{"collection": name}, Want: 0.0},
 				{Call: "vector.upsert_batch", Args: object{"collection": name, "items": []any{items[0], huge, items[1]}}, Error: "payload_too_large"},

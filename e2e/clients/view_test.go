@@ -14,7 +14,7 @@ import (
 
 // A history holds the documents after each change.
 type history struct {
-	items map[string]string // by key
+	items map[string]string // the current documents, by key
 	at    []map[string]string
 }
 
@@ -60,7 +60,8 @@ func TestViewEqualsTheState(t *testing.T) {
 					snapshots[i]++
 				}
 				all[i] = append(all[i], seen{view.Offset, items})
-				if view.Offset > changes { // it has the document "last"
+				// Stop once the view includes the final document, "last".
+				if view.Offset > changes {
 					break
 				}
 				if i == 0 { // a slow consumer, which falls behind the retained events

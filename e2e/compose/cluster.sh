@@ -36,7 +36,7 @@ eventually() {
 call() { curl -sS --max-time 20 -H "Authorization: Bearer $RUSTKISS_API_KEY" -H 'Content-Type: application/json' "$@"; }
 put() { call -f -X PUT "$1/v1/state/$2" -d "{\"value\":\"$3\"}" -o /dev/null; }
 
-# container prints the id of a node's container, also of one that has ended.
+# container prints the id of a node's container, even if it has exited.
 container() { docker ps -aq --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" --filter "label=com.docker.compose.service=$1"; }
 healthy() { [ "$(docker inspect --format '{{.State.Health.Status}}' "$(container "$1")")" = healthy ]; }
 leader() { call "$n3/v1/cluster" | sed -n 's/.*"leader":"\([^"]*\)".*/\1/p'; }

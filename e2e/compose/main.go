@@ -1,10 +1,10 @@
-// Command compose is a client of a cluster in containers, on their network:
+// Command compose tests a cluster that runs in containers, from within their network:
 //
 //	compose [-large BYTES] http://n1:9917 http://n2:9917 http://n3:9917
 //
 // It writes to all models and follows the stream, whatever happens to the
 // nodes, until it gets SIGTERM. Then it compares the events that it received
-// with those of each node. Nobody else may write meanwhile.
+// with the stream of each node. Nobody else may write meanwhile.
 package main
 
 import (
@@ -22,8 +22,8 @@ import (
 
 const (
 	writers       = 3
-	interval      = 50 * time.Millisecond // between two transactions of one writer
-	verifyTimeout = 2 * time.Minute       // for the final comparison
+	interval      = 50 * time.Millisecond // the time between two transactions of a writer
+	verifyTimeout = 2 * time.Minute       // the time limit of the final comparison
 )
 
 var large = flag.Int("large", 0, "add this many bytes to every fourth transaction")
@@ -84,7 +84,8 @@ func run(ctx context.Context, urls []string) error {
 		err = spill(calls, c, urls)
 	}
 	if cause := context.Cause(calls); cause != nil {
-		return cause // it came first
+		// Report the earlier failure, which canceled the calls.
+		return cause
 	}
 	return err
 }

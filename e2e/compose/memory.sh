@@ -1,4 +1,4 @@
-# Data that fills more than half of each container's memory limit, so that two copies do not fit.
+# Tests with data that fills more than half of each container's memory limit, so that two copies do not fit.
 
 # A short log makes a node that falls behind install a snapshot.
 shorten_logs() {
@@ -10,7 +10,7 @@ shorten_logs() {
   export COMPOSE_FILE=docker-compose.yml:$work/short-logs.yml
 }
 
-# put_large KEYS writes values of 512 KiB to keys that are a pattern of curl.
+# put_large KEYS writes values of 512 KiB to the keys that the curl URL glob KEYS expands to.
 put_large() {
   printf '{"value":"%0524288d"}' 0 >"$work/large.json"
   call -f --fail-early -X PUT "$n1/v1/state/$1" -d "@$work/large.json" >/dev/null
@@ -25,7 +25,8 @@ install_snapshot() {
   eventually "n3 lacks the data" 60 has_key $n3 large-1000
   before=$(installs n3)
   "${compose[@]}" pause n3
-  put_large 'large-1?round=[1-300]' # one key, since a snapshot keeps the values that are replaced meanwhile
+  # Overwrite only one key, because a running snapshot keeps replaced values in memory.
+  put_large 'large-1?round=[1-300]'
   put $n1 last value
   "${compose[@]}" unpause n3
   eventually "n3 did not catch up" 120 has_key $n3 last

@@ -1,7 +1,7 @@
-# An older release is replaced while it is in use, as docs/PRODUCTION.md says.
+# Tests a rolling upgrade from an older release, as docs/PRODUCTION.md describes it.
 
-# older prints the revision to begin with: the newest release unless one is named,
-# and the commit before this one while there is none.
+# older prints the revision to upgrade from: its argument, or else the newest tag,
+# or the parent commit if there is no tag.
 older() { git rev-parse --verify --short "${1:-$(git describe --tags --abbrev=0 2>/dev/null || echo HEAD^)}^{commit}"; }
 
 # start_older starts a cluster from a revision as its users did: from their clone

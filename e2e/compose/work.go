@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	visits = "visits" // the collections and the table that are written to
+	visits = "visits" // the name of both collections and of the table
 	end    = "end"    // the key that is written last
 
 	eventsOfWrite = 4
@@ -37,7 +37,7 @@ func value(n int) any {
 	return base64.StdEncoding.EncodeToString(random)
 }
 
-// write is one transaction over all models.
+// write commits one transaction that writes to all data models.
 func write(ctx context.Context, c *client.Client, writer, n int) error {
 	name := name(writer, n)
 	var tx client.Tx
@@ -51,8 +51,8 @@ func write(ctx context.Context, c *client.Client, writer, n int) error {
 	return nil
 }
 
-// follow returns the events after an offset, up to that of the key end. It moves to the next
-// node periodically.
+// follow returns the events after offset, up to and including the write of the key "end". It moves to the
+// next node periodically.
 func follow(ctx context.Context, c *client.Client, offset uint64) ([]client.Event, error) {
 	const eventsPerNode = 100
 	var events []client.Event
@@ -90,7 +90,7 @@ func verify(ctx context.Context, c *client.Client, urls []string, events []clien
 		}
 	}
 	if want := eventsOfWrite*total + 1; len(events) != want {
-		return fmt.Errorf("%d events of %d writes, not %d", len(events), total, want)
+		return fmt.Errorf("got %d events for %d writes, want %d", len(events), total, want)
 	}
 	for _, url := range urls {
 		if err := compare(ctx, c.At(url), events, total); err != nil {
@@ -122,7 +122,7 @@ func compare(ctx context.Context, node *client.Client, events []client.Event, ro
 		err = answer.Decode(&count)
 	}
 	if err == nil && count[0].N != rows {
-		err = fmt.Errorf("%d rows of %d writes", count[0].N, rows)
+		err = fmt.Errorf("got %d rows, want %d", count[0].N, rows)
 	}
 	return err
 }
@@ -157,7 +157,7 @@ func spill(ctx context.Context, c *client.Client, urls []string) error {
 			return fmt.Errorf("%s: %s: %w", url, query, err)
 		}
 		if sums[0].N != 3299 || sums[0].Length != 30307289 {
-			return fmt.Errorf("%s has %+v", url, sums[0])
+			return fmt.Errorf("%s returns wrong sums: %+v", url, sums[0])
 		}
 	}
 	return nil

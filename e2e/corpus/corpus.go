@@ -19,7 +19,7 @@ const (
 	vowels     = "eeeeeeaaaaooooiiiu"
 )
 
-// The random streams of a Generator.
+// These constants seed the independent random sequences of a Generator.
 const (
 	wordStream = iota
 	textStream
@@ -32,7 +32,7 @@ const (
 //
 // All generators return the same texts. They are safe for concurrent use.
 type Generator struct {
-	words []string // by descending frequency
+	words []string // the vocabulary, most frequent word first
 }
 
 // NewGenerator returns a generator with a vocabulary of 300,000 words.
@@ -73,7 +73,8 @@ func (g *Generator) Text(i int) string {
 	return strings.Join(words, " ")
 }
 
-// Question returns the i-th question: 8 different words, drawn like those of the texts.
+// Question returns the i-th question: 8 different words, drawn from the same distribution as the words of
+// the texts.
 func (g *Generator) Question(i int) string {
 	rng := rand.New(rand.NewPCG(questionStream, uint64(i)))
 	var words []string

@@ -18,12 +18,13 @@ type Item struct{ ID, Text string }
 type Judged struct {
 	Documents, Questions []Item
 
-	relevant map[string]map[string]bool // ids of documents, by the id of a question
+	// relevant maps the id of each question to the ids of its relevant documents.
+	relevant map[string]map[string]bool
 }
 
-// ReadJudged reads a collection from three files in dir. docs.jsonl and queries.jsonl have an
-// object with "id" and "text" in each line. qrels.tsv has a header, and then in each line the id
-// of a question, the id of a document, and 0 if that is not relevant.
+// ReadJudged reads a collection from three files in dir. Each line of docs.jsonl and queries.jsonl is an
+// object with "id" and "text". The file qrels.tsv has a header, followed by lines with a question id, a
+// document id, and a grade, which is 0 if the document is not relevant.
 func ReadJudged(dir string) (*Judged, error) {
 	documents, err1 := readItems(filepath.Join(dir, "docs.jsonl"))
 	questions, err2 := readItems(filepath.Join(dir, "queries.jsonl"))

@@ -22,9 +22,10 @@ type unsynced struct {
 	file    *os.File
 	size    int64
 	minSize int64 // the minimum size since the sync
-	// old holds the synced content of each dirty page; nil = zeros, or past the end.
+	// old holds the synced content of each dirty page. A nil value stands for a page of zeros, or a page
+	// past the end of the file.
 	old map[int64][]byte
-	// lost holds the same for pages whose writeback failed and that were not dirtied again.
+	// lost holds the synced content of the pages whose writeback failed and that were not dirtied again.
 	// They count as clean, so no sync writes them.
 	lost map[int64][]byte
 }

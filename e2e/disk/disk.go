@@ -46,7 +46,7 @@ import (
 // Close.
 type Disk struct {
 	dir       string
-	server    *fuse.Server // nil when it is not mounted
+	server    *fuse.Server // nil while the disk is not mounted
 	unmounter io.Closer
 
 	mu      sync.Mutex // guards the fields below, and serializes changes to the files
@@ -56,8 +56,7 @@ type Disk struct {
 	wake    chan struct{} // closed to end the slow syncs in progress
 }
 
-// ErrUnavailable is wrapped by the error of Open where no file system can be
-// mounted.
+// ErrUnavailable is wrapped by the error that Open returns if this machine cannot mount a FUSE file system.
 var ErrUnavailable = errors.New("no file system in user space can be mounted here: " +
 	"that needs Linux, root and /dev/fuse")
 
@@ -109,7 +108,8 @@ func (d *Disk) mount() error {
 	if err != nil {
 		return err
 	}
-	cacheTTL := time.Hour // the kernel may cache: all changes go through the mount
+	// The kernel may cache metadata for a long time, because all changes go through the mount.
+	cacheTTL := time.Hour
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	defer closeFUSEOnExec()
@@ -142,14 +142,16 @@ func closeFUSEOnExec() {
 	}
 }
 
-// unmount fails while a process uses the files.
+// unmount unmounts the file system. It fails if a process still uses the files.
 func (d *Disk) unmount() error {
 	if d.server == nil {
 		return nil
 	}
 	d.SlowSync(0) // release the delayed syncs
 	err := d.server.Unmount()
-	for range 50 { // about 0.2 s each; inspecting an exited process briefly keeps its files open
+	// Retry, because inspecting an exited process briefly keeps its files open. Each attempt takes about
+	// 0.2 s.
+	for range 50 {
 		if !errors.Is(err, syscall.EBUSY) {
 			break
 		}
@@ -162,11 +164,12 @@ func (d *Disk) unmount() error {
 	return nil
 }
 
-// unmountOnExit starts a process that unmounts path when this process exits, however it does,
-// or when the result is closed.
+// unmountOnExit starts a process that unmounts path when this process exits for any reason, or when the
+// returned Closer is closed.
 func unmountOnExit(path string) (io.Closer, error) {
 	cmd := exec.Command("sh", "-c", `read -r _; umount -l "$0" 2>/dev/null`, path)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
+	// Use a separate process group, so that Ctrl-C does not kill the process.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	end, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err

@@ -176,8 +176,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestCutPages: synced pages survive whatever is written next to them, and pages tear only at
-// sector boundaries.
+// TestCutPages checks that synced pages survive whatever is written next to them, and that pages tear only
+// at sector boundaries.
 func TestCutPages(t *testing.T) {
 	const pages = 8
 	seen := outcomes(t, func(dir string) {
@@ -205,7 +205,7 @@ func TestCutPages(t *testing.T) {
 	}
 }
 
-// TestMapped: a power cut can lose writes through a mapping like any others, and a mapping is
+// TestMapped checks that a power cut can also lose writes through a memory mapping, and that a mapping is
 // coherent with write calls.
 func TestMapped(t *testing.T) {
 	d := open(t)
@@ -252,7 +252,7 @@ func mapFile(path string) error {
 	return unix.Munmap(m)
 }
 
-// TestNamesOfOneFile: a file stays accessible while its other hard links are created, renamed
+// TestNamesOfOneFile checks that a file stays accessible while its other hard links are created, renamed
 // and removed.
 func TestNamesOfOneFile(t *testing.T) {
 	d := open(t)
@@ -288,8 +288,8 @@ func TestNamesOfOneFile(t *testing.T) {
 	must(t, <-done)
 }
 
-// TestFailSync: after a failed sync the data stays in the page cache, and a power cut loses it
-// even though later syncs succeed.
+// TestFailSync checks that, after a failed sync, the data stays in the page cache, and that a power cut
+// loses it even though later syncs succeed.
 func TestFailSync(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
@@ -332,13 +332,14 @@ func TestSlowSync(t *testing.T) {
 		case <-done:
 			stopped = true
 		default:
-			d.SlowSync(0) // before or during the sync
+			// This ends the delay, whether or not the sync has already started.
+			d.SlowSync(0)
 		}
 	}
 }
 
-// TestLimit: a nearly full disk reports its free space, accepts a short write, and regains
-// space when a file is removed.
+// TestLimit checks that a nearly full disk reports its free space, accepts a short write, and regains space
+// when a file is removed.
 func TestLimit(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
@@ -386,15 +387,16 @@ func TestMain(m *testing.M) {
 	case "open":
 		_, err := Open(os.Args[1])
 		fmt.Fprintln(os.Stdout, err)
-		select {} // until it is killed
+		select {} // Block until the test kills this process.
 	default:
 		os.Exit(m.Run())
 	}
 }
 
-// TestKilled: no mount outlives the process that serves it.
+// TestKilled checks that no mount outlives the process that serves it.
 func TestKilled(t *testing.T) {
-	open(t) // or skip
+	// Skip the test if FUSE is unavailable.
+	open(t)
 	dir := t.TempDir()
 	cmd := child("open", dir)
 	out, err := cmd.StdoutPipe()
@@ -420,7 +422,7 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestConnectionStays: a child process does not inherit the FUSE connection, which would block
+// TestConnectionStays checks that a child process does not inherit the FUSE connection, which would block
 // users of the disk after its server is killed.
 func TestConnectionStays(t *testing.T) {
 	open(t)

@@ -12,13 +12,14 @@ type faults struct {
 	free    int64         // free space in bytes
 	limited bool          // whether free is enforced
 
-	stall *stall // nil = not stalled
+	stall *stall // the current stall, or nil
 }
 
 // stall blocks syncs until ended is closed.
 type stall struct {
 	ended chan struct{}
-	drop  bool // valid once ended is closed
+	// drop makes the blocked syncs return without effect. It is valid once ended is closed.
+	drop bool
 }
 
 // Stall blocks every sync until end is called. With drop, the blocked syncs have no effect, as

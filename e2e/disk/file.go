@@ -117,7 +117,8 @@ func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 	}
 	if got < want {
 		if current, err := sizeOf(f.backing); err == nil {
-			_, _ = f.disk.allocate(current - got) // all or nothing
+			// Release the partial reservation, because the allocation must succeed or fail as a whole.
+			_, _ = f.disk.allocate(current - got)
 		}
 		return syscall.ENOSPC
 	}

@@ -70,9 +70,10 @@ func (p entry) remove() error {
 // dirOp is one directory operation: a create, link, unlink or rename.
 type dirOp struct {
 	entries []entry // the entries that changed: one, or the source and target of a rename
-	created uint64  // inode that it created
-	removed uint64  // inode of the directory that it removed
-	// trash holds the file that it unlinked or replaced; zero if there was none.
+	created uint64  // the inode that the operation created, if any
+	removed uint64  // the inode of the directory that the operation removed, if any
+	// trash holds the file that the operation unlinked or replaced. It is the zero entry if there was no
+	// such file.
 	trash entry
 }
 

@@ -77,7 +77,8 @@ func (n *node) Create(
 	return child, h, 0, status
 }
 
-// addEntry is change for a new entry, which takes one page of free space.
+// addEntry is like change, for an operation that creates an entry. A new entry takes one page of free
+// space.
 func (n *node) addEntry(name string, do func() syscall.Errno) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()

@@ -45,12 +45,12 @@ func mustExec(b *testing.B, db *sql.DB, statements ...string) {
 	}
 }
 
-// series is a table of the numbers from 1 to n in both databases.
+// series returns a subquery for the numbers from 1 to n, which works in both SQLite and PostgreSQL.
 func series(n int) string {
 	return fmt.Sprintf("(WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < %d) SELECT n FROM s) s", n)
 }
 
-// createBank creates the tables of pgbench, with the branches and tellers of its scale 10.
+// createBank creates pgbench's tables, with as many branches and tellers as at scale factor 10.
 func createBank(b *testing.B, db *sql.DB) {
 	for table, rows := range map[string]int{"branches": 10, "tellers": 100, "accounts": *accounts} {
 		mustExec(b, db, "CREATE TABLE "+table+" (id INTEGER PRIMARY KEY, balance INTEGER, filler TEXT)",
@@ -72,7 +72,7 @@ func transact(db *sql.DB, work func(*sql.Tx) error) error {
 	return tx.Commit()
 }
 
-// tpcb is the five statements of pgbench's default transaction.
+// tpcb runs the five statements of pgbench's default transaction.
 func tpcb(tx *sql.Tx) error {
 	account, teller, branch := 1+rand.IntN(*accounts), 1+rand.IntN(100), 1+rand.IntN(10)
 	delta := rand.IntN(10_001) - 5000
@@ -99,11 +99,13 @@ func insertMany(tx *sql.Tx, n int) error {
 	return err
 }
 
-// rate returns how often per second so many clients complete a call.
+// rate invokes call repeatedly from the given number of clients, and returns the completed calls per
+// second.
 func rate(b *testing.B, clients int, call func() error) float64 {
 	var done atomic.Int64
 	var all sync.WaitGroup
-	start := time.Now().Add(*duration / 3) // after a warm-up
+	// Start counting after a warm-up.
+	start := time.Now().Add(*duration / 3)
 	end := start.Add(*duration)
 	for range clients {
 		all.Go(func() {
@@ -157,7 +159,7 @@ func BenchmarkTransactions(b *testing.B) {
 	}
 }
 
-// BenchmarkQueries compares a node with the program sqlite3 on the same file and with as much cache.
+// BenchmarkQueries compares a node with the sqlite3 program, on the same file and with the same cache size.
 func BenchmarkQueries(b *testing.B) {
 	node := e2e.StartProcesses(b, 1, "--sqlite-enabled").Leader()
 	db := open(b, "kissvdb", node.URL)
@@ -170,7 +172,8 @@ func BenchmarkQueries(b *testing.B) {
 			"scan":  "SELECT sum(delta) FROM history WHERE teller = 3",
 			"group": "SELECT max(total) FROM (SELECT sum(delta) total FROM history GROUP BY account)",
 		} {
-			mustExec(b, db, "UPDATE branches SET balance = balance + 1") // the query begins with an empty cache
+			// Write first, so that the query begins with an empty cache.
+			mustExec(b, db, "UPDATE branches SET balance = balance + 1")
 			var got string
 			start := time.Now()
 			if err := db.QueryRow(query).Scan(&got); err != nil {
@@ -182,7 +185,8 @@ func BenchmarkQueries(b *testing.B) {
 	}
 }
 
-// timeInC returns how many milliseconds the program sqlite3 takes for a query with this result.
+// timeInC returns how many milliseconds the sqlite3 program takes to run query on file. The result of the
+// query must be want.
 func timeInC(b *testing.B, file, query, want string) float64 {
 	cmd := exec.Command("sqlite3", "-readonly", file)
 	cmd.Stdin = strings.NewReader("PRAGMA cache_size=-32768;\n.timer on\n" + query + ";\n")

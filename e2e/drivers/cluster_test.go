@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// TestMain builds the program with the dependencies of its own module, unless KISSVDB_PROGRAM is
-// the absolute path of one to use.
+// TestMain builds kissvdb with the dependency versions of the main module, unless KISSVDB_PROGRAM is the
+// absolute path of a binary to use.
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "kissvdb-drivers-")
 	if err != nil {
@@ -25,14 +25,15 @@ func TestMain(m *testing.M) {
 		}
 		os.Setenv("KISSVDB_PROGRAM", program)
 	}
-	os.Setenv("TMPDIR", dir) // package e2e leaves a directory there
+	// Package e2e leaves a directory in TMPDIR, so point TMPDIR to a directory that is removed.
+	os.Setenv("TMPDIR", dir)
 	m.Run()
 }
 
 // A cluster is three processes. At the end of the test, their data is compared.
 type cluster struct {
 	*e2e.Processes
-	follower *e2e.Process // it follows at the start, and is never killed
+	follower *e2e.Process // a node that starts as a follower and is never killed
 }
 
 // startCluster starts a cluster with these flags of kissvdb serve.
@@ -43,7 +44,7 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 	return c
 }
 
-// followerURL returns the URL of a node that followed at the start, and outlives killLeader.
+// followerURL returns the URL of a node that started as a follower, and that killLeader never kills.
 func (c *cluster) followerURL() string { return c.follower.URL }
 
 // urls returns the URLs of the nodes that are up.
@@ -54,9 +55,9 @@ func (c *cluster) urls() (urls []string) {
 	return urls
 }
 
-// killLeader kills the leader with SIGKILL, and returns without waiting for the next one. If an
-// election has made the node of followerURL the leader, it kills another node instead. To kill
-// again, first call Start of the result and then WaitReady.
+// killLeader kills the leader with SIGKILL and returns its process, without waiting for a new leader. If
+// c.follower has become the leader, another node is killed instead. Before calling killLeader again, start
+// the returned process and call WaitReady.
 func (c *cluster) killLeader() *e2e.Process {
 	victim, others := c.Roles()
 	if victim == c.follower {

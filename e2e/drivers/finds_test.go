@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	pageSize    = 20
-	owners      = 100
-	maxPrice    = 1_000_000
-	writePeriod = 5 * time.Millisecond // of the writer beside the finds
+	pageSize = 20
+	owners   = 100
+	maxPrice = 1_000_000
+	// writePeriod is the interval between the writes that run concurrently with the finds.
+	writePeriod = 5 * time.Millisecond
 )
 
 // A catalog is a collection of products in one of the databases.
 type catalog interface {
-	// put writes products with the ids from first on.
+	// put writes count products, with consecutive ids that start at first.
 	put(first, count int) error
-	// byPrice reads the page of the cheapest products from a price on.
+	// byPrice reads one page of the cheapest products, starting at the given price.
 	byPrice(from int) (found int, err error)
-	// ofOwner reads the page of the latest products of an owner.
+	// ofOwner reads one page of the newest products of owner.
 	ofOwner(owner int) (found int, err error)
 }
 
@@ -104,7 +105,8 @@ func (j jsonb) ofOwner(owner int) (int, error) {
 	return j.page("(doc->'owner')::int = $1 ORDER BY (doc->'at')::int DESC", owner)
 }
 
-// BenchmarkFinds compares sorted pages with those of PostgreSQL's jsonb, at two sizes.
+// BenchmarkFinds compares sorted finds with equivalent queries on PostgreSQL's jsonb, at two collection
+// sizes.
 func BenchmarkFinds(b *testing.B) {
 	db, err := client.Open(client.Config{Endpoints: []string{e2e.StartProcesses(b, 3).Leader().URL}})
 	if err != nil {
@@ -151,7 +153,8 @@ func measurePages(b *testing.B, name string, c catalog, size int) {
 			}
 			return err
 		}
-		for range 3 { // each node builds its index
+		// Warm up, so that each node builds its index.
+		for range 3 {
 			if err := page(); err != nil {
 				b.Error(err)
 			}

@@ -68,7 +68,7 @@ func TestGoose(t *testing.T) {
 		wantValue(t, db, tables, "authors,books,titles")
 		status, err := provider.Status(t.Context())
 		if noError(t, err); status[2].AppliedAt.IsZero() || status[3].State != goose.StatePending {
-			t.Errorf("%+v, %+v", status[2], status[3])
+			t.Errorf("got %+v and %+v, want an applied and a pending migration", status[2], status[3])
 		}
 
 		_, err = provider.DownTo(t.Context(), 1)

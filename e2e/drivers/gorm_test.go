@@ -45,7 +45,7 @@ type User struct {
 	Languages []Language `gorm:"many2many:user_languages"`
 }
 
-// laterUser has some columns of User, of which two are altered, and a new one.
+// laterUser is a later version of User, for testing migrations. It alters two columns and adds one.
 type laterUser struct {
 	gorm.Model
 	Name  string `gorm:"not null;check:named,name <> ''"`
@@ -132,7 +132,8 @@ func gormTransactions(t *testing.T, db *gorm.DB, failOver func()) {
 	}
 }
 
-// gormMigration rebuilds a table that others refer to. It fails over while the table is dropped.
+// gormMigration rebuilds a table that other tables refer to. It triggers a failover just after the old
+// table was dropped.
 func gormMigration(t *testing.T, db *gorm.DB, failOver func()) {
 	failedOver := false
 	noError(t, db.Callback().Raw().After("gorm:raw").Register("fail over", func(db *gorm.DB) {
@@ -151,6 +152,6 @@ func gormMigration(t *testing.T, db *gorm.DB, failOver func()) {
 	var ann map[string]any
 	noError(t, db.Raw("SELECT age, email FROM users WHERE id = 1").Scan(&ann).Error)
 	if want := (map[string]any{"age": int64(36), "email": "none"}); !reflect.DeepEqual(ann, want) {
-		t.Errorf("%#v", ann)
+		t.Errorf("got %#v, want %#v", ann, want)
 	}
 }

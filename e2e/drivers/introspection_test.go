@@ -14,8 +14,9 @@ const librarySchema = `
 	CREATE INDEX titles ON books (title) WHERE title NOT NULL;
 	CREATE VIEW shelf AS SELECT name, title FROM authors JOIN books ON author = id`
 
-// schemaQueries have the forms by which drizzle-kit and Kysely read a schema: they join each row of the schema
-// table with pragmas. Atlas, by which ent migrates, first lists the databases.
+// schemaQueries imitates the queries with which tools read a schema. drizzle-kit and Kysely join each row
+// of the schema table with pragma functions. Atlas, which ent uses for migrations, first lists the
+// databases.
 var schemaQueries = []string{
 	`SELECT name FROM pragma_database_list() WHERE name <> 'temp'`,
 	`SELECT m.name, p.name, p.type, p."notnull", p.dflt_value, p.pk, p.hidden, m.sql, m.type

@@ -77,7 +77,7 @@ func TestLibSQL(t *testing.T) {
 	t.Run("failover", func(t *testing.T) { libsqlFailover(t, c) })
 }
 
-// libsqlOwnTests runs the HTTP tests of the client.
+// libsqlOwnTests runs the HTTP test suite of libSQL's Go client against the cluster.
 func libsqlOwnTests(t *testing.T, urls ...string) {
 	program := t.TempDir() + "/http.test"
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-o", program, "github.com/tursodatabase/libsql-client-go/tests/http").CombinedOutput(); err != nil {
@@ -107,7 +107,7 @@ func libsqlValues(t *testing.T, url string) {
 	var at time.Time
 	err := pool.QueryRow("UPDATE files SET size = size * :by RETURNING name, data, size, changed", sql.Named("by", 2)).Scan(&name, &data, &size, &at)
 	if err != nil || name != "" || !bytes.Equal(data, []byte{0}) || size != 4.0 || !at.Equal(changed) {
-		t.Errorf("%q %v %v %v: %v", name, data, size, at, err)
+		t.Errorf("the values read differ from the values written: %q %v %v %v: %v", name, data, size, at, err)
 	}
 	if _, err := pool.Exec("INSERT INTO files (name) VALUES ('')"); err == nil || !strings.Contains(err.Error(), "UNIQUE constraint failed: files.name") {
 		t.Error(err)
@@ -124,13 +124,15 @@ func libsqlBatches(t *testing.T, url string) {
 		t.Error(err)
 	}
 	db.want("SELECT count(*) FROM b", 2)
-	for i := range int64(20) { // each read goes to another node than its write
+	// Each read goes to a different node than the preceding write.
+	for i := range int64(20) {
 		db.exec("UPDATE b SET n = ? WHERE rowid = 1", 10+i)
 		db.want("SELECT max(n) FROM b", 10+i)
 	}
 }
 
-// libsqlStoredSQL sends the requests of transaction() in @libsql/client, which stores its SQL.
+// libsqlStoredSQL sends the same requests as transaction() in @libsql/client, which stores SQL texts on the
+// server and refers to them by id.
 func libsqlStoredSQL(t *testing.T, url string) {
 	_, db := openLibSQL(t, url)
 	db.exec("CREATE TABLE s (n)")

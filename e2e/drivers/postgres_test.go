@@ -23,7 +23,8 @@ func startPostgres(b *testing.B) *sql.DB {
 	if len(programs) == 0 {
 		b.Fatal("install the package postgresql")
 	}
-	dir, err := os.MkdirTemp("/var/tmp", "kissvdb-postgres-") // its user cannot enter ours
+	// Use /var/tmp, because the postgres user cannot enter the test's temporary directory.
+	dir, err := os.MkdirTemp("/var/tmp", "kissvdb-postgres-")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -53,7 +54,9 @@ func startPostgres(b *testing.B) *sql.DB {
 	return open(b, "pgx", primary)
 }
 
-// postgresOwner gives a directory to the user as whom PostgreSQL runs; nil = the current one, unless that is root.
+// postgresOwner returns the credential with which to run PostgreSQL. Under root, it selects the user
+// postgres and makes that user the owner of dir. Otherwise it returns nil, which stands for the current
+// user.
 func postgresOwner(b *testing.B, dir string) *syscall.Credential {
 	if os.Geteuid() != 0 {
 		return nil

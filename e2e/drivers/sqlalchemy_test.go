@@ -12,11 +12,11 @@ import (
 	"testing"
 )
 
-// debianPython sees the packages python3-sqlalchemy, python3-alembic, python3-pytest, python3-pip,
-// python3-setuptools and python3-wheel.
+// debianPython is the system's interpreter, which can import the Debian packages python3-sqlalchemy,
+// python3-alembic, python3-pytest, python3-pip, python3-setuptools and python3-wheel.
 const debianPython = "/usr/bin/python3"
 
-// python runs programs that can import the client, as pip has installed it.
+// python runs Python programs that import the client from the directory site, where pip has installed it.
 type python struct{ site string }
 
 func installClient(t *testing.T) python {
@@ -40,8 +40,8 @@ func copyDir(t *testing.T, source string) string {
 	return dir
 }
 
-// run returns the standard output of a program. It passes each line to each, if that is not nil,
-// and sends an empty line to the program whenever each returns true.
+// run runs a Python program and returns its standard output. If the callback each is not nil, it is called
+// with every line of output. Whenever it returns true, run sends an empty line to the program.
 func (p python) run(t *testing.T, dir string, each func(line string) bool, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), debianPython, append([]string{"-u"}, args...)...)
@@ -80,7 +80,8 @@ func (p python) mustRun(t *testing.T, dir string, each func(line string) bool, a
 	return out
 }
 
-// sqlalchemyURL names only the follower. The long timeout is for busy machines.
+// sqlalchemyURL returns an SQLAlchemy URL for the follower. Its long transaction timeout allows for busy
+// machines.
 func sqlalchemyURL(c *cluster) string {
 	return strings.Replace(c.followerURL(), "http", "kissvdb", 1) + "?transaction_timeout=60"
 }
@@ -114,7 +115,8 @@ func passedTests(out string) map[string]bool {
 // passes on SQLite must pass, except as docs/PYTHON.md says.
 func (p python) testSuite(t *testing.T) {
 	suite := func(url string, each func(string) bool) string {
-		out, _ := p.run(t, copyDir(t, "testdata/sqlalchemy/suite"), each, "-m", "pytest", "-v", "--tb=line", "--dburi", url) // some fail on SQLite
+		// The exit status is ignored, because some tests fail even on SQLite.
+		out, _ := p.run(t, copyDir(t, "testdata/sqlalchemy/suite"), each, "-m", "pytest", "-v", "--tb=line", "--dburi", url)
 		return out
 	}
 	out := suite("sqlite://", nil)
@@ -133,7 +135,8 @@ func (p python) testSuite(t *testing.T) {
 	})
 	got := passedTests(out)
 	for name := range want {
-		// Its foreign key refers to a column that is not unique, which SQLite refuses once it enforces it.
+		// UnicodeSchemaTest is exempt. It has a foreign key to a column that is not unique, which SQLite
+		// also refuses if foreign keys are enforced.
 		if !got[name] && !strings.HasPrefix(name, "UnicodeSchemaTest::") {
 			t.Errorf("%s passes only on SQLite", name)
 		}
@@ -144,8 +147,8 @@ func (p python) testSuite(t *testing.T) {
 	t.Logf("%d tests pass, and %d on SQLite", len(got), len(want))
 }
 
-// testApplication compares the output of an application with that on SQLite. The leader is killed
-// within the transaction of a migration, and within that of a session.
+// testApplication checks that an application prints the same output on a cluster as on SQLite. The leader
+// is killed during a migration's transaction, and again during an ORM session's transaction.
 func (p python) testApplication(t *testing.T) {
 	dir := copyDir(t, "testdata/sqlalchemy")
 	paused := func(line string) bool { return line == "pause" }

@@ -14,7 +14,8 @@ import (
 
 var suites = flag.Bool("suites", false, "also build and run the test suites of xorm and golang-migrate")
 
-// shim makes "sqlite3" the name of the cluster, whatever file a test opens.
+// shim is Go source code that registers a driver named "sqlite3", which connects to the cluster regardless
+// of the file name that a test opens.
 const shim = `
 import (
 	"database/sql"
@@ -34,7 +35,7 @@ func init() { sql.Register("sqlite3", clusterDriver{}) }
 // otherDriver matches the import of a driver.
 var otherDriver = regexp.MustCompile(`(?m)^\s*_ "(?:[^"]*(?:sql|pgx|/pq|/dm)[^"]*)"$`)
 
-// A suite is the compiled tests of a package that someone else wrote.
+// A suite is the compiled test binary of a third-party package.
 type suite struct{ program, dir string }
 
 func output(t *testing.T, dir string, args ...string) []byte {
@@ -73,7 +74,8 @@ func buildSuite(t *testing.T, module, pkg string) suite {
 	return s
 }
 
-// run runs each test in a process of its own, on an empty database. None may fail; some skip SQLite.
+// run runs each test in a separate process, on an empty database. No test may fail, but some skip
+// themselves on SQLite.
 func (s suite) run(t *testing.T, least int, flags ...string) {
 	c := startCluster(t, "--sqlite-enabled")
 	db, err := sql.Open("kissvdb", c.followerURL())

@@ -59,8 +59,8 @@ func TestDefaults(t *testing.T) {
 	expect(t, "pod management", set.Spec.PodManagementPolicy, apps.ParallelPodManagement)
 }
 
-// TestSpread: the scheduler disregards the spread constraints of a pod on a machine that lacks one of
-// their keys. So preferences must not be constraints.
+// TestSpread checks that preferred topologies are not rendered as spread constraints. The scheduler
+// disregards all spread constraints of a pod on a machine that lacks any of their topology keys.
 func TestSpread(t *testing.T) {
 	const host, zone = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
 	for values, want := range map[string]struct{ preferred, required []string }{
@@ -85,8 +85,8 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// TestPauseBetweenVoters: readiness is the only pause that all versions of Kubernetes keep. A pod on
-// which no majority depends has none.
+// TestPauseBetweenVoters checks that the pause between restarts of voters is a readiness delay, the only
+// kind of pause that all Kubernetes versions honor. A pod on which no majority depends has no delay.
 func TestPauseBetweenVoters(t *testing.T) {
 	for _, test := range []struct {
 		values, set string
@@ -104,7 +104,7 @@ func TestPauseBetweenVoters(t *testing.T) {
 	}
 }
 
-// TestJob: the pod has the credentials of the nodes, but is not one of them.
+// TestJob checks that the Job's pod has the credentials of the nodes, but is not treated as a node.
 func TestJob(t *testing.T) {
 	args := []string{"restore", "/backup", "--to", "123456789", "--only", `state/a: "b" #c,sql/*`}
 	job := renderJob(t, []string{everything}, args...)
@@ -183,10 +183,11 @@ func TestSelectors(t *testing.T) {
 	}
 }
 
-// TestScalingRestartsNothing: the pods keep their template and their Secrets.
+// TestScalingRestartsNothing checks that scaling changes neither the pod template nor the Secrets.
 func TestScalingRestartsNothing(t *testing.T) {
 	before := release{}.upgrade(t)
-	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1, job: null}") // --reuse-values of 0.3 has no job
+	// An upgrade from 0.3 with --reuse-values has no value for job.
+	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1, job: null}")
 	expect(t, "template", find[*apps.StatefulSet](t, after, "kissvdb").Spec.Template, find[*apps.StatefulSet](t, before, "kissvdb").Spec.Template)
 	for _, secret := range all[*core.Secret](before) {
 		expect(t, secret.Name, find[*core.Secret](t, after, secret.Name).Data, secret.Data)

@@ -20,16 +20,16 @@ import (
 
 var image = flag.String("image", "", "the `image` to run the rendered chart with; empty = skip that")
 
-// cluster stands in for Kubernetes, with a Docker network that reaches nothing else. Its DNS is a
-// hosts file that the containers share, and that a Go program caches for five seconds.
+// cluster simulates Kubernetes on an isolated Docker network. Instead of DNS, the containers share a hosts
+// file, which Go programs cache for five seconds.
 type cluster struct {
 	t            *testing.T
 	dir, network string
 	began        time.Time
 
-	values      []string // of the release
+	values      []string // the Helm values of the release
 	release     release
-	pods        map[string]*pod // that run
+	pods        map[string]*pod // the running pods, by name
 	down        string          // a pod that is not started, as if no machine were free
 	names       map[string]netip.Addr
 	lastAddress netip.Addr
@@ -43,13 +43,15 @@ func newCluster(t *testing.T) *cluster {
 		t: t, dir: t.TempDir(), network: "kissvdb-chart-" + strings.ToLower(rand.Text()[:8]), began: time.Now(),
 		pods: map[string]*pod{}, names: map[string]netip.Addr{},
 	}
-	// Addresses can be assigned only in a subnet that was given. So Docker first chooses a free one.
+	// Docker accepts fixed addresses only in an explicitly configured subnet. So let Docker choose a free
+	// subnet, and then create the network again with that subnet.
 	c.docker("network", "create", "--internal", c.network)
 	subnet := c.docker("network", "inspect", "--format", "{{(index .IPAM.Config 0).Subnet}}", c.network)
 	c.docker("network", "rm", c.network)
 	c.docker("network", "create", "--internal", "--subnet", subnet, c.network)
 	t.Cleanup(c.close)
-	c.lastAddress = netip.MustParsePrefix(subnet).Addr().Next() // of the gateway
+	// The first address of the subnet belongs to the gateway.
+	c.lastAddress = netip.MustParsePrefix(subnet).Addr().Next()
 	c.publish("localhost", netip.MustParseAddr("127.0.0.1"))
 	return c
 }
@@ -71,7 +73,7 @@ func (c *cluster) docker(args ...string) string {
 	return out
 }
 
-// docker returns the output of a command, which is also part of its error.
+// docker runs docker with args and returns its output. If the command fails, the error includes the output.
 func docker(args ...string) (string, error) {
 	out, err := exec.Command("docker", args...).CombinedOutput()
 	if err != nil {
@@ -97,8 +99,8 @@ func (c *cluster) publish(host string, address netip.Addr) {
 	for host, address := range c.names {
 		hosts = fmt.Appendln(hosts, address, host)
 	}
-	// In place, because the file is mounted, and without truncating it, so that no reader finds it
-	// empty. It never gets shorter: later addresses are higher.
+	// Rewrite the file in place, because it is mounted into the containers. Do not truncate it, or a reader
+	// might find it empty. The content never gets shorter, because later addresses are higher.
 	f, err := os.OpenFile(c.hostsFile(), os.O_WRONLY|os.O_CREATE, 0o644)
 	must(c.t, err)
 	defer f.Close()

@@ -32,7 +32,8 @@ const (
 	namespace   = "shop"
 )
 
-// release is the objects of a rendered chart. The empty one is not installed.
+// release holds the objects of a rendered chart. An empty release stands for a chart that is not installed
+// yet.
 type release []runtime.Object
 
 func newScheme() *runtime.Scheme {
@@ -51,8 +52,8 @@ func (r release) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableRes
 	return fake.NewSimpleDynamicClient(newScheme(), r...).Resource(resource), true, nil
 }
 
-// render returns what replaces r in an upgrade. Later values, which are YAML, override earlier ones.
-// Unknown and repeated fields of an object are errors.
+// render renders the chart as an upgrade of r. Each of values is a YAML document that overrides the
+// preceding documents. Unknown and duplicate fields in a rendered object are errors.
 func (r release) render(values ...string) (release, error) {
 	merged := map[string]any{}
 	for _, text := range values {
@@ -100,7 +101,7 @@ func (r release) upgrade(t *testing.T, values ...string) release {
 	return next
 }
 
-// renderJob returns the Job that helm template makes of the values of a release and these arguments.
+// renderJob renders the chart with the given values and with args as job.args, and returns the Job.
 func renderJob(t *testing.T, values []string, args ...string) *batch.Job {
 	t.Helper()
 	list, err := json.Marshal(args)

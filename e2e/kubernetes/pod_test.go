@@ -17,20 +17,20 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// This file does for a pod what the kubelet does.
+// This file simulates the kubelet: it runs pods as Docker containers.
 
-// pod is one start of a pod. Its container keeps the name until it is removed.
+// pod is one incarnation of a pod. Its container name stays in use until the container is removed.
 type pod struct {
 	name, container string
 	template        *core.PodTemplateSpec
 	address         netip.Addr
-	host            string    // its name in DNS; empty for that of a Job
-	started         time.Time // of its container
+	host            string    // the DNS name, which is empty for a Job's pod
+	started         time.Time // when the container was started
 }
 
 func (p *pod) spec() *core.PodSpec { return &p.template.Spec }
 
-// newPod returns a pod at an address that no other has had.
+// newPod returns a pod with an address that has never been used before.
 func (c *cluster) newPod(name string, template *core.PodTemplateSpec) *pod {
 	c.lastAddress = c.lastAddress.Next()
 	return &pod{name: name, container: c.network + "-" + name, template: template, address: c.lastAddress}
@@ -57,8 +57,8 @@ func (c *cluster) start(set *apps.StatefulSet, name string) {
 	c.publish(p.host, p.address)
 }
 
-// runJob runs the chart's Job to its end, and returns its log. The Service of the voters leads to the
-// first one.
+// runJob runs the chart's Job to completion, and returns its log. The name of the voters' Service resolves
+// to the first voter.
 func (c *cluster) runJob(args ...string) (log string, err error) {
 	c.t.Helper()
 	c.publish(releaseName, c.pods["kissvdb-0"].address)
@@ -67,7 +67,7 @@ func (c *cluster) runJob(args ...string) (log string, err error) {
 	return docker(run...)
 }
 
-// runArguments returns those of docker run for a container of p.
+// runArguments returns the arguments of docker run for a container of p.
 func (c *cluster) runArguments(p *pod, container core.Container) []string {
 	security := p.spec().SecurityContext
 	args := []string{
@@ -81,7 +81,8 @@ func (c *cluster) runArguments(p *pod, container core.Container) []string {
 	for _, mount := range container.VolumeMounts {
 		args = append(args, "--mount", fmt.Sprintf("type=bind,source=%s,target=%s,readonly=%t", c.volume(p, mount.Name), mount.MountPath, mount.ReadOnly))
 	}
-	var earlier []string // $(NAME) and its value
+	// earlier holds pairs of $(NAME) and value for the variables that are defined so far.
+	var earlier []string
 	for _, v := range container.Env {
 		value := strings.NewReplacer(earlier...).Replace(v.Value)
 		switch from := v.ValueFrom; {
@@ -97,7 +98,8 @@ func (c *cluster) runArguments(p *pod, container core.Container) []string {
 	return slices.Concat(args, []string{container.Image}, container.Args)
 }
 
-// volume returns the directory of a volume of p. Like its files, it belongs to root and the fsGroup.
+// volume returns the host directory of the named volume of p. The directory and its files are owned by root
+// and the pod's fsGroup.
 func (c *cluster) volume(p *pod, name string) string {
 	group := int(*p.spec().SecurityContext.FSGroup)
 	directory := func(path ...string) string {
@@ -108,7 +110,8 @@ func (c *cluster) volume(p *pod, name string) string {
 		return dir
 	}
 	i := slices.IndexFunc(p.spec().Volumes, func(v core.Volume) bool { return v.Name == name })
-	if i < 0 { // of the StatefulSet's claim template
+	// A volume that the pod does not list comes from the StatefulSet's claim template.
+	if i < 0 {
 		return directory("claims", name+"-"+p.name)
 	}
 	volume := p.spec().Volumes[i]
@@ -143,8 +146,9 @@ func (p *pod) probe(probe *core.Probe) bool {
 	ports := p.spec().Containers[0].Ports
 	port := ports[slices.IndexFunc(ports, func(port core.ContainerPort) bool { return port.Name == probe.HTTPGet.Port.StrVal })]
 	client := http.Client{
-		Timeout:   time.Duration(probe.TimeoutSeconds) * time.Second,
-		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, // like the kubelet's
+		Timeout: time.Duration(probe.TimeoutSeconds) * time.Second,
+		// Like the kubelet, do not reuse connections or verify certificates.
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 	}
 	response, err := client.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, p.address, port.ContainerPort, probe.HTTPGet.Path))
 	if err != nil {
@@ -173,7 +177,8 @@ func (c *cluster) terminate(pods ...*pod) {
 	}
 }
 
-// remove kills a pod if it still runs. Its name keeps the old address, as in a DNS cache.
+// remove kills p if it is still running. Its DNS name keeps resolving to the old address, as it would in a
+// cache.
 func (c *cluster) remove(p *pod) {
 	c.docker("rm", "--force", p.container)
 	delete(c.pods, p.name)

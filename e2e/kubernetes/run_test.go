@@ -16,7 +16,8 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// values has the backup on a volume. Its pause between pods is the time for which they cache names.
+// values puts the backup on a volume, and sets the pause between pod restarts to the five seconds for which
+// pods cache host names.
 const values = "{drainSeconds: 0, minReadySeconds: 5, backup: {to: /backup, claim: backups}}"
 
 // TestScaleAndUpdate installs the chart, and changes its values while a client writes.
@@ -29,7 +30,8 @@ func TestScaleAndUpdate(t *testing.T) {
 	c.upgrade(values, "{replicaCount: 5, readReplicas: 1}")
 	c.expectMembers("0 1 2 3 4 read-0(no vote)")
 
-	// The two pods that are left are no majority of five, and are ready only if they have one.
+	// Scale down to three while one of these pods is down. The two running pods are not a majority of five,
+	// so they become ready only if the cluster has shrunk.
 	c.down = "kissvdb-1"
 	c.remove(c.pods[c.down])
 	c.upgrade(values, "replicaCount: 3")
@@ -43,7 +45,7 @@ func TestScaleAndUpdate(t *testing.T) {
 	c.kissvdb("verify")
 }
 
-// TestBackup undoes a mistake, and restores a new release.
+// TestBackup uses the backup to undo an accidental drop, and to restore the data into a new Helm release.
 func TestBackup(t *testing.T) {
 	const books = "SELECT group_concat(title) FROM books"
 	c := newCluster(t)
@@ -61,19 +63,22 @@ func TestBackup(t *testing.T) {
 	expect(t, "restored rows", c.query(books), "Ficciones")
 }
 
-// undoDrop finds the moment before a drop and restores a part from it, each with the chart's Job.
+// undoDrop finds the point in the backup just before part was dropped, and restores part from there. Both
+// commands run as the chart's Job.
 func (c *cluster) undoDrop(part string) {
 	c.t.Helper()
 	var moment []string
 	c.eventually("the backup has the drop", func() bool {
 		log, err := c.runJob("backup", "log", "/backup", "--drops")
-		if err != nil { // before the first backup
+		// The command fails until the first backup exists.
+		if err != nil {
 			c.t.Log(err)
 		}
 		moment = regexp.MustCompile(`--to (\d+)\s.*DROPPED ` + part).FindStringSubmatch(log)
 		return moment != nil
 	})
-	// Without --into, it would report success for a data directory that ends with the pod.
+	// A restore without --into must fail. Otherwise it would report success for a data directory that
+	// disappears with the pod.
 	if _, err := c.runJob("restore", "/backup"); err == nil || !strings.Contains(err.Error(), "is required") {
 		c.t.Errorf("a whole restore in a Job: %v", err)
 	}
@@ -95,7 +100,7 @@ func (c *cluster) kissvdb(args ...string) string {
 	return c.docker(slices.Concat([]string{"exec", c.pods["kissvdb-0"].container, "/kissvdb"}, args)...)
 }
 
-// expectMembers waits until the cluster has these members, which are named without the release.
+// expectMembers waits until the cluster has the members in want, whose names omit the release's prefix.
 func (c *cluster) expectMembers(want string) {
 	c.t.Helper()
 	c.eventually("the members are "+want, func() bool {

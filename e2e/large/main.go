@@ -1,13 +1,13 @@
 // Command large measures a node whose vectors do not fit into its memory: how much
 // memory it uses while it loads them, builds the index, takes snapshots,
 // restarts and replaces a third of them, and the speed and recall of its searches. With --sql, it
-// indexes, rebuilds, backs up and copies a large table instead, beside the program sqlite3.
+// indexes, rebuilds, backs up and copies a large table instead, and compares with sqlite3.
 //
 //	docker build -t kissvdb .
 //	go run ./e2e/large --rows 1000000 --memory 3g
 //	go run ./e2e/large --sql --rows 50000000 --memory 1g
 //
-// The node runs in a container with that limit. Its data are deleted at the end. Further
+// The node runs in a container limited by --memory. Its data is deleted at the end. Further
 // arguments are options of docker run, such as --cpus 2.
 package main
 
@@ -32,7 +32,7 @@ type plan struct {
 	loaders, k       int
 	queries, clients int
 	duration         time.Duration
-	options          []string // of docker run
+	options          []string // extra options for docker run
 }
 
 func main() {
@@ -61,7 +61,7 @@ func main() {
 	}
 }
 
-// run is one measurement. It writes a line for each step.
+// run measures a large vector collection, and writes a line to out for each step.
 func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 	n, err := startNode(ctx, p)
 	if err != nil {
@@ -104,8 +104,8 @@ type vectorStep struct {
 	do   func() (string, error)
 }
 
-// steps loads the vectors and then replaces some of them. After each of the two, it measures
-// searches before and after a restart.
+// steps returns the steps of the measurement, which loads the vectors and later replaces some of them.
+// After both the load and the replacement, searches are measured before and after a restart.
 func (p *plan) steps(ctx context.Context, n *node, vectors client.Vectors) []vectorStep {
 	set := newSet(p.dim, p.queries, p.k)
 	load := []vectorStep{{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }}}

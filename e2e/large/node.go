@@ -18,12 +18,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// node is a node in a container.
+// node is a KissVDB node in a Docker container.
 type node struct {
 	url, container, data string
 
 	pid  atomic.Int64
-	peak atomic.Int64 // of memory, since it was set to 0
+	peak atomic.Int64 // the peak memory use in bytes since the last reset
 	stop context.CancelFunc
 }
 
@@ -48,7 +48,7 @@ func startNode(ctx context.Context, p *plan) (*node, error) {
 	return n, nil
 }
 
-// docker returns the output of a command.
+// docker runs docker with args and returns its output.
 func docker(args ...string) (string, error) {
 	out, err := exec.Command("docker", args...).Output()
 	var failed *exec.ExitError
@@ -58,7 +58,7 @@ func docker(args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// ready waits until the node has its data.
+// ready waits until the node's /readyz succeeds.
 func (n *node) ready(ctx context.Context) error {
 	pid, err := docker("inspect", "--format", "{{.State.Pid}}", n.container)
 	if err != nil {
@@ -175,7 +175,8 @@ func (n *node) cpuTime() time.Duration {
 
 // disk returns the size of all files. Hard links count once.
 func (n *node) disk() int64 {
-	out, _ := exec.Command("du", "--summarize", "--bytes", n.data).Output() // it complains about files that disappear
+	// The error is ignored, because du fails if a file disappears while it runs.
+	out, _ := exec.Command("du", "--summarize", "--bytes", n.data).Output()
 	size, _, _ := bytes.Cut(out, []byte("\t"))
 	bytes, _ := strconv.ParseInt(string(size), 10, 64)
 	return bytes

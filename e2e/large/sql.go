@@ -31,7 +31,8 @@ const (
 type sqlRun struct {
 	*plan
 	node *node
-	dir  string // holds the file of sqlite3, the backup and the restored node
+	// dir holds the database file of sqlite3, the backup, and the data of the restored node.
+	dir string
 }
 
 // runSQL measures a large table. It writes a line for each step.
@@ -87,7 +88,7 @@ func (p *plan) runSQL(ctx context.Context, out io.Writer) (err error) {
 
 func peerAddress(port int) string { return fmt.Sprint("127.0.0.1:", port+1) }
 
-// start starts a node with SQL, and with further options of docker run.
+// start starts a node with SQL enabled. The options are passed to docker run.
 func (r *sqlRun) start(ctx context.Context, port int, options ...string) (*node, error) {
 	p := *r.plan
 	p.port = port
@@ -96,7 +97,7 @@ func (r *sqlRun) start(ctx context.Context, port int, options ...string) (*node,
 	return startNode(ctx, &p)
 }
 
-// post sends SQL that may take an hour.
+// post sends an SQL request to n, with a statement timeout of one hour.
 func post(ctx context.Context, n *node, path string, body, out any) error {
 	c := e2e.NewClient(n.url)
 	defer c.Close()
@@ -128,8 +129,9 @@ func (r *sqlRun) putMeanwhile(ctx context.Context) (stop func() (longest time.Du
 	}
 }
 
-// waitIdle waits until the node has used little processor time for a while, so that its checkpoint and its snapshot
-// count for the puts and do not disturb sqlite3.
+// waitIdle waits until the node has used little CPU time for a while. Its background checkpoint and
+// snapshot are thereby included in the measured put latency, and do not slow down the sqlite3 run that
+// follows.
 func (n *node) waitIdle(ctx context.Context) {
 	const period = 3 * time.Second
 	for busy := true; busy && ctx.Err() == nil; {
@@ -139,8 +141,8 @@ func (n *node) waitIdle(ctx context.Context) {
 	}
 }
 
-// inSQLite runs a script as one transaction of sqlite3, with the journal and the cache of a node. The checkpoint, which
-// a node makes in the background, is not timed.
+// inSQLite times a script as one transaction in the sqlite3 program, with the same journal mode and cache
+// size as a node. The checkpoint is not timed, because a node runs it in the background.
 func (r *sqlRun) inSQLite(ctx context.Context, sql string) (time.Duration, error) {
 	const settings = `PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=0;
 		PRAGMA cache_size=-65536; PRAGMA secure_delete=OFF;`

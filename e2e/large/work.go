@@ -19,14 +19,14 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// set generates vectors that vary around the centers of topics in few directions, like those
-// of texts, and tracks which of them are nearest to the queries.
+// set generates vectors that resemble text embeddings: they cluster around topics, and vary in only a few
+// directions. It also tracks the true nearest neighbors of each query.
 type set struct {
 	dim, k              int
 	random              *rand.Rand
 	centers, directions [][]float32
 	queries             [][]float32
-	nearest             [][]neighbor // of each query, best first
+	nearest             [][]neighbor // the nearest neighbors of each query, best first
 	drawn               int
 }
 
@@ -48,7 +48,7 @@ func newSet(dim, queries, k int) *set {
 	return s
 }
 
-// noise returns random values around 0 in a range of this width.
+// noise returns a vector of random values between -width/2 and width/2.
 func (s *set) noise(width float32) []float32 {
 	v := make([]float32, s.dim)
 	for i := range v {
@@ -57,7 +57,7 @@ func (s *set) noise(width float32) []float32 {
 	return v
 }
 
-// draw returns a vector of length 1.
+// draw returns a random unit vector near one of the topics.
 func (s *set) draw() []float32 {
 	v := s.noise(1)
 	topic := s.random.IntN(len(s.centers))
@@ -80,7 +80,7 @@ func (s *set) draw() []float32 {
 	return v
 }
 
-// batch returns the next count points and compares them with the queries.
+// batch generates the next count points, and updates the nearest neighbors of the queries.
 func (s *set) batch(count int) []client.Point {
 	points := make([]client.Point, count)
 	stride := (s.dim + kernel.FloatLane - 1) / kernel.FloatLane * kernel.FloatLane
@@ -112,7 +112,7 @@ func (s *set) batch(count int) []client.Point {
 
 const batchRows = 128
 
-// load writes the first vectors of a set.
+// load writes vectors from s until their number reaches rows.
 func (p *plan) load(ctx context.Context, to client.Vectors, s *set, rows int) (string, error) {
 	loaders, ctx := errgroup.WithContext(ctx)
 	loaders.SetLimit(p.loaders)
@@ -177,7 +177,8 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set, d
 	for number := range p.clients {
 		random := rand.New(rand.NewPCG(uint64(number), uint64(s.drawn)))
 		own := &set{dim: s.dim, random: random, centers: s.centers, directions: s.directions}
-		var queries [][]float32 // not those of the recall, whose vectors are cached
+		// Use new queries, because the vectors that the recall queries have visited are now cached.
+		var queries [][]float32
 		for range 500 {
 			queries = append(queries, own.draw())
 		}

@@ -16,14 +16,14 @@ import (
 // check is a program that must fail if the product violates a guarantee: a test, or a run of
 // e2e/chaos or e2e/requests.
 type check struct {
-	pkg  string // its directory
-	name string // of the test; empty = the package is a command
-	args string // of the command
+	pkg  string // the package's directory
+	name string // the name of the test, or empty if the package is a command
+	args string // the arguments of the command
 }
 
 func test(pkg, name string) check { return check{pkg: pkg, name: name} }
 
-// chaos returns a run with only these faults, on a fixed schedule.
+// chaos returns a check that runs e2e/chaos with a fixed seed and only the given faults.
 func chaos(faults string) check {
 	return check{pkg: "e2e/chaos", args: "--seed 1 --duration 20s --progress 30s --faults " + faults}
 }
@@ -54,7 +54,8 @@ type failure struct{ output string }
 
 func (f *failure) Error() string {
 	lines := strings.Split(strings.TrimSpace(f.output), "\n")
-	isLog := func(line string) bool { return strings.Contains(line, " level=") } // it would hide the cause
+	// Drop the nodes' log lines, which would crowd out the cause of the failure.
+	isLog := func(line string) bool { return strings.Contains(line, " level=") }
 	lines = slices.DeleteFunc(lines, isLog)
 	return strings.Join(lines[max(len(lines)-30, 0):], "\n")
 }
@@ -76,7 +77,7 @@ func (c check) run(ctx context.Context, root, dir, flag string) (took time.Durat
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = filepath.Join(root, c.pkg), env, &out, &out
-	// The nodes that it starts share its process group, and are killed with it.
+	// The nodes that the check starts share its process group, so that they are killed with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	began := time.Now()

@@ -5,7 +5,7 @@ const (
 	wal  = "github.com/hashicorp/raft-wal"
 )
 
-// Messages of the checkers of e2e/chaos and e2e.
+// These are fragments of the messages with which e2e/chaos and e2e report violations.
 const (
 	lost    = "acknowledged writes are in the stream"
 	twice   = "unknown ones at most once"
@@ -19,7 +19,7 @@ const (
 	stuck   = "for writes to resume"
 )
 
-// mutations are all of them.
+// mutations lists all bugs that this command can inject.
 var mutations = []mutation{
 	{
 		name:   "no-fsync",
@@ -201,7 +201,7 @@ var mutations = []mutation{
 		name:   "old-log-stays",
 		breaks: "a log is emptied when a snapshot takes its place",
 		file:   "replication/storage/logstore.go",
-		// Both Installed and raft empty the log, so neither may.
+		// Both Installed and Raft itself empty the log, so the mutation has to disable both.
 		old: "func (s *Log) Installed(index uint64) error {\n",
 		new: "func (s *Log) IsMonotonic() bool { return false }\n\nfunc (s *Log) Installed(index uint64) error {\n	if index > 0 {\n		return nil\n	}\n",
 		by:  test("replication/storage", "TestLogAfterInstalledSnapshot"), says: "after a snapshot of",

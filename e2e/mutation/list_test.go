@@ -58,11 +58,13 @@ func TestMutationsCompile(t *testing.T) {
 		p := packages[importPath(m)]
 		text, err := m.edit(p.Module.Dir)
 		if err != nil {
-			continue // see TestMutationsFit
+			// TestMutationsFit reports this error.
+			continue
 		}
 		var parsed []*ast.File
 		for _, name := range p.GoFiles {
-			var source any // nil = the file's content
+			// If source is nil, the parser reads the file.
+			var source any
 			if name == path.Base(m.file) {
 				source = text
 			}

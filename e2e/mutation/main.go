@@ -1,9 +1,9 @@
 // Command mutation is a mutation tester: it injects one bug at a time into the product and
 // requires that a check fails:
 //
-//	go run ./e2e/mutation                   all of them
+//	go run ./e2e/mutation                   all mutations
 //	go run ./e2e/mutation no-undo one-voter
-//	go run ./e2e/mutation --simulate        those of replication, against the simulation
+//	go run ./e2e/mutation --simulate        the mutations of replication, against the simulation
 //
 // The product has no hooks for this: the compiler is given a mutated copy of a source file.
 // The check must first pass without the mutation.
@@ -43,7 +43,8 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// The result of each check without a mutation. The simulation takes ten minutes to pass, and CI runs it.
+	// baseline holds the result of each check without a mutation. The simulation is assumed to pass,
+	// because it takes ten minutes and CI runs it anyway.
 	baseline := map[check]error{simulation: nil}
 	if simulate {
 		picked = simulated(picked)
@@ -102,7 +103,7 @@ func simulated(all []mutation) (picked []mutation) {
 	return picked
 }
 
-// pick returns the mutations with these names, or all of them without names.
+// pick returns the mutations with the given names, or all mutations if names is empty.
 func pick(names []string) ([]mutation, error) {
 	if len(names) == 0 {
 		return mutations, nil

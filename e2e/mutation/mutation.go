@@ -15,11 +15,11 @@ import (
 // mutation is one deliberate bug in the product.
 type mutation struct {
 	name   string
-	breaks string // the guarantee that it violates
-	module string // of the file; empty = this one
+	breaks string // the guarantee that the bug violates
+	module string // the dependency that contains file, or empty for this module
 	file   string
-	old    string // occurs once in the file
-	new    string // replaces old
+	old    string // the text to replace, which must occur exactly once in file
+	new    string // the replacement text
 	by     check  // the check that must fail
 	says   string // part of the expected output; alternatives are separated by |
 }
@@ -49,7 +49,7 @@ func (m *mutation) run(ctx context.Context, root, dir string) (matched string, t
 			}
 		}
 	}
-	return "", took, fmt.Errorf("%q was not said, but\n%w", m.says, err)
+	return "", took, fmt.Errorf("the check failed, but its output lacks %q:\n%w", m.says, err)
 }
 
 // apply writes the mutated source to dir and returns the compiler flag to use it.
@@ -97,7 +97,7 @@ func (m *mutation) edit(root string) ([]byte, error) {
 		return nil, err
 	}
 	if n := strings.Count(string(text), m.old); n != 1 {
-		return nil, fmt.Errorf("%s has this %d times, not once:\n%s", m.file, n, m.old)
+		return nil, fmt.Errorf("%s contains this text %d times, want once:\n%s", m.file, n, m.old)
 	}
 	return []byte(strings.Replace(string(text), m.old, m.new, 1)), nil
 }

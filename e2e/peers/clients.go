@@ -22,7 +22,7 @@ const timeout = 15 * time.Second
 type client interface {
 	put(key, value string) error
 	get(key string, linearizable bool) error
-	// leads reports whether the node is the leader. It fails if the node has none.
+	// leads reports whether the node is the leader. It returns an error if the node knows no leader.
 	leads() (bool, error)
 	close()
 }

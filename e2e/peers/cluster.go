@@ -16,9 +16,9 @@ import (
 // size is the number of nodes in a cluster.
 const size = 3
 
-// node is a process of a product.
+// node is a server process of one of the compared products.
 type node struct {
-	address string // for clients
+	address string // the address to which clients connect
 	args    []string
 	cmd     *exec.Cmd
 }
@@ -26,7 +26,8 @@ type node struct {
 func (n *node) start() error {
 	n.cmd = exec.Command(n.args[0], n.args[1:]...)
 	n.cmd.Stderr = os.Stderr
-	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()} // and no settings of a product
+	// Do not inherit the environment, which might contain settings for a product.
+	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()}
 	return n.cmd.Start()
 }
 
@@ -38,12 +39,14 @@ func (n *node) stop() {
 	}
 }
 
-// cluster is the nodes of one product, and a protocol for its clients.
+// cluster holds the nodes of one product, and the function with which clients connect to them.
 type cluster struct {
 	name  string
 	nodes []*node
 	dial  func(address string) (client, error)
-	conns int // connections to a node that the clients share; 0 = one for each client
+	// conns is the number of connections per node that the clients share. Zero gives each client its own
+	// connection.
+	conns int
 
 	// bindFlag, with an address appended, makes a node listen for its peers there. It overrides
 	// earlier flags, and leaves the advertised address as it is.
@@ -62,7 +65,8 @@ func newKissVDB(program, dir string, addresses []string) *cluster {
 	return c
 }
 
-// newEtcd is like newKissVDB. program is this command, which has etcd linked in.
+// newEtcd is like newKissVDB, but for etcd. The program is this command's own executable, into which etcd
+// is linked.
 func newEtcd(program, dir string, addresses []string) *cluster {
 	c := &cluster{name: "etcd", dial: dialEtcdHTTP, bindFlag: "--listen-peer-urls=http://"}
 	for i := range size {
@@ -76,14 +80,15 @@ func newEtcd(program, dir string, addresses []string) *cluster {
 	return c
 }
 
-// overGRPC returns etcd with its own client, of which the clients of a load share conns.
+// overGRPC returns the same etcd nodes, accessed through etcd's gRPC client with conns shared connections
+// per node.
 func overGRPC(etcd *cluster, conns int) *cluster {
 	return &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: conns, bindFlag: etcd.bindFlag}
 }
 
 func nodeID(i int) string { return fmt.Sprint("n", i+1) }
 
-// members returns the list of peers, as both products take it.
+// members returns the list of peers in the format that both KissVDB and etcd accept.
 func members(scheme string, addresses []string) string {
 	var list []string
 	for i, address := range addresses {
@@ -118,7 +123,7 @@ func (c *cluster) call(n *node, f func(client) error) error {
 	return f(conn)
 }
 
-// leader waits until each of the nodes has a leader and exactly one of them is it.
+// leader waits until all nodes know a leader and exactly one of them claims to lead, and returns that node.
 func (c *cluster) leader(ctx context.Context, nodes []*node) (*node, error) {
 	var leaders []*node
 	err := retry(ctx, func() error {
@@ -162,8 +167,8 @@ func retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// freeAddresses returns n unused addresses on loopback. Their ports are below the
-// ephemeral range, so no outgoing connection takes that of a node that is down.
+// freeAddresses returns n unused loopback addresses. The ports are below the ephemeral range, so that no
+// outgoing connection can take the port of a node that is down.
 func freeAddresses(n int) (addresses []string) {
 	for len(addresses) < n {
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 12_000+rand.IntN(20_000)))

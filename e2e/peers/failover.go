@@ -34,7 +34,8 @@ func measureFailovers(ctx context.Context, kissvdb, etcd *cluster) error {
 // failover sends a signal to the leader and returns the longest interval in which a follower
 // acknowledged no put, until there is a new leader. Then it brings the old leader back.
 func failover(ctx context.Context, c *cluster, signal syscall.Signal) (time.Duration, error) {
-	for _, n := range c.nodes { // each has recovered from the last failover
+	// Wait until every node has recovered from the previous failover.
+	for _, n := range c.nodes {
 		if err := retry(ctx, func() error { return c.call(n, probe) }); err != nil {
 			return 0, err
 		}
@@ -62,7 +63,8 @@ func failover(ctx context.Context, c *cluster, signal syscall.Signal) (time.Dura
 	if signal == syscall.SIGSTOP {
 		return stall, leader.cmd.Process.Signal(syscall.SIGCONT)
 	}
-	_ = leader.cmd.Wait() // it was signaled
+	// The exit status does not matter, because the signal has ended the process.
+	_ = leader.cmd.Wait()
 	return stall, leader.start()
 }
 
@@ -75,8 +77,8 @@ type prober struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	sent    time.Time // of the newest put that was acknowledged
-	acked   time.Time // of the last acknowledgement
+	sent    time.Time // when the newest acknowledged put was sent
+	acked   time.Time // when the last acknowledgment arrived
 	longest time.Duration
 }
 

@@ -11,7 +11,7 @@ import (
 	kissclient "github.com/kissvdb/kissvdb/api/client"
 )
 
-// library returns KissVDB with its Go client, which all clients of a load share.
+// library returns the same KissVDB nodes, accessed through one Go client that all callers share.
 func library(kissvdb *cluster) *cluster {
 	return &cluster{name: kissvdb.name, nodes: kissvdb.nodes, dial: dialLibrary, conns: 1}
 }
@@ -76,8 +76,9 @@ func measureLibraries(ctx context.Context, kissvdb, etcd, redis *cluster) error 
 	return nil
 }
 
-// script is a load in another language. Its arguments are the product, the address of the leader, put or get,
-// the numbers of callers and of keys, and the seconds of the warm-up and of the run. It prints its rate.
+// script is a load generator in another language. Its arguments are the product, the leader's address,
+// "put" or "get", the number of callers, the number of keys, and the durations of the warm-up and of the
+// run in seconds. It prints the requests per second.
 type script struct{ language, interpreter, file string }
 
 var scripts = []script{

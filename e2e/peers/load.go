@@ -18,11 +18,12 @@ const (
 	warmUp     = 500 * time.Millisecond
 )
 
-// load is a number of clients, each with one request in flight.
+// load describes a workload of concurrent clients, each with one request in flight.
 type load struct {
 	name    string
 	clients int
-	all     bool // through all nodes; false = through the leader
+	// all spreads the requests over all nodes. Otherwise they go to the leader.
+	all     bool
 	request func(c client, key string) error
 }
 
@@ -54,7 +55,7 @@ func measureLoads(ctx context.Context, kissvdb, etcd *cluster) error {
 	return nil
 }
 
-// fill writes every key with a value of some bytes.
+// fill writes every key, with values of the given size in bytes.
 func fill(ctx context.Context, to *cluster, bytes int) error {
 	l := load{clients: 256}
 	return l.run(ctx, to, func(c client, number int) error {

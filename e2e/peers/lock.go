@@ -64,23 +64,25 @@ func (c etcdContender) lock(ctx context.Context) (func() error, error) {
 }
 
 func (c etcdContender) close() {
-	_ = c.session.Close() // its lease would expire
+	// If closing fails, the session's lease expires by itself.
+	_ = c.session.Close()
 	c.client.close()
 }
 
-// contention is a number of contenders that each take the lock, write, and release it.
+// contention measures contenders that repeatedly take one lock, write, and release the lock.
 type contention struct {
 	contenders int
-	puts       int // while the lock is held
+	puts       int // the number of puts while the lock is held
 
-	mu        sync.Mutex // held by the holder of the lock; guards what follows
-	released  time.Time  // when the last holder began to unlock
+	// mu guards the fields below. It is held by the contender that holds the distributed lock.
+	mu        sync.Mutex
+	released  time.Time // when the last holder began to unlock
 	handOvers []time.Duration
 	putTimes  []time.Duration
 }
 
-// measureLocks measures the time of a hand-over to a contender that is already waiting, and
-// the rate of hand-overs among several.
+// measureLocks measures how long it takes to hand a lock over to a waiting contender, and the rate of
+// hand-overs among eight contenders.
 func measureLocks(ctx context.Context, kissvdb, etcd *cluster) error {
 	for range *count {
 		for _, c := range []struct{ contenders, puts int }{{2, 5}, {8, 0}} {
@@ -133,7 +135,8 @@ func (c *contention) measure(ctx context.Context, to *cluster, open func(address
 	return err
 }
 
-// turn takes the lock once, and records its times if that is between start and end.
+// turn takes and releases the lock once. It records the timings if the lock was acquired between start and
+// end.
 func (c *contention) turn(ctx context.Context, one contender, start, end time.Time) error {
 	unlock, err := one.lock(ctx)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Command peers measures KissVDB beside etcd and Redis. It starts three processes of each on this
+// Command peers benchmarks KissVDB against etcd and Redis. It starts three processes of each on this
 // machine, and alternates between them:
 //
 //	peers -kissvdb PROGRAM load       throughput and latency of puts and gets
@@ -9,7 +9,7 @@
 //	peers -kissvdb PROGRAM network    puts and catching up when the nodes are far apart
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
-// these into tables. It is a module of its own, so that KissVDB does not depend on the peers.
+// these into tables. It is a module of its own, so that KissVDB does not depend on etcd or Redis.
 package main
 
 import (
@@ -35,12 +35,14 @@ var (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "etcd" { // a child process; see newEtcd
+	// This process was started as an etcd server; see newEtcd.
+	if len(os.Args) > 1 && os.Args[1] == "etcd" {
 		etcdmain.Main(os.Args[1:])
 		return
 	}
 	flag.Parse()
-	debug.SetGCPercent(1000) // the clients share the processors with the servers
+	// Collect garbage rarely, because the clients share the CPUs with the servers.
+	debug.SetGCPercent(1000)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, flag.Arg(0)); err != nil {
@@ -82,7 +84,7 @@ func run(ctx context.Context, mode string) error {
 	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network")
 }
 
-// with calls measure while some clusters run.
+// with starts clusters, calls measure, and stops them again.
 func with(measure func() error, clusters ...*cluster) error {
 	for _, c := range clusters {
 		defer c.stop()

@@ -10,11 +10,12 @@ import (
 
 const (
 	smallValueBytes = 100
-	// restTime is how long a node takes at most to return the memory of garbage to the system.
+	// restTime is the longest time that an idle node takes to return freed memory to the operating system.
 	restTime = 40 * time.Second
 )
 
-// measureMemory writes all keys, and prints the resident memory of a follower for each, at once and at rest.
+// measureMemory writes all keys, and prints a follower's resident memory per key, both immediately and
+// after restTime.
 func measureMemory(ctx context.Context, c *cluster) error {
 	if err := fill(ctx, c, smallValueBytes); err != nil {
 		return err

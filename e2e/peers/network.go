@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	steadyRate = 200 // small puts a second, alone
-	besideRate = 20  // small puts a second, beside the large ones
+	steadyRate = 200 // small puts per second without other load
+	besideRate = 20  // small puts per second while large puts run
 
 	largeBytes   = 100_000
 	largeClients = 32
@@ -25,24 +25,26 @@ const (
 	catchUpLimit = 30 * time.Second
 )
 
-// A product returns a new cluster, as newKissVDB does.
+// A product is a function that creates a cluster, such as newKissVDB.
 type product func(dir string, addresses []string) *cluster
 
-// A trial measures a new cluster whose links have a shape. It returns values with their units.
+// A trial is a measurement on a new cluster whose links have the delay and bandwidth in shape. Its measure
+// function returns values and units in the format of Go benchmarks.
 type trial struct {
 	name    string
 	shape   wan.Shape
 	measure func(ctx context.Context, c *distantCluster) (string, error)
 }
 
-// distantCluster is a cluster whose nodes reach each other through proxies. Its clients do not.
+// distantCluster is a cluster whose nodes reach each other through proxies that simulate a wide-area
+// network. Clients connect directly.
 type distantCluster struct {
 	*cluster
 	network *wan.Network
 	shape   wan.Shape
 }
 
-// measureNetworks runs the trials that -only selects. self is this command.
+// measureNetworks runs the trials that -only selects. The argument self is the path of this executable.
 func measureNetworks(ctx context.Context, self, dir string) error {
 	products := map[string]product{
 		"kissvdb": func(dir string, addresses []string) *cluster { return newKissVDB(*program, dir, addresses) },
@@ -99,7 +101,7 @@ func (t trial) run(ctx context.Context, newCluster product, parent string) (stri
 	return t.measure(ctx, c)
 }
 
-// measurePuts measures small puts alone, and then large puts with small ones beside them.
+// measurePuts measures small puts on an idle cluster, and then large and small puts concurrently.
 func measurePuts(ctx context.Context, c *distantCluster) (string, error) {
 	alone, _, err := mixedLoad{rate: steadyRate, warmUp: warmUp, duration: *duration}.measure(ctx, c.cluster)
 	if err != nil {
@@ -115,14 +117,15 @@ func measurePuts(ctx context.Context, c *distantCluster) (string, error) {
 	return fmt.Sprintf("%.2f put-trips %.2f MB/s %.2f beside-trips", trips(alone), throughput/1e6, trips(beside)), nil
 }
 
-// mixedLoad sends small puts to the leader at a fixed rate, and large ones as fast as it answers.
+// mixedLoad sends small puts to the leader at a fixed rate, and large puts as fast as the leader responds.
 type mixedLoad struct {
 	rate             int // small puts per second, each from a different client
-	large            int // clients with large puts
+	large            int // the number of clients that send large puts
 	warmUp, duration time.Duration
 }
 
-// measure returns the median latency of the small puts, and the bytes a second of the large ones.
+// measure returns the median latency of the small puts, and the throughput of the large puts in bytes per
+// second.
 func (m mixedLoad) measure(ctx context.Context, to *cluster) (time.Duration, float64, error) {
 	begin := sync.OnceValue(time.Now) // The clock starts when all clients are connected.
 	latencies, rates := make([][]time.Duration, m.rate), make([]float64, m.large)
@@ -152,7 +155,7 @@ func (m mixedLoad) measure(ctx context.Context, to *cluster) (time.Duration, flo
 	return all[len(all)/2], throughput, nil
 }
 
-// window is the part of a load that counts.
+// window is the time interval during which a load is measured.
 type window struct{ start, end time.Time }
 
 // putEverySecond returns the latencies of the small puts that it sends in the window.
@@ -171,8 +174,9 @@ func (w window) putEverySecond(ctx context.Context, c client, key string, first 
 	return latencies, nil
 }
 
-// putLarge sends one large put after another. It returns the bytes a second of all that overlap
-// the window, so the result does not depend on where the window cuts a batch.
+// putLarge sends one large put after another, and returns the throughput in bytes per second. It fully
+// counts every put that overlaps the window, so that the result does not depend on where the window cuts a
+// batch.
 func (w window) putLarge(ctx context.Context, c client, key string) (float64, error) {
 	since, bytes := time.Now(), 0
 	for time.Now().Before(w.end) && ctx.Err() == nil {
@@ -188,8 +192,8 @@ func (w window) putLarge(ctx context.Context, c client, key string) (float64, er
 	return float64(bytes) / time.Since(since).Seconds(), nil
 }
 
-// measureCatchUp writes a backlog while a follower is down, and measures the time from the
-// follower's start until it has the last key. Beyond catchUpLimit, the time is infinite.
+// measureCatchUp writes a backlog while a follower is down, and measures the time from the follower's start
+// until it has the last key. A time above catchUpLimit is reported as infinite.
 func measureCatchUp(ctx context.Context, c *distantCluster) (string, error) {
 	leader, err := c.leader(ctx, c.nodes)
 	if err != nil {
@@ -223,7 +227,7 @@ func measureCatchUp(ctx context.Context, c *distantCluster) (string, error) {
 	return fmt.Sprintf("%.2f s", seconds), ctx.Err()
 }
 
-// writeBacklog writes backlogBytes in large puts, and after them the key that it returns.
+// writeBacklog writes backlogBytes in large puts. It then writes one more key, and returns that key.
 func writeBacklog(ctx context.Context, to *cluster) (string, error) {
 	const puts = backlogBytes / largeBytes
 	err := load{clients: largeClients}.run(ctx, to, func(c client, number int) error {

@@ -48,7 +48,8 @@ func (c goRedis) put(key, value string) error {
 func (c goRedis) get(key string, _ bool) error { return c.Get(context.Background(), key).Err() }
 
 func (c goRedis) leads() (bool, error) {
-	conn, err := dial(c.Options().Addr) // the client would log each refused connection
+	// Check with a plain connection first, because the Redis client logs every refused connection.
+	conn, err := dial(c.Options().Addr)
 	if err != nil {
 		return false, err
 	}

@@ -9,9 +9,10 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// failure is a fault of the product. Any other error is one of the test.
+// failure is an error that reveals a bug in KissVDB. Any other error is a problem of this tool.
 type failure struct {
-	Kind   string // stays the same while the steps shrink
+	// Kind classifies the failure. Shrinking a counterexample must preserve it.
+	Kind   string
 	Detail string
 }
 
@@ -23,7 +24,8 @@ func fail(kind, format string, args ...any) error {
 
 var particulars = regexp.MustCompile(`\d+|"[^"]*"|(?s:\n.*)`)
 
-// failWith returns a failure whose kind includes its cause, without numbers and names.
+// failWith returns a failure whose Kind includes the first line of cause, with numbers and quoted names
+// masked.
 func failWith(kind string, cause any) error {
 	detail := fmt.Sprint(cause)
 	return &failure{fmt.Sprintf("%s: %.200s", kind, particulars.ReplaceAllString(detail, "_")), detail}

@@ -32,7 +32,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// scenes is the length of a seed.
+// scenes is the number of scenes, or short request sequences, that are generated from each seed.
 const scenes = 120
 
 func main() {

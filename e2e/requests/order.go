@@ -17,7 +17,8 @@ const maxSorted = 500
 
 var (
 	sortedRoute = regexp.MustCompile(`^(/v1/doc/[^/]+)/(find|update)(\?|$)`)
-	// unpredictable matches what depends on more than the documents, or is too large for big.Rat.
+	// unpredictable matches text that the sort oracle cannot handle: features whose result depends on more
+	// than the stored documents, and numbers that are too large for big.Rat.
 	unpredictable = regexp.MustCompile(`\$now|\$score|"after"|"upsert"|\de\d{4}`)
 )
 
@@ -44,7 +45,7 @@ func sortOracle(r *runner, req *grammar.Request) (verdict, error) {
 		return nil, nil
 	}
 	if decode(req.Body, &body) != nil || route[2] == "update" && req.Bearer == "eve" {
-		return nil, nil //nolint:nilerr // the oracle has no opinion on such a request
+		return nil, nil //nolint:nilerr // The oracle cannot predict the result of such a request.
 	}
 	matches, ok, err := r.matches(req.Bearer, route[1]+"/find", body.Filter)
 	if !ok {
@@ -62,7 +63,7 @@ func sortOracle(r *runner, req *grammar.Request) (verdict, error) {
 		var p page
 		if res.Code != http.StatusOK || res.Header().Get("Idempotency-Replayed") != "" ||
 			decode(res.Body.String(), &p) != nil {
-			return nil //nolint:nilerr // nor on such a response
+			return nil //nolint:nilerr // The oracle cannot check such a response.
 		}
 		var got []string
 		for _, d := range p.Documents {
@@ -75,7 +76,8 @@ func sortOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}, nil
 }
 
-// matches returns the documents that match a filter, unless they are too many or one may expire.
+// matches returns the documents that match filter. The result ok is false if the find fails, if there are
+// too many matches, or if a match is due to expire.
 func (r *runner) matches(bearer, path string, filter json.RawMessage) (all []document, ok bool, err error) {
 	query := map[string]any{"limit": maxFind}
 	if filter != nil {
@@ -99,7 +101,8 @@ func (r *runner) matches(bearer, path string, filter json.RawMessage) (all []doc
 	return nil, false, nil
 }
 
-// sortedIDs sorts documents by the member sort of a request, unless a path has several meanings.
+// sortedIDs returns the ids of docs in the order that sort, the "sort" field of a request, specifies. The
+// result ok is false if the order cannot be predicted, for example because a path is ambiguous.
 func sortedIDs(docs []document, sort any) (ids []string, ok bool) {
 	fields, isList := sort.([]any)
 	if !isList && sort != nil {
@@ -134,7 +137,8 @@ func sortedIDs(docs []document, sort any) (ids []string, ok bool) {
 	return ids, true
 }
 
-// valuesAt returns every value that a path can mean, given that its last name may contain dots.
+// valuesAt returns every value in doc that path can refer to. There may be several, because the last field
+// name in a path may itself contain dots.
 func valuesAt(doc any, path string) (values []any) {
 	object, _ := doc.(map[string]any)
 	for name, value := range object {
@@ -147,7 +151,7 @@ func valuesAt(doc any, path string) (values []any) {
 	return values
 }
 
-// The types of values, in ascending order.
+// These constants rank the JSON types in ascending sort order.
 const (
 	rankNull = iota
 	rankFalse

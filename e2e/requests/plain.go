@@ -17,24 +17,26 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// maxCompared is the size of a request or a database beyond which plain SQLite is not asked.
+// maxCompared is the maximum size in bytes of a request or a database that is compared with plain SQLite.
 const maxCompared = 512 << 10
 
-// maxDepth is the limit of plain SQLite for an expression. A deeper one can overflow its stack.
+// maxDepth limits the depth of expressions in plain SQLite. A deeper expression can overflow its stack.
 const maxDepth = 200
 
-// errTooDeep ends a comparison. The driver of plain SQLite has a smaller stack than the node.
+// errTooDeep means that a statement cannot be compared, because plain SQLite runs with a smaller stack than
+// the node.
 var errTooDeep = errors.New("the expression is too deep")
 
-// lastRowid is the rowid after which SQLite chooses new ones at random.
+// lastRowid is the largest possible rowid. Once a table contains it, SQLite picks new rowids at random.
 const lastRowid = "9223372036854775807"
 
 var (
-	// departures matches the SQL for which docs/SQL.md promises something else than SQLite does.
+	// departures matches SQL for which KissVDB deliberately differs from SQLite, as docs/SQL.md describes.
 	departures = regexp.MustCompile(`(?i)random|'now'|CURRENT_|localtime|changes\(|exp\(|pow\(|` + lastRowid + `|` +
 		`SELECT rowid,f,|PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
 		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
-	// ownRefusals matches the errors of limits, and of statements that belong to another route.
+	// ownRefusals matches errors that plain SQLite need not share: exceeded limits, and statements that
+	// were sent to the wrong route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
 		`nested too deep|only reads|there is no statement|there is more behind|parameters`)
 )
@@ -51,7 +53,8 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}
 	return func(res *response) error {
 		defer func() {
-			if recover() == nil { // else its stack has overflowed, and it cannot be called again
+			// A panic means that SQLite's stack has overflowed, after which even Close must not be called.
+			if recover() == nil {
 				plain.Close()
 			}
 		}()
@@ -76,8 +79,8 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}, nil
 }
 
-// execPlain runs statements in a transaction. The node may have refused a script before it ran any of
-// it, so a script that must fail may also fail by a timeout.
+// execPlain runs sql in a transaction on db. If mustFail is set, it also sets a timeout, because the node
+// may have refused a very slow script without running any of it.
 func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
 	defer func() {
 		if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
@@ -85,7 +88,8 @@ func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
 		}
 	}()
 	usual := db.Limit(sqlite3.LIMIT_EXPR_DEPTH, maxDepth)
-	defer db.Limit(sqlite3.LIMIT_EXPR_DEPTH, usual) // the schema may have a deeper one
+	// Restore the limit afterwards, because the schema may contain a deeper expression.
+	defer db.Limit(sqlite3.LIMIT_EXPR_DEPTH, usual)
 	if mustFail {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -120,7 +124,8 @@ func plainSQL(req *grammar.Request) (sql string, ok bool) {
 	return sql, !departures.MatchString(sql)
 }
 
-// copyDatabase returns a copy in memory, or nil if the database is large or its schema has departures.
+// copyDatabase returns an in-memory copy of the database at path. It returns nil if the database is larger
+// than maxCompared, or if its schema matches the pattern departures.
 func copyDatabase(path string) (*sqlite3.Conn, error) {
 	file, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READONLY)
 	if err != nil {
@@ -145,8 +150,9 @@ func copyDatabase(path string) (*sqlite3.Conn, error) {
 	return db, nil
 }
 
-// registerModules adds the virtual tables. That loads the schema, whose shadow tables are recognized
-// only when it is loaded again. SQLite checks the name of a new table before it would do so by itself.
+// registerModules registers the FTS5 and R*Tree modules, and then reloads the schema. Registration loads
+// the schema too early for shadow tables to be recognized. The reload must be forced, because SQLite checks
+// the name of a new table before it would reload by itself.
 func registerModules(db *sqlite3.Conn) error {
 	const reload = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"
 	return errors.Join(fts5.Register(db), rtree.Register(db), db.Exec(reload))
@@ -185,7 +191,8 @@ const (
 		WHERE type IN ('table', 'virtual') AND ` + usersOwn + ` ORDER BY name`
 )
 
-// dump returns the schema and the rows. Shadow tables depend on when their virtual table was flushed.
+// dump returns the schema and the rows of db as text. It omits the rows of shadow tables, because they
+// depend on when the virtual table was flushed.
 func dump(db *sqlite3.Conn) []string {
 	lines := selectRows(db, userSchema)
 	tables, _, err := db.Prepare(userTables)

@@ -24,10 +24,11 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// patience is the timeout of a request. The watchdog reports a hang before it ends.
+// patience is the timeout of a request. It is so long that the watchdog reports a hang first.
 const patience = time.Hour
 
-// primary is a single node with its API and the default limits. Its clock moves only by advance.
+// primary is the node under test, with its API and the default limits. Its clock moves only when advance is
+// called.
 type primary struct {
 	node     *node.Node
 	api      *api.Server
@@ -83,7 +84,7 @@ func (p *primary) close() {
 
 func (p *primary) advance(d time.Duration) { p.elapsed.Add(int64(d)) }
 
-// response is a whole response, or a stream up to its event caught_up.
+// response records an HTTP response. A stream is recorded up to its caught_up event.
 type response struct {
 	*httptest.ResponseRecorder
 	cancel context.CancelFunc
@@ -114,7 +115,8 @@ func (p *primary) serve(ctx context.Context, r *grammar.Request) (*response, err
 	res := &response{httptest.NewRecorder(), cancel}
 	req, err := r.HTTP(ctx, "http://n1", token)
 	if err != nil {
-		res.Code = http.StatusBadRequest // as a server answers to what is no URL
+		// A real server would respond to a malformed URL with this status.
+		res.Code = http.StatusBadRequest
 		return res, nil
 	}
 	req.RequestURI = req.URL.RequestURI()
@@ -122,7 +124,7 @@ func (p *primary) serve(ctx context.Context, r *grammar.Request) (*response, err
 	return res, nil
 }
 
-// entry is an entry of the log, and what came of it.
+// entry is a log entry and the outcome of applying it on the primary.
 type entry struct {
 	index, term uint64
 	data        []byte
@@ -132,10 +134,10 @@ type entry struct {
 // outcome is what must be equal on all state machines after an entry.
 type outcome struct {
 	results       [][]byte
-	offset, chain uint64 // of the events
+	offset, chain uint64 // the last offset and the hash chain of the event log
 }
 
-// apply applies an entry, and takes a panic for an error.
+// apply applies an entry to store, and converts a panic into an error.
 func apply(store *fsm.FSM, index, term uint64, data []byte) (o outcome, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -150,7 +152,7 @@ func apply(store *fsm.FSM, index, term uint64, data []byte) (o outcome, err erro
 type tap struct {
 	*fsm.FSM
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	entries []entry
 	err     error
 }
@@ -168,7 +170,7 @@ func (t *tap) Apply(index, term uint64, data []byte) ([][]byte, error) {
 	return o.results, nil
 }
 
-// take returns the entries since the last call, or why the node has stopped.
+// take returns the entries applied since the last call, and the error that stopped the node, if any.
 func (t *tap) take() ([]entry, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

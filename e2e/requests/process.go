@@ -14,16 +14,18 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// dirEnv is set in a process that is to run the steps on its standard input, and names its directory.
+// dirEnv is the environment variable that marks a child process, which runs the steps on its standard
+// input. Its value is the directory for the child's data.
 const dirEnv = "KISSVDB_REQUESTS_DIR"
 
-// childResult is what such a process prints.
+// childResult is the result that a child process prints as JSON.
 type childResult struct {
 	Tally   tally
 	Failure *failure
 }
 
-// runIsolated is run in another process, so that a panic on any goroutine is a failure like the others.
+// runIsolated runs steps in a child process, so that a panic on any goroutine can be reported as an
+// ordinary failure.
 func runIsolated(ctx context.Context, steps []grammar.Step) (tally, error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -59,7 +61,7 @@ func cpuOf(ended *exec.Cmd) time.Duration {
 	return ended.ProcessState.UserTime() + ended.ProcessState.SystemTime()
 }
 
-// runChild is the other side of runIsolated.
+// runChild is the main function of the child process that runIsolated starts.
 func runChild(dir string, in io.Reader, out io.Writer) error {
 	text, err := io.ReadAll(in)
 	if err != nil {

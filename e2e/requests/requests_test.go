@@ -51,7 +51,8 @@ func TestSeedDeterminesSteps(t *testing.T) {
 	}
 }
 
-// TestPlainSQLiteAgrees has requests that the node rightly refuses.
+// TestPlainSQLiteAgrees checks that the comparison with plain SQLite raises no false alarm for requests
+// that the node rightly refuses.
 func TestPlainSQLiteAgrees(t *testing.T) {
 	const script = "key POST /v1/sql/exec @Content-Type:application/sql "
 	for name, scripts := range map[string][]string{
@@ -67,7 +68,7 @@ func TestPlainSQLiteAgrees(t *testing.T) {
 	} {
 		steps := grammar.Steps(script + strings.Join(scripts, "\n"+script))
 		if done, err := run(t.TempDir(), steps, io.Discard); err != nil || done.Accepted != 1 {
-			t.Errorf("%s: %s: %v", name, done, err)
+			t.Errorf("%s: got %s, %v; want one accepted request and no failure", name, done, err)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// ruleOracle expects the items that a bearer with a rule has written to be its own, and the bearer
-// that only reads to change nothing.
+// ruleOracle checks access rules: a bearer with a write rule may write only its own items, and a read-only
+// bearer must not change anything.
 func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 	if req.Bearer == "key" {
 		return nil, nil
@@ -36,7 +36,7 @@ func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}, nil
 }
 
-// checkOwner checks an event that a request of bearer may have caused.
+// checkOwner returns a failure if event shows a write that bearer is not allowed to make.
 func checkOwner(bearer, event string) error {
 	var e struct {
 		Type string

@@ -16,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// tally counts what has run.
+// tally counts the steps, the requests and the CPU time of one or more runs.
 type tally struct {
 	Steps, Requests, Accepted int
 	CPU                       time.Duration
@@ -34,14 +34,14 @@ func (t tally) String() string {
 		t.Requests, t.Accepted, t.CPU.Seconds())
 }
 
-// An oracle looks at the store before a request, and returns the check of its response, or nil if it
-// knows nothing about this request.
+// An oracle inspects the store before a request is sent, and returns a function that checks the response.
+// It returns nil if it cannot predict anything about the request.
 type oracle func(r *runner, req *grammar.Request) (verdict, error)
 
 type verdict func(res *response) error
 
-// runner runs steps one after the other. Only a request that waits for the SQL write lock overlaps
-// with those that follow it.
+// runner runs steps sequentially. The exception is a request that waits for the SQL write lock, which stays
+// in flight while later steps run.
 type runner struct {
 	ctx      context.Context
 	primary  *primary
@@ -90,7 +90,8 @@ func (r *runner) open(dir string) (err error) {
 	if err := r.twin.open(); err != nil {
 		return err
 	}
-	return r.checksum() // waits for the election, and starts the clock
+	// The first checksum waits for the election and starts the store's clock.
+	return r.checksum()
 }
 
 func (r *runner) runAll(steps []grammar.Step) error {
@@ -147,7 +148,8 @@ func (r *runner) request(req *grammar.Request) error {
 	r.watchdog.progress()
 	r.primary.advance(time.Millisecond)
 	if len(r.waiting) > 0 {
-		r.primary.advance(time.Second) // a forgotten transaction must not hold the lock for the whole seed
+		// Advance the clock faster, so that an abandoned transaction times out and releases the write lock.
+		r.primary.advance(time.Second)
 	}
 	verdicts, err := r.consultOracles(req)
 	if err != nil {
@@ -172,7 +174,8 @@ func (r *runner) request(req *grammar.Request) error {
 
 func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err error) {
 	if len(r.waiting) > 0 {
-		return nil, nil // they can take effect at any time
+		// The oracles cannot predict anything, because a waiting request may take effect at any time.
+		return nil, nil
 	}
 	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle} {
 		check, err := consult(r, req)
@@ -190,7 +193,8 @@ func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err e
 func (r *runner) send(req *grammar.Request) (*response, error) {
 	queued := func() int {
 		stats := r.primary.tap.SQLTransactions().Stats()
-		if stats.Open == 0 { // a request waits only for its turn, which comes without another step
+		// Without an open transaction, queued requests complete by themselves.
+		if stats.Open == 0 {
 			return 0
 		}
 		return stats.Waiting
@@ -211,11 +215,14 @@ func (r *runner) send(req *grammar.Request) (*response, error) {
 		case err := <-r.primary.node.Fatal(): // the request may never be answered
 			return nil, cmp.Or(r.settle(), failWith("the node stops", err))
 		case <-tick.C:
-			if queued() > before || before > 0 && ticks > 100 { // a retry takes no place in the queue
+			// The request is blocked if the queue has grown. A retry of a queued request does not grow the
+			// queue, so it is recognized by the time that it takes.
+			if queued() > before || before > 0 && ticks > 100 {
 				return nil, r.settle()
 			}
 			if ticks > 100 {
-				tick.Reset(100 * time.Millisecond) // the watchdog would take polling for work
+				// Poll less often, or the watchdog would mistake the polling for work.
+				tick.Reset(100 * time.Millisecond)
 			}
 		}
 	}
@@ -243,7 +250,7 @@ func (r *runner) settle() error {
 	return err
 }
 
-// checkResponse checks what holds for every response.
+// checkResponse checks the properties that every response must have.
 func (r *runner) checkResponse(c *call) error {
 	if c.err != nil {
 		return c.err
@@ -275,7 +282,7 @@ func (r *runner) checksum() error {
 	return r.twin.compare(r.ctx, sum)
 }
 
-// ask sends a request of an oracle, and decodes the response if its status is 200.
+// ask sends a request on behalf of an oracle, and decodes the response if its status is 200.
 func (r *runner) ask(req *grammar.Request, into any) (ok bool, err error) {
 	res, err := r.primary.serve(r.ctx, req)
 	if err != nil || res.Code != http.StatusOK {
@@ -284,7 +291,7 @@ func (r *runner) ask(req *grammar.Request, into any) (ok bool, err error) {
 	return true, decode(res.Body.String(), into)
 }
 
-// decode reads JSON as an ordinary program does, but keeps the digits of numbers.
+// decode unmarshals JSON text, and keeps numbers as json.Number so that they lose no precision.
 func decode(text string, into any) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()

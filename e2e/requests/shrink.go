@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// counterexample is steps, and how they fail.
+// counterexample is a sequence of steps and the failure that it causes.
 type counterexample struct {
 	steps   []grammar.Step
 	failure *failure
@@ -21,7 +21,7 @@ type counterexample struct {
 // shrinker holds the smallest counterexample so far.
 type shrinker struct {
 	counterexample
-	ctx context.Context // ends the shrinking
+	ctx context.Context // Shrinking stops when ctx is done.
 }
 
 // shrink removes steps, and then parts of steps, as long as the failure stays of the same kind.
@@ -40,7 +40,8 @@ func shrink(ctx context.Context, c counterexample, limit time.Duration) countere
 	return s.counterexample
 }
 
-// try keeps steps if they fail in the same way.
+// try runs steps, and adopts them as the new counterexample if they cause the same kind of failure. It
+// reports whether they did.
 func (s *shrinker) try(steps []grammar.Step) bool {
 	if s.ctx.Err() != nil || slices.Equal(steps, s.steps) {
 		return false
@@ -54,7 +55,8 @@ func (s *shrinker) try(steps []grammar.Step) bool {
 	return true
 }
 
-// removeRoutes removes all steps of one model at a time. Most failures need only one.
+// removeRoutes tries to remove all steps of one data model at a time, because most failures involve only
+// one model.
 func (s *shrinker) removeRoutes() {
 	routes := []string{"/v1/doc", "/v1/sql", "/v1/tx", "/v1/vector", "/v1/state", " GET ", " /v2/", " /v3/"}
 	for _, route := range routes {
@@ -64,7 +66,8 @@ func (s *shrinker) removeRoutes() {
 	}
 }
 
-// removeSteps removes ever shorter runs of steps, from the end to the start.
+// removeSteps tries to remove blocks of consecutive steps, from the end to the start, halving the block
+// size in each pass.
 func (s *shrinker) removeSteps() {
 	for size := len(s.steps) / 2; size > 0; size /= 2 {
 		for end := len(s.steps); end > 0; end = min(end-size, len(s.steps)) {
@@ -73,7 +76,7 @@ func (s *shrinker) removeSteps() {
 	}
 }
 
-// shorten replaces step i by shorter ones.
+// shorten tries to replace step i with shorter versions of itself.
 func (s *shrinker) shorten(i int) {
 	for at := 0; i < len(s.steps) && at < len(s.steps[i]); {
 		if !s.shortenAt(i, at) {
@@ -99,8 +102,8 @@ var (
 	header = regexp.MustCompile(`^ @\S+`)
 )
 
-// reductions returns shorter versions of the rest of a step: with a lower count, without a header, or
-// without an element of a list.
+// reductions returns shorter versions of rest, the part of a step that follows the text in before. Each
+// version lowers a count, drops a header, or drops an element of a list.
 func reductions(before, rest string) []string {
 	var shorter []string
 	switch {

@@ -14,22 +14,25 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// maxExamined is how many items a record may compare with filters in apply, besides those that it
-// changes: the budget of package plan for an entry, at the least work for an item.
+// maxExamined is the number of items that applying one record may test against filters, not counting the
+// items that it changes. It is package plan's work budget for an entry, divided by the minimum cost of an
+// item.
 const maxExamined = 32_000_000 / 60
 
-// twin is a state machine that applies the log of the primary, and is disturbed meanwhile.
+// twin is a second state machine that applies the primary's log. Between entries it is snapshotted,
+// restarted and restored, none of which may change its results.
 type twin struct {
 	dir      string
 	store    *fsm.FSM
-	snapshot []byte  // nil = none
-	log      []entry // after the snapshot
-	index    uint64  // of the last entry
+	snapshot []byte  // the latest snapshot, or nil
+	log      []entry // the entries after the snapshot
+	index    uint64  // the index of the last entry
 	progress func()  // called for each entry
 }
 
-// meterScale makes the twin count between half and double of what a request costs. Few requests come near the
-// limit of steps, so it sometimes counts so much that almost any request exceeds the limit.
+// meterScale returns a random factor by which the twin scales the measured cost of an SQL request. It is
+// usually between 0.5 and 2. Few requests come near the step limit, so the factor is sometimes so large
+// that almost any request exceeds the limit.
 func meterScale() float64 {
 	if rand.IntN(8) == 0 {
 		return 1e6
@@ -81,7 +84,7 @@ func (t *twin) follow(e entry) error {
 	return t.check(e)
 }
 
-// check applies an entry, and compares the outcome with that on the primary.
+// check applies e, and compares the outcome with the primary's outcome.
 func (t *twin) check(e entry) error {
 	t.progress()
 	offset, examined := t.store.Offset(), t.examined()
@@ -107,7 +110,7 @@ func (t *twin) examined() (items uint64) {
 	return items
 }
 
-// compare compares a checksum of the primary with that of the twin.
+// compare checks that the twin's checksum equals want, the primary's checksum.
 func (t *twin) compare(ctx context.Context, want fsm.Checksum) error {
 	got, err := t.store.WaitChecksum(ctx, want.Index)
 	if err != nil {
@@ -119,7 +122,8 @@ func (t *twin) compare(ctx context.Context, want fsm.Checksum) error {
 	return nil
 }
 
-// takeSnapshot replaces the snapshot and the log. Only a whole one can be restored in another directory.
+// takeSnapshot takes a new snapshot and discards the log. The snapshot can be restored in an empty
+// directory only if whole is set.
 func (t *twin) takeSnapshot(whole bool) error {
 	persist, release, err := t.store.Snapshot(whole)
 	if err != nil {
@@ -138,8 +142,8 @@ func (t *twin) takeSnapshot(whole bool) error {
 	return nil
 }
 
-// reclaim makes the twin return its free pages, so that its file has another layout than the primary's. It gives up
-// if a transaction keeps the writer.
+// reclaim makes the twin release the free pages of its SQL database, so that its file layout differs from
+// the primary's. It gives up if a transaction holds the write connection.
 func (t *twin) reclaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
@@ -156,7 +160,7 @@ func (t *twin) restart() error {
 	return t.open()
 }
 
-// restore replaces the twin by one that has nothing but a snapshot, as a new member.
+// restore deletes the twin's files and rebuilds it from a snapshot alone, as a new member would be built.
 func (t *twin) restore() error {
 	if err := t.takeSnapshot(true); err != nil {
 		return err

@@ -8,24 +8,28 @@ import (
 	"time"
 )
 
-// maxSlowdown is how many times its CPU time a step may take on a busy machine without counting as waiting.
+// maxSlowdown allows for a busy machine: a step may take this many times its CPU time before the watchdog
+// counts it as blocked.
 const maxSlowdown = 50
 
-// watchdog tells a hang from slow progress: a loop by its CPU time, and a deadlock by the time that
-// passes almost without any.
+// watchdog distinguishes a hang from slow progress. It detects an endless loop by its CPU time, and a
+// deadlock by elapsed time during which almost no CPU time is used.
 type watchdog struct {
-	maxCPU, maxWait time.Duration // between two calls of progress
+	maxCPU, maxWait time.Duration // the limits between two calls of progress
 	beats           atomic.Int64
 }
 
 func (w *watchdog) progress() { w.beats.Add(1) }
 
-// watch returns the result of work, or a failure with all stacks if work hangs. Then work is left running.
+// watch calls work and returns its result. If work hangs, watch leaves it running and returns a failure
+// with all goroutine stacks.
 func (w *watchdog) watch(work func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- work() }()
 	const interval = 100 * time.Millisecond
-	tick := time.NewTicker(interval) // drops the ticks of a suspended process
+	// Count ticks instead of reading the clock, so that time during which the process is suspended does not
+	// count.
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	beats, cpu, waited := w.beats.Load(), cpuTime(), time.Duration(0)
 	for {

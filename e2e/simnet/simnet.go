@@ -188,11 +188,11 @@ func (l *listener) close() {
 // conn is one end of a connection.
 type conn struct {
 	host     *Host
-	addr     net.Addr // of the listener
+	addr     net.Addr // the address of the listener
 	peer     *conn
 	changed  sync.Cond
 	received bytes.Buffer
-	deadline time.Time // of reads
+	deadline time.Time // the read deadline
 	closed   bool
 }
 

@@ -192,7 +192,7 @@ func TestErrors(t *testing.T) {
 	for values, code := range map[string]int{"1, 2, 1, 1": 1555, "2, 1, 1, 1": 2067, "2, 2, NULL, 1": 1299, "2, 2, 0, 1": 275, "2, 2, 1, 9": 787} {
 		err := c.fails("constraint failed", "INSERT INTO t VALUES ("+values+")")
 		if e, ok := errors.AsType[*sqldriver.Error](err); !ok || e.Code != 19 || e.ExtendedCode != code || !errors.Is(err, client.ErrSQLite) {
-			t.Errorf("%s: %#v", values, err)
+			t.Errorf("%s: got %#v, want the constraint error %v", values, err, code)
 		}
 	}
 	c.fails(`near "SELEC": syntax error`, "SELEC 1")
@@ -214,7 +214,7 @@ func TestColumnsAndLargeResults(t *testing.T) {
 			got = append(got, fmt.Sprint(c.Name(), " ", c.DatabaseTypeName(), " ", c.ScanType()))
 		}
 		if want := []string{"a VARCHAR(9) sql.NullString", "b DATETIME sql.NullTime", "a  interface {}"}; !reflect.DeepEqual(got, want) {
-			t.Errorf("%q", got)
+			t.Errorf("got the columns %q, want %q", got, want)
 		}
 		if n := len(h.values("SELECT printf('%100d', value) FROM generate_series(1, 12000)")); n != 12000 {
 			t.Errorf("%d rows", n)
@@ -238,7 +238,7 @@ func TestTransactionStatements(t *testing.T) {
 	other.want("[]", list)
 	c.exec("END")
 	if e, ok := errors.AsType[*sqldriver.Error](other.fails("has changed", "DELETE FROM t")); !ok || e.Code != 5 {
-		t.Errorf("%#v", e)
+		t.Errorf("got %#v, want SQLITE_BUSY", e)
 	}
 	other.exec("ROLLBACK")
 
@@ -323,7 +323,7 @@ func TestDataSourceName(t *testing.T) {
 		"http://a?drafts=never",
 	} {
 		if _, err := sql.Open("kissvdb", name); err == nil || strings.Contains(err.Error(), "SECRET") {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("%q: got %v, want an error that does not reveal the secret", name, err)
 		}
 	}
 }

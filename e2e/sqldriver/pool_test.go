@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 )
 
-// TestPoolAfterFailure: the insert that follows a failure on the pool's only connection is committed.
+// TestPoolAfterFailure checks that an insert is committed when it follows a failure on the pool's only
+// connection.
 func TestPoolAfterFailure(t *testing.T) {
 	url := serve(t)
 	db := openDB(t, url)
@@ -42,7 +43,7 @@ func TestPoolAfterFailure(t *testing.T) {
 		other.exec("DELETE FROM t WHERE a = 2")
 	}
 
-	// A transaction of an earlier call outlasts a refused statement.
+	// A transaction that an earlier call began stays open after a refused statement.
 	pool.exec("BEGIN; INSERT INTO t VALUES (1)")
 	_ = pool.fails("UNIQUE", "INSERT INTO t VALUES (0)")
 	other.want("[0]", "SELECT a FROM t")
@@ -55,7 +56,8 @@ type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestAbandonedBegin ends the context of BeginTx between the grant of the lock and its response.
+// TestAbandonedBegin cancels the context of BeginTx after the node has granted the lock, but before the
+// response arrives.
 func TestAbandonedBegin(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -126,7 +128,8 @@ func TestBusyTimeout(t *testing.T) {
 	c.want("[2]", "SELECT a FROM t")
 }
 
-// TestManyOpenResults: a node keeps only 16 queries that wait for their clients.
+// TestManyOpenResults checks that 20 large results can be open at once, although a node keeps only 16
+// queries waiting for their clients.
 func TestManyOpenResults(t *testing.T) {
 	db := openDB(t, serve(t))
 	var open []*sql.Rows

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
-// FuzzSplit compares the statements with those that a node finds.
+// FuzzSplit checks that the driver splits SQL text into the same statements as a node does.
 func FuzzSplit(f *testing.F) {
 	f.Add("SELECT ';''' /* ; */, \"a;\", `b;`, [c;], ?1; -- ;\n;; SELECT last_insert_rowid ( )")
 	f.Add("create temp trigger t after insert on a begin select case when 1 then 2 end; end; WITH a AS (SELECT 1) DELETE FROM b")
@@ -25,7 +25,7 @@ func FuzzSplit(f *testing.F) {
 		for _, s := range statements {
 			want = append(want, string(s.SQL))
 		}
-		// They differ in Tcl's parameters, as in $a(;), and in triggers that are not valid.
+		// The two splitters may disagree on Tcl-style parameters, such as $a(;), and on invalid triggers.
 		valid := !slices.ContainsFunc(all, func(s sqltext.Statement) bool {
 			return strings.Contains(strings.ToUpper(s.SQL), "TRIGGER") && !strings.HasPrefix(s.SQL, "create temp trigger ")
 		})

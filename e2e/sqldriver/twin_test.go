@@ -21,7 +21,8 @@ const twinSchema = `
 	CREATE TABLE w (id, a, b INTEGER, PRIMARY KEY (a, b)) WITHOUT ROWID;
 	CREATE TRIGGER g BEFORE DELETE ON c WHEN old.b = 7 BEGIN SELECT RAISE(ABORT, 'kept'); END`
 
-// twinStatements are templates: T is a table, {a|b} one of its parts, and each ? gets a value.
+// twinStatements holds statement templates. T stands for a table, {a|b} for either a or b, and each ? is
+// bound to a value.
 var twinStatements = []string{
 	"INSERT {|OR IGNORE|OR REPLACE|OR ABORT} INTO T (a, b) VALUES (?, ?){|, (?, ?)}{| RETURNING *}",
 	"INSERT INTO T VALUES (?, ?, ?)",
@@ -52,7 +53,7 @@ func randomStatement(r *rand.Rand) (text string, args []any) {
 	return text, args
 }
 
-// observe returns all that a program learns from a statement.
+// observe runs a statement, and returns a description of everything that the caller can see of its result.
 func observe(t *testing.T, c *sql.Conn, text string, args []any) string {
 	outcome, err := tryStatement(t, c, text, args)
 	if ours, ok := errors.AsType[*sqldriver.Error](err); ok {
@@ -75,7 +76,9 @@ func tryStatement(t *testing.T, c *sql.Conn, text string, args []any) (string, e
 		id, _ := r.LastInsertId()
 		count, _ := r.RowsAffected()
 		if count == 0 || !strings.HasPrefix(text, "INSERT") || strings.Contains(text, "INTO w") || strings.Contains(text, "DO UPDATE") {
-			id = 0 // that of an earlier statement, which in SQLite may have failed
+			// Ignore the id. It is left over from an earlier statement, which in SQLite may even be a
+			// statement that failed.
+			id = 0
 		}
 		return fmt.Sprint(count, id), nil
 	}
@@ -97,7 +100,8 @@ func tryStatement(t *testing.T, c *sql.Conn, text string, args []any) (string, e
 	return outcome, rows.Err()
 }
 
-// TestTwin runs random statements through the driver and through one of plain SQLite.
+// TestTwin runs random statements through this driver and through a plain SQLite driver, and compares the
+// results.
 func TestTwin(t *testing.T) {
 	plain, err := sql.Open("sqlite3", ":memory:")
 	must(t, err)

@@ -1,4 +1,4 @@
-# What the alerts of docs/observability/alerts.yml say: promtool test rules e2e/testdata/alerts.yml
+# Unit tests for docs/observability/alerts.yml. Run them with: promtool test rules e2e/testdata/alerts.yml
 #
 # Each test has the metrics of a cluster, one value per minute, and which alerts fire when.
 rule_files: [../../docs/observability/alerts.yml]
@@ -98,7 +98,7 @@ tests:
       - {series: 'kissvdb_member_voter{job="a", instance="i3", member="n3"}', values: 1x60}
       - {series: 'kissvdb_leader_known{job="a", instance="i1"}', values: 1x60}
       - {series: 'kissvdb_leader_known{job="a", instance="i3"}', values: 0x60}
-      # n1 and n2 follow, n3 has stopped at 1000.
+      # n1 and n2 keep applying events, while n3 is stuck at offset 1000.
       - {series: 'kissvdb_applied_offset{job="a", instance="i1"}', values: 0+100x60}
       - {series: 'kissvdb_applied_offset{job="a", instance="i3"}', values: 0+100x10 1000x50}
       - {series: 'kissvdb_member_applied_offset{job="a", instance="i1", member="n1"}', values: 0+100x60}
@@ -182,7 +182,7 @@ tests:
       - {series: 'kissvdb_build_info{job="a"}', values: 1x300}
       - {series: 'kissvdb_http_requests_total{job="a", instance="i1", method="PUT", route="/v1/state/{key}", code="200"}', values: 0+1000x300}
       - {series: 'kissvdb_http_requests_total{job="a", instance="i1", method="PUT", route="/v1/state/{key}", code="503"}', values: 0x19 0+20x15 300x270}
-      - {series: 'kissvdb_http_requests_total{job="a", instance="i1", method="GET", route="/readyz", code="503"}', values: 0+100x300} # asked by a balancer
+      - {series: 'kissvdb_http_requests_total{job="a", instance="i1", method="GET", route="/readyz", code="503"}', values: 0+100x300} # probes of a load balancer
       - {series: 'kissvdb_stream_gaps_total{job="a", instance="i1"}', values: 0x59 1x240}
       - {series: 'kissvdb_raft_term{job="a", instance="i1"}', values: 2x99 2+1x10 12x200}
       - {series: 'kissvdb_snapshot_failures_total{job="a", instance="i1"}', values: 0x139 0+1x10 10x160}

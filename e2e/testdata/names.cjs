@@ -1,4 +1,4 @@
-// Prints what programs can use of the JavaScript client, one fact per line, from its
+// Prints the public API of the JavaScript client, one fact per line, from its
 // declarations: node names.cjs kissvdb.d.ts
 
 const ts = require("typescript");

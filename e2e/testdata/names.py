@@ -1,4 +1,4 @@
-"""Prints what programs can use of the Python client in a folder, one fact per line."""
+"""Prints the public API of the Python client in a folder, one fact per line."""
 
 import dataclasses
 import importlib
@@ -10,7 +10,7 @@ from typing import Any
 def parameters(name: str, function: Any) -> None:
     try:
         given = list(inspect.signature(function).parameters.values())
-    except ValueError:  # built in
+    except ValueError:  # Built-in callables may have no signature.
         return
     positional = [p for p in given if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     for count in range(sum(p.default is p.empty for p in positional), len(positional) + 1):

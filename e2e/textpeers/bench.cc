@@ -47,7 +47,7 @@ void Answer(const std::string& quote, const std::function<Hits(const std::string
 }
 
 void IndexXapian(const std::string& path, bool stems) {
-  setenv("XAPIAN_FLUSH_THRESHOLD", "100000", 1);  // texts
+  setenv("XAPIAN_FLUSH_THRESHOLD", "100000", 1);  // the number of texts between flushes
   const std::string draft = path + ".draft";
   Xapian::WritableDatabase db(
       draft, Xapian::DB_CREATE_OR_OVERWRITE | Xapian::DB_NO_SYNC | Xapian::DB_DANGEROUS | Xapian::DB_NO_TERMLIST);
@@ -67,7 +67,7 @@ void IndexXapian(const std::string& path, bool stems) {
 
 void SearchXapian(const std::string& path, bool stems) {
   Xapian::Enquire enquire{Xapian::Database(path)};
-  // k1 and b as in the other engines. Xapian's own, 1 and 0.5, rank the Cranfield collection worse.
+  // Use the same k1 and b as the other engines. Xapian's defaults, 1 and 0.5, rank the Cranfield collection worse.
   enquire.set_weighting_scheme(Xapian::BM25Weight(1.2, 0, 1, 0.75, 0.5));
   Xapian::QueryParser parser;
   parser.set_stemmer(Xapian::Stem("english"));

@@ -5,8 +5,8 @@ import (
 	"regexp"
 )
 
-// A connection between nodes of KissVDB begins with the preface of package replication/peer, which
-// has the sender's id after a byte with its length.
+// A connection between KissVDB nodes begins with the preface that package replication/peer defines. The
+// sender's id starts at prefaceIDOffset, and the byte before it holds the id's length.
 const (
 	prefaceMagic    = "KISSPEER"
 	prefaceIDOffset = 54
@@ -15,8 +15,8 @@ const (
 // etcdSender matches the header in which a node of etcd names the address that it advertises.
 var etcdSender = regexp.MustCompile(`(?i)\nX-PeerURLs: http://(\S+)`)
 
-// dialer returns the id of the node whose connection begins with greeting. The source address
-// cannot tell, because all nodes have the same. Unknown senders share the empty id.
+// dialer returns the id of the node whose connection begins with greeting, or "" if the sender is unknown.
+// The source address cannot identify the node, because all nodes run on the same host.
 func (n *Network) dialer(greeting []byte) string {
 	if bytes.HasPrefix(greeting, []byte(prefaceMagic)) && len(greeting) >= prefaceIDOffset {
 		if end := prefaceIDOffset + int(greeting[prefaceIDOffset-1]); end <= len(greeting) {

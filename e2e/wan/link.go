@@ -13,8 +13,8 @@ const (
 	minChunkBytes = 1500
 	maxChunkBytes = 64 << 10
 
-	// queueTime is how far a sender may be ahead of the link. The queue keeps the link busy when
-	// the sender wakes up late.
+	// queueTime is how much data, measured in transmission time, a sender may queue on a link. The queue
+	// keeps the link busy when the sender wakes up late.
 	queueTime = 20 * time.Millisecond
 
 	// window is the number of chunks that one direction of a connection may have in flight.

@@ -1,9 +1,9 @@
-// Package wan puts a distance between processes on one machine. Each node advertises the address
-// of a TCP proxy, which delays the data and limits its rate.
+// Package wan simulates a wide-area network between processes on one machine. Each node advertises the
+// address of a TCP proxy, which delays the data and limits its rate.
 //
-// Every ordered pair of nodes has a link, whose bandwidth all their connections share. A new
-// connection costs one round trip. Packet loss and congestion control are not modeled, and a node
-// that is down appears to close connections rather than to refuse them.
+// Every ordered pair of nodes has a link, whose bandwidth all their connections share. A new connection
+// costs one round trip. Packet loss and congestion control are not modeled, and a node that is down appears
+// to close connections rather than to refuse them.
 package wan
 
 import (
@@ -17,7 +17,7 @@ import (
 // receiveBuffer keeps the kernel from accepting megabytes that a slow link has yet to send.
 const receiveBuffer = 256 << 10
 
-// Network is the proxies of one cluster, and the links between its nodes.
+// Network holds the proxies of one cluster, and the links between its nodes.
 type Network struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -26,13 +26,14 @@ type Network struct {
 	mu    sync.Mutex
 	shape Shape
 	nodes map[string]string   // the id of each node, by the address of its proxy
-	free  map[route]time.Time // when each link will have sent what it has accepted
+	free  map[route]time.Time // when each link will have sent all queued data
 }
 
 // Shape describes all links of a network. The zero value adds no delay and no limit.
 type Shape struct {
-	RoundTrip     time.Duration
-	BitsPerSecond int64 // in each direction; 0 means unlimited
+	RoundTrip time.Duration
+	// BitsPerSecond is the bandwidth in each direction. Zero means no limit.
+	BitsPerSecond int64
 }
 
 // New returns a network without nodes. The caller must close it.
@@ -108,7 +109,7 @@ func (n *Network) serve(caller net.Conn, id, bound string) {
 	both.Wait()
 }
 
-// adopt limits the buffer of a connection, and closes it with the network or when release is called.
+// adopt limits the receive buffer of conn, and closes conn when the network is closed or release is called.
 func (n *Network) adopt(conn net.Conn) (release func()) {
 	_ = conn.(*net.TCPConn).SetReadBuffer(receiveBuffer) // It fails only on a closed connection.
 	stop := context.AfterFunc(n.ctx, func() { conn.Close() })

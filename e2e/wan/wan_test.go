@@ -14,7 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// TestLinks sends a megabyte on each of some connections, and checks the time on a simulated clock.
+// TestLinks sends a megabyte on each of several connections, and checks the transfer time on a simulated
+// clock.
 func TestLinks(t *testing.T) {
 	const delay = 40 * time.Millisecond
 	slow := Shape{RoundTrip: 2 * delay, BitsPerSecond: 8e6}

@@ -8,17 +8,19 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// APIKey is the key of the nodes. The bearer "key" sends it.
+// APIKey is the API key of the nodes under test. Requests whose bearer is named "key" send it.
 const APIKey = "key-of-the-nodes-that-get-generated-requests"
 
-// Owners maps each bearer that has a rule to the path at which its items must have its name.
+// Owners maps the name of each bearer with a write rule to a JSON path. The rule matches the items that
+// have the bearer's name at that path.
 var Owners = map[string]string{"ann": "owner", "bob": "from.id"}
 
 // Unruled is the collection that all bearers may write without a rule.
 const Unruled = "w"
 
-// Token returns the credentials of a bearer. Those in Owners may write keys, SQL, Unruled and their
-// own items. Any other may only read the items of ann.
+// Token returns the credential of the named bearer. The bearer "key" gets APIKey. The bearers in Owners may
+// write keys, SQL, the collection Unruled, and their own items. Any other bearer may only read the items of
+// "ann".
 func Token(bearer string, rate access.Rate) (string, error) {
 	if bearer == "key" {
 		return APIKey, nil

@@ -2,8 +2,11 @@
 //
 // The rules are in http.txt, json.txt and sql.txt. A rule is `name = a | b | c`, and continues on
 // lines that begin with a space. An alternative may begin with a weight, such as `3× `, and before
-// that with `! ` if it is heavy: only every fourth seed has those, one in a scene. The first
-// alternative must not be recursive. ε is the empty text, ¶ ends a step, and \< and \> are brackets.
+// that with `! ` if it is expensive. Only every fourth seed uses expensive alternatives, and at most
+// one per scene.
+//
+// The first alternative must not be recursive. ε is the empty text, ¶ ends a step, and \< and \> are
+// literal angle brackets.
 //
 //	<name>          an expansion of the rule
 //	<$name>         the same throughout a scene, which is a few requests that belong together
@@ -16,7 +19,7 @@
 //	<list text>     one or more expansions; also members, script and lines, see separators
 //	<json text>     the text as a JSON string; also url, ident and string, see quotings
 //
-// Each seed scales the weights at random, so that it does much of a few things (swarm testing). It
+// Each seed scales the weights at random, so that it focuses on a few features (swarm testing). It
 // also repeats earlier expansions of a rule, so that a value, a filter or a statement recurs in
 // another context.
 // The result is a list of steps, whose notation Step describes.
@@ -30,10 +33,11 @@ import (
 	"strings"
 )
 
-// Beyond this depth of rules, or this number of them in a scene, the shortest expansion is chosen.
+// maxDepth limits the nesting of rules, and maxRules the number of rules expanded in one scene. Beyond
+// either limit, the generator always picks the first alternative and omits optional parts.
 const maxDepth, maxRules = 14, 1000
 
-// maxReused is the length of the longest expansion that is repeated.
+// maxReused is the maximum length of an expansion that is remembered for reuse.
 const maxReused = 500
 
 // Generator yields the steps of one seed.
@@ -41,7 +45,9 @@ type Generator struct {
 	grammar *Grammar
 	rand    *rand.Rand
 	heavy   bool
-	spread  float64 // the standard deviation of the logarithm of a weight's factor
+	// spread controls how much this seed distorts the weights. Each weight is multiplied by a log-normal
+	// factor with this sigma.
+	spread  float64
 	reuse   float64 // the probability that a rule repeats an earlier expansion
 	weights map[*alternative]float64
 	bound   map[string]string   // the expansions of <%name>
@@ -50,11 +56,11 @@ type Generator struct {
 	scene   scene
 }
 
-// scene is the state of the current scene.
+// scene holds the generator's state for the current scene, which is a short sequence of related requests.
 type scene struct {
 	bound        map[string]string // the expansions of <$name>
 	depth, rules int
-	heavy        bool // it has a heavy alternative
+	heavy        bool // whether an expensive alternative was already chosen
 }
 
 // Generator returns the generator of a seed.
@@ -73,7 +79,7 @@ func (g *Grammar) Generator(seed uint64) *Generator {
 	}
 }
 
-// Heavy reports whether a seed has the requests that take much time or memory.
+// Heavy reports whether seed may generate requests that take a lot of time or memory.
 func Heavy(seed uint64) bool { return seed%4 == 0 }
 
 // Setup returns the steps that create collections and tables.
@@ -108,7 +114,8 @@ func (g *Generator) logUniform(high int) int {
 	return min(int(math.Pow(float64(high+2), g.rand.Float64()))-1, high)
 }
 
-// expandRule returns a new expansion of a rule, or an earlier one, preferably recent.
+// expandRule expands the named rule. Sometimes it reuses an earlier expansion instead, favoring recent
+// expansions.
 func (g *Generator) expandRule(name string) string {
 	if earlier := g.earlier[name]; len(earlier) > 0 && g.chance(g.reuse) {
 		newest := len(earlier) - 1
@@ -164,7 +171,7 @@ func (c choice) choose(g *Generator) term {
 	return chosen.term
 }
 
-// reference is the name of a rule, with its $, % or @.
+// reference is the name of a rule, including its prefix $, % or @, if any.
 type reference string
 
 func (r reference) name() string { return strings.TrimLeft(string(r), "$%@") }
@@ -209,7 +216,8 @@ func (n number) expand(g *Generator) string {
 type list struct {
 	term
 	separator string
-	members   bool // of a JSON object, whose names must differ
+	// members is set if the items are the members of a JSON object, whose names must differ.
+	members bool
 }
 
 func (l list) expand(g *Generator) string {
@@ -225,7 +233,7 @@ func (l list) expand(g *Generator) string {
 	return strings.Join(items, l.separator)
 }
 
-// quoted is a term in another notation.
+// quoted is a term whose expansion is escaped and quoted, for example as a JSON string.
 type quoted struct {
 	term
 	quoting
@@ -233,7 +241,7 @@ type quoted struct {
 
 type quoting struct {
 	mark    string
-	escapes []string // pairs of old and new
+	escapes []string // old and new strings, as for strings.NewReplacer
 }
 
 func (q quoted) expand(g *Generator) string {

@@ -31,7 +31,7 @@ var (
 	plainText    = strings.NewReplacer(`\<`, "<", `\>`, ">", "ε", "", "¶", "\n")
 )
 
-// Grammar is the rules by their names.
+// Grammar is a set of named rules.
 type Grammar struct{ rules map[string]choice }
 
 // Load parses the rules.
@@ -71,7 +71,7 @@ func (p *parser) file(text string) error {
 		}
 		name, body, ok := strings.Cut(line, " = ")
 		if !ok || p.rules[name] != nil || outermost(body+">", ">") != len(body) {
-			return fmt.Errorf("no rule, a second one, or unbalanced: %s", line)
+			return fmt.Errorf("malformed rule, duplicate rule, or unbalanced brackets: %s", line)
 		}
 		p.rules[name] = p.choice(body)
 	}
@@ -121,7 +121,7 @@ func (p *parser) sequence(text string) term {
 	return sequence{p.sequence(text[:start]), p.form(rest[:end]), p.sequence(rest[end+1:])}
 }
 
-// form parses what stands between two brackets.
+// form parses the text between a pair of angle brackets.
 func (p *parser) form(text string) term {
 	function, argument, _ := strings.Cut(text, " ")
 	if separator, ok := separators[function]; ok {

@@ -14,15 +14,16 @@ import (
 //
 //	[COUNT*] BEARER METHOD PATH [@Header:value ...] [BODY]
 //
-// Any size fits on a line: «3:ab» is ababab, and «3,k§» is k0,k1,k2. The character after the count
+// Text can be repeated: «3:ab» is ababab, and «3,k§» is k0,k1,k2. The character after the count
 // is the separator, or a colon for none. $serial is the number of the request, and $transaction,
-// $baton and $next are those members of the latest responses, and $step is their Kiss-Step.
+// $baton and $next are the latest response fields with these names, and $step is the latest Kiss-Step.
 // ␀, ␊ and ␦ stand for NUL, a line feed and a byte that is not UTF-8.
 type Step string
 
 const nul, newline, notUTF8 = "␀", "␊", "␦"
 
-// maxBytes is above the limit of a body. A repetition ends there.
+// maxBytes is the size at which a repetition is cut off. It is larger than a node's limit for a request
+// body.
 const maxBytes = 17 << 20
 
 var (
@@ -30,7 +31,7 @@ var (
 	symbols     = strings.NewReplacer(nul, "\x00", newline, "\n", notUTF8, "\xff")
 )
 
-// Steps splits a text into its steps, without empty lines and those that begin with #.
+// Steps splits text into steps, skipping empty lines and lines that begin with #.
 func Steps(text string) []Step {
 	var steps []Step
 	for line := range strings.Lines(text) {
@@ -41,7 +42,7 @@ func Steps(text string) []Step {
 	return steps
 }
 
-// Times returns how often the request is sent; 0 for a command.
+// Times returns how often the step's request is sent. It returns 0 if the step is a command.
 func (s Step) Times() int {
 	parts := requestStep.FindStringSubmatch(string(s))
 	if parts == nil {
@@ -50,7 +51,7 @@ func (s Step) Times() int {
 	return max(atoi(parts[1]), 1)
 }
 
-// Request is a step as it is sent.
+// Request is the request of a Step, with all variables and repetitions expanded.
 type Request struct {
 	Bearer, Method, Path string
 	Header               http.Header
@@ -73,14 +74,15 @@ func (r *Request) HTTP(ctx context.Context, base, token string) (*http.Request, 
 	return req, nil
 }
 
-// Session holds what requests take from earlier responses. The zero value is ready to use.
+// Session holds the values from earlier responses that later requests refer to. The zero value is ready to
+// use.
 type Session struct {
 	step   string // the latest Kiss-Step
-	Serial int    // of the latest request
+	Serial int    // the number of the latest request
 	latest struct{ Transaction, Baton, Next string }
 }
 
-// Request returns the request of a step that is no command.
+// Request expands step into a request. The step must not be a command.
 func (s *Session) Request(step Step) *Request {
 	s.Serial++
 	variables := strings.NewReplacer("$serial", strconv.Itoa(s.Serial),
@@ -96,10 +98,11 @@ func (s *Session) Request(step Step) *Request {
 	return r
 }
 
-// Observe takes the variables from a response.
+// Observe updates the session's variables from a response.
 func (s *Session) Observe(header http.Header, body []byte) {
 	s.step = cmp.Or(header.Get("Kiss-Step"), s.step)
-	_ = json.Unmarshal(body, &s.latest) // most responses have none
+	// The error is ignored, because most responses contain none of the variables.
+	_ = json.Unmarshal(body, &s.latest)
 }
 
 // expand replaces the repetitions, the inner ones first, and then the symbols.

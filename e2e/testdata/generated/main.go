@@ -1,5 +1,5 @@
-// Command generated uses two clients that others have generated from
-// openapi.yaml: it writes through each to the node given, and reads what it wrote.
+// Command generated tests two clients that third-party tools have generated from openapi.yaml. With each
+// client, it writes to the node whose URL is the argument, and reads the value back.
 package main
 
 import (
@@ -51,7 +51,7 @@ func useOapi(ctx context.Context, url string) error {
 	return nil
 }
 
-// noKey is the key of a cluster that asks for none.
+// noKey supplies empty credentials, for a cluster without an API key.
 type noKey struct{}
 
 func (noKey) Bearer(context.Context, ogen.OperationName) (b ogen.Bearer, err error) { return b, nil }

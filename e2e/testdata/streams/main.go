@@ -1,4 +1,4 @@
-// Command streams prints the ids of a stream, by github.com/r3labs/sse.
+// Command streams prints the event ids of a stream, using github.com/r3labs/sse.
 package main
 
 import (
@@ -10,14 +10,16 @@ import (
 )
 
 func main() {
-	client := sse.NewClient(os.Args[1], sse.ClientMaxBufferSize(2<<20)) // an event may be that long
+	// Raise the buffer limit, because an event can be this large.
+	client := sse.NewClient(os.Args[1], sse.ClientMaxBufferSize(2<<20))
 	for {
 		err := client.SubscribeRaw(func(e *sse.Event) {
 			if len(e.Data) > 0 {
 				fmt.Println(string(e.ID))
 			}
 		})
-		// It gives up after a quarter of an hour, and at an end that is no failure.
+		// Subscribe again. The library stops retrying after 15 minutes, and whenever a stream ends without
+		// an error.
 		fmt.Fprintln(os.Stderr, "again, after:", err)
 		time.Sleep(time.Second)
 	}

@@ -1,4 +1,4 @@
-"""Prints the ids of a stream, by what comes with Python."""
+"""Prints the event ids of a stream, using only the standard library."""
 
 import sys
 import time

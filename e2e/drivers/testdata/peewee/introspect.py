@@ -1,4 +1,4 @@
-"""Has peewee read the schema of a cluster and of a file, which must be equal: introspect.py URL FILE."""
+"""Checks that peewee reads the same schema from a cluster and from a file: introspect.py URL FILE."""
 
 import sys
 
@@ -13,7 +13,7 @@ url, file = sys.argv[1:]
 class Cluster(peewee.SqliteDatabase):
     def _connect(self):
         connection = dbapi.connect(self.database, isolation_level=None)
-        self._add_conn_hooks(connection)  # it registers functions
+        self._add_conn_hooks(connection)  # This registers peewee's SQL functions.
         return connection
 
 

@@ -1,4 +1,4 @@
-"""What the dialect adds to SQLite's: dialect.py URL"""
+"""Tests the features that the dialect adds to the SQLite dialect: dialect.py URL"""
 
 import sys
 import unittest

@@ -1,4 +1,4 @@
-"""What the suite may ask of both SQLite and KissVDB."""
+"""Declares the features that the suite tests on both SQLite and KissVDB."""
 
 from sqlalchemy.testing import exclusions
 from sqlalchemy.testing.requirements import SuiteRequirements
@@ -17,14 +17,14 @@ OPEN = """
     timestamp_microseconds tuple_in unicode_ddl views
 """
 
-# What SQLite lacks.
+# Features that SQLite lacks.
 CLOSED = """
     implicitly_named_constraints parens_in_union_contained_select_w_limit_offset
     parens_in_union_contained_select_wo_limit_offset
 """
 
-# ATTACH and temporary tables, which the manual lists as missing. Closing them keeps the other
-# tests of reflection, whose fixtures would create both.
+# ATTACH and temporary tables, which the manual lists as missing. Disabling them lets the other
+# reflection tests run, whose fixtures would otherwise use both.
 MISSING = "schemas temp_table_reflection temporary_tables"
 
 
