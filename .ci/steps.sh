@@ -1,4 +1,4 @@
-# What .ci/run and .ci/extended share. Each step is a function step_NAME.
+# Shared functions of .ci/run and .ci/extended. Each step is a function step_NAME.
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -15,8 +15,8 @@ debian() {
   apt-get install -qq --no-install-recommends "$@"
 }
 
-# selected is go test with a pattern, which must match a test in each package.
-# With vet, a build with other flags would analyze all libraries again.
+# selected runs go test with a pattern, and fails unless the pattern matches a test in each package.
+# It turns vet off, because vet would analyze all libraries again whenever the build flags differ.
 selected() {
   go test -vet=off "$@" | tee "$tools/test.log"
   ! grep -q 'no tests to run' "$tools/test.log"
@@ -28,7 +28,7 @@ race() { go test -vet=off -race -short -count=1 -gcflags='github.com/ncruces/...
 
 # fuzz_target runs one target. Go before 1.27 may report the end of -fuzztime as a
 # failure whose only message is "context deadline exceeded" (go.dev/issue/75804):
-# that, and nothing else, gets another try. Without a limit, minimizing the
+# only that failure is retried. Minimization is limited, because minimizing the
 # first new input would take all the time.
 fuzz_target() {
   local folder=$1 target=$2 out=$tools/fuzz.log
@@ -44,11 +44,11 @@ fuzz_target() {
   return 1
 }
 
-# fuzz runs every target of some packages.
+# fuzz runs every fuzz target in the given packages.
 fuzz() {
   go list -f '{{.Dir}}' "$@" | while read -r folder; do
     grep -qs '^func Fuzz' "$folder"/*_test.go || continue
-    # Only our code counts coverage; -fuzz would compile all libraries again for it.
+    # Instrument only this module for coverage. With -fuzz, go test would recompile all libraries.
     go test -vet=off -c -gcflags='./...=-d=libfuzzer' -ldflags=-w -o "$tools/fuzzer" "$folder"
     for target in $(cd "$folder" && "$tools/fuzzer" -test.list '^Fuzz'); do
       fuzz_target "$folder" "$target"
@@ -58,14 +58,14 @@ fuzz() {
 
 skipped=()
 
-# present succeeds if a directory of data beside the repository exists. Otherwise the summary names it.
+# present succeeds if the given data directory exists. Otherwise the summary lists it as missing.
 present() {
   [ -d "$1" ] && return
   skipped+=("$current: no $1")
   return 1
 }
 
-# run_steps runs the steps that are named, or else all of the array steps.
+# run_steps runs the steps named in its arguments, or all steps in the array $steps if there are none.
 run_steps() {
   [ $# -gt 0 ] || set -- "${steps[@]}"
   for current in "$@"; do
