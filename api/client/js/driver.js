@@ -45,7 +45,7 @@ const follow = events => {
   loop = events;
 };
 
-/** The results of a batch, with the code of an error. */
+/** Returns the results of a batch, with each error reduced to its code. */
 const outcomes = results => results.map(({ error, ...result }) => (error ? { error: error.error } : result));
 
 const keep = async acquired => {
@@ -57,7 +57,7 @@ const keep = async acquired => {
 /** Returns the name under which the driver keeps a claim. */
 const claimName = ({ name, id, attempts }) => name ?? `${id}/${attempts}`;
 
-/** Converts an operation of the cases to one of the client. */
+/** Converts an operation from the format of cases.json to the client's format. */
 function operation(members) {
   const { op, queue, payload, delay_ms } = members;
   if (op === 'queue.ack') return jobs[claimName(members)].ackOperation();

@@ -32,7 +32,7 @@ async function serve(reply = () => undefined) {
   return { db: new KissVDB(`http://127.0.0.1:${server.address().port}`, { learn: false }), received };
 }
 
-/** Runs `work` while a global has another value.
+/** Runs `work` with the global `name` temporarily set to `value`.
  *  @type {<T>(name: string | symbol, value: unknown, work: () => Promise<T>) => Promise<T>} */
 function withGlobal(name, value, work) {
   const original = globalThis[name];

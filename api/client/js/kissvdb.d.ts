@@ -45,7 +45,7 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
  *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
  *   in docs/HTTP.md
  */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
@@ -79,7 +79,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     date: number | undefined;
     retryable: boolean;
-    /** With `rate_limited`: how long to wait before the next request. */
+    /** How long to wait before the next request, if the code is `rate_limited`. */
     retry_after_ms: number | undefined;
     /** The index of the refused operation of a batch or transaction. */
     operation: number | undefined;
@@ -145,7 +145,7 @@ export class Documents<T = any> {
     /** Returns the number of documents that match.
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Record<string, any> | undefined): Promise<number>;
-    /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+    /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
      *  beyond 2^53. The filter and `set` may contain `storeTime()`.
      *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
     updateMatching(filter: Record<string, any>, update: Update): Promise<Document<T>[]>;
@@ -157,28 +157,28 @@ export class Documents<T = any> {
     drop(): Promise<number>;
 }
 /**
- * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or
- * has been claimed or pushed again since. They run in the order of the calls, even if the client's signal has aborted.
- * The worker may change the job's document, except for `due`, `attempts` and `_claim`.
+ * A claimed job. Settle it with `ack` or `retry`. Its methods fail with `claim_lost` if the job is already settled, or
+ * has been claimed or pushed again. The methods run in the order in which they are called, even if the client's signal
+ * has aborted. The worker may change the job's document, except for `due`, `attempts` and `_claim`.
  * @template [T=any]
  */
 export class Job<T = any> {
     /**
      * @param {Documents} jobs
      * @param {Document} document
-     * @param {boolean} last no attempt follows this one
+     * @param {boolean} last whether this is the job's last allowed attempt
      */
     constructor(jobs: Documents, document: Document, last: boolean);
     id: string;
     /** @type {T} */
     payload: T;
-    /** @type {number} Including this one. */
+    /** @type {number} The number of claims, including this claim. */
     attempts: number;
     /** Removes the job, because it is done.
      *  @returns {Promise<void>} */
     ack(): Promise<void>;
-    /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is
-     *  lost; with an `idempotency_key`, also if the job has changed since its last extension.
+    /** Returns an operation for `KissVDB.commit` that acknowledges the job. The transaction fails if the claim is lost.
+     *  With an `idempotency_key`, it also fails if the job's document has changed since the claim was last extended.
      *  @returns {Operation} */
     ackOperation(): Operation;
     /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
@@ -190,25 +190,27 @@ export class Job<T = any> {
     #private;
 }
 /**
- * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
- * order of the calls. After a failure of its node, it continues on another.
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its SQL methods work like the methods of `KissVDB`,
+ * and run in the order in which they are called. If its node fails, the transaction continues on another node.
  *
- * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
- * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ * A refused statement has no effect, and usually leaves the transaction open. Once the transaction has ended, calls
+ * fail with `transaction_ended`. Unless `id` has been read, only `commit` can fail with `unknown_outcome`.
  */
 export class Transaction {
     /**
      * @param {KissVDB} db
      * @param {string} id
-     * @param {Step} [begin] that of the request that has begun it
+     * @param {Step} [begin] the Step of the begin request
      */
     constructor(db: KissVDB, id: string, begin?: Step | undefined);
-    /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
-     *  Once it is read, each statement goes through the log. */
+    /**
+     * The id to pass as `transaction` in the HTTP API. A request with this id either runs after all statements that have
+     * returned, or is refused. Once the id has been read, each statement is replicated before it is answered.
+     */
     get id(): string;
     /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
     query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
-    /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+    /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect the yielded rows.
      *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
     rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
     /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
@@ -231,9 +233,9 @@ export class Transaction {
     rollback(): Promise<void>;
     #private;
 }
-/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+/** A held lock, as returned by `KissVDB.lock`. Until the lock is acquired, the object is a waiter's place in line. */
 export class Lock {
-    /** Use `KissVDB.lock`.
+    /** Implements `KissVDB.lock`, which programs should call instead.
      *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
     static acquire(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal: AbortSignal | undefined): Promise<Lock>;
     /**
@@ -250,12 +252,13 @@ export class Lock {
     name: string;
     /** The fencing token: every later holder has a higher one. */
     token: number;
-    /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+    /** A signal that aborts with `lock_lost` when the lock is released or may have passed to another holder. */
     get signal(): AbortSignal;
     /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
      *  @returns {Operation} */
     checkOperation(): Operation;
-    /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+    /** Releases the lock. The error is `lock_lost` if it was already lost. If no node responds, the lock is left to
+     *  expire.
      *  @returns {Promise<void>} */
     release(): Promise<void>;
     #private;
@@ -267,7 +270,7 @@ export class Lock {
 export class Queue<T = any> {
     /**
      * @param {KissVDB} db
-     * @param {Options} options those of db
+     * @param {Options} options the options of `db`
      * @param {string} name
      * @param {number} max_attempts
      */
@@ -441,8 +444,8 @@ export class KissVDB {
     put(key: string, value: any, options?: PutOptions | undefined): Promise<Written>;
     /**
      * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
-     * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
-     * created.
+     * the sum would be below `min` or above `max`, and `wrong_type` if the value is not an integer. `ttl_ms` applies only
+     * if the key is created.
      * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
      *   => Promise<Item<Integer>>}
      */
@@ -451,7 +454,8 @@ export class KissVDB {
         max?: Integer | undefined;
         ttl_ms?: number | undefined;
     } | undefined): Promise<Item<Integer>>;
-    /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+    /** Makes a key expire `ttl_ms` from now, without changing its value or revision. If the key does not exist, the error
+     *  is `not_found`.
      *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
     touch(key: string, ttl_ms: number, options?: Condition | undefined): Promise<Written>;
     /** Removes a key, and returns whether it existed.
@@ -482,8 +486,8 @@ export class KissVDB {
      *  @param {string} name */
     vectors(name: string): Vectors;
     /**
-     * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
-     * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+     * Waits for a lock and acquires it. Waiters get the lock in the order of their arrival; after `wait_ms` the error is
+     * `locked`. The client renews the lock until it is released. If the holder dies or is cut off, the lock expires after
      * `ttl_ms`.
      *
      *     const lock = await db.lock('report', 10_000);
@@ -521,9 +525,9 @@ export class KissVDB {
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
-    /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
-     *  was one. It needs the API key or a token that may write `*`.
-     *  It is not repeated after a lost response, because it could end the next statement.
+    /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
+     *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
+     *  abort the next statement.
      *  @returns {Promise<boolean>} */
     abortSQL(): Promise<boolean>;
     /**
@@ -554,7 +558,7 @@ export class KissVDB {
     /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
-     * Makes a node that has halted set its data aside and copy the data of the others.
+     * Makes a halted node set its data aside and copy the data from the other nodes.
      * @param {string} id
      */
     rebuildMember(id: string): Promise<void>;
@@ -636,7 +640,7 @@ export type Condition = {
     if_revision?: number;
 };
 /**
- * with neither, a put clears the expiry
+ * by default, a put clears the expiry
  */
 export type PutOptions = Condition & {
     ttl_ms?: number;
@@ -661,7 +665,7 @@ export type Selection = {
     types?: string[] | undefined;
     key_prefix?: string | undefined;
     /**
-     * of documents or vectors
+     * a collection of documents or vectors
      */
     collection?: string | undefined;
     /**
@@ -727,11 +731,12 @@ export type Order = {
 export type View = {
     offset: number;
     /**
-     * keys and documents with `value` and `revision`, by key; in the Order, if any
+     * the keys and documents with their `value` and `revision`, indexed by key; they are
+     * in order if `sort` or `limit` is set
      */
     keys: Map<string, any>;
     /**
-     * with `vector` and `meta`, by `collection/id`
+     * the vectors with their `vector` and `meta`, indexed by `collection/id`
      */
     vectors: Map<string, any>;
     /**
@@ -749,7 +754,7 @@ export type View = {
  */
 export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
 /**
- * of one write in a batch
+ * the result of one write in a batch
  */
 export type Outcome = {
     status: string;
@@ -772,17 +777,17 @@ export type SharedCall = {
  */
 export type Group = {
     /**
-     * of all its calls
+     * the API key or token that all its calls use
      */
     credential: string | undefined;
     send: SendGroup;
     /**
-     * whose callers have not left
+     * the calls that have not been aborted
      */
     calls: Set<SharedCall>;
     stall: ReturnType<typeof setTimeout>;
     /**
-     * of the request
+     * aborts the shared request
      */
     controller: AbortController;
     /**
@@ -812,7 +817,7 @@ export type Options = {
      */
     retry_ms?: number | undefined;
     /**
-     * how long each SQL request may run, in place of the nodes' limits on steps,
+     * how long each SQL request may run; it replaces the nodes' limits on steps,
      * growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
      * is lost during the statement
      */
@@ -866,7 +871,7 @@ export type Options = {
      */
     combine?: boolean | undefined;
     /**
-     * let a node answer the statements of an SQL transaction before they are in the log; true
+     * let a node answer the statements of an SQL transaction before replicating them; true
      * by default
      */
     drafts?: boolean | undefined;
@@ -901,11 +906,11 @@ export type Call = {
      */
     onIgnored?: ((names: string) => void) | undefined;
     /**
-     * the caller has a fallback, so `overloaded` is final
+     * disables retries after `overloaded`, because the caller has a fallback
      */
     tentative?: boolean | undefined;
     /**
-     * it is not repeated after an attempt that may have taken effect
+     * disables retries after an attempt that may have taken effect
      */
     once?: boolean | undefined;
     /**
@@ -913,19 +918,20 @@ export type Call = {
      */
     round?: number | undefined;
     /**
-     * of a request in an SQL transaction
+     * the state of a request that belongs to an SQL transaction
      */
     step?: Step | undefined;
     /**
-     * lets it share a request: the key that it reads,
-     * or the type and the names of its operation
+     * allows the call to be combined with other calls;
+     * it is the key of a read, or the transaction operation of a write without its value
      */
     shares?: string | ({
         op: string;
     } & Record<string, string>) | undefined;
     /**
-     * that it sends: `body` is called before each attempt, and
-     * returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
+     * the callbacks of a shared request: `body` is called before
+     * each attempt, and returns the new body if it has changed; `retract` is called after a failure if no attempt can
+     * have taken effect
      */
     group?: {
         body: () => any;
@@ -943,11 +949,11 @@ export type Document<T = any> = {
     expires_at_ms?: number;
 };
 /**
- * the changes of `updateMatching`; paths have dots
+ * the changes of `updateMatching`; fields are named by paths such as `address.city`
  */
 export type Update = {
     /**
-     * values by path; wrap data of others in `literal`
+     * the new value for each path; wrap untrusted data in `literal`
      */
     set?: Record<string, any> | undefined;
     /**
@@ -955,7 +961,7 @@ export type Update = {
      */
     unset?: string[] | undefined;
     /**
-     * increments by path
+     * the number to add for each path
      */
     add?: Record<string, Integer> | undefined;
     /**
@@ -963,7 +969,7 @@ export type Update = {
      */
     sort?: string[] | undefined;
     /**
-     * how many are changed; 1 by default, at most 1,000
+     * the maximum number of documents to change; 1 by default, at most 1,000
      */
     limit?: number | undefined;
     /**
@@ -971,8 +977,8 @@ export type Update = {
      */
     upsert?: boolean | undefined;
     /**
-     * unless that many are changed, the error is `documents_mismatch`, and nothing is
-     * written
+     * the number of documents that must change; otherwise the error is
+     * `documents_mismatch`, and nothing is written
      */
     expect_documents?: number | undefined;
 };
@@ -1007,7 +1013,7 @@ export type TextSearch = {
     syntax?: "plain" | undefined;
     filter?: Record<string, any> | undefined;
     /**
-     * as for `find`, but `-$score` may be among fields; best first by default
+     * as for `find`, but `-$score` may be combined with other fields; best first by default
      */
     sort?: string[] | undefined;
     /**
@@ -1048,19 +1054,19 @@ export type SearchResult<T = any> = {
     }[]>;
 };
 /**
- * what the attempts of a request in a transaction differ in
+ * the state that a request in an SQL transaction keeps across its attempts
  */
 export type Step = {
     /**
-     * it begins a transaction that may have drafts
+     * makes a begin request tell the node that the client supports drafts
      */
     announcesDrafts?: boolean | undefined;
     /**
-     * the position that it follows
+     * the position of the transaction's previous statement
      */
     after?: string | undefined;
     /**
-     * its first attempt may be answered without the log
+     * allows the first attempt to be answered before it is replicated
      */
     mayDraft?: boolean | undefined;
     /**
@@ -1118,12 +1124,13 @@ export type RowChange = {
      */
     key?: RowKey | undefined;
     /**
-     * if an update has changed the key
+     * the previous key, if an update has changed it
      */
     old_key?: RowKey | undefined;
 };
 /**
- * the primary key, or `rowid`; valid Params
+ * the primary key, or `rowid`; it can be
+ *   passed as Params
  */
 export type RowKey = Record<string, number | string | {
     blob: string;
@@ -1131,7 +1138,7 @@ export type RowKey = Record<string, number | string | {
 export type Node = {
     url: string;
     /**
-     * of a discovered node: the cluster and member id that it must present before it gets a request
+     * the cluster and member id that a discovered node must present before it gets a request
      */
     id?: string | undefined;
     /**
@@ -1204,31 +1211,33 @@ export type Operation = {
 /** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
 /**
  * @typedef {object} Group the calls that share a request
- * @property {string | undefined} credential of all its calls
+ * @property {string | undefined} credential the API key or token that all its calls use
  * @property {SendGroup} send
- * @property {Set<SharedCall>} calls whose callers have not left
+ * @property {Set<SharedCall>} calls the calls that have not been aborted
  * @property {ReturnType<typeof setTimeout>} stall
- * @property {AbortController} controller of the request
+ * @property {AbortController} controller aborts the shared request
  * @property {Offer} [offer] is set once the group is sent
  */
-/** The calls that the attempts of a group carry. */
+/** The calls that are included in a group's request. They can change only while no attempt may have taken effect. */
 declare class Offer {
-    /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+    /** @param {Set<SharedCall>} waiting the calls of the group that have not been aborted */
     constructor(waiting: Set<SharedCall>);
     /** @type {SharedCall[]} */ calls: SharedCall[];
-    /** Is set while attempts may apply the calls, and resolves when that ends.
+    /** Exists while a request with these calls may still take effect, and resolves when it no longer can.
      *  @type {Promise<void> | undefined} */
     settled: Promise<void> | undefined;
-    /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
-     *  until `settle` is called. */
+    /**
+     * Drops aborted calls before the next attempt, and returns whether the set of calls has changed. The set then stays
+     * fixed until `settle` is called.
+     */
     renew(): boolean;
-    /** Ends the offer, because no attempt has had an effect or because none will follow. */
+    /** Resolves `settled`, because no attempt has taken effect or because the request has ended. */
     settle(): void;
     #private;
 }
-/** The measurements of a node, in ms. */
+/** The latency measurements of a node, in ms. */
 declare class Distance {
-    /** It is infinite if none of the pings was answered. */
+    /** The duration of the fastest ping, or Infinity if no ping was answered. */
     latency: number;
     /** The median of the answered pings. */
     median: number;
@@ -1242,9 +1251,9 @@ declare class Distance {
     /** Schedules the next round. */
     endRound(pause?: number): void;
     /**
-     * Returns how much of a probe the network may account for: three round trips to connect and to ask, and those in
-     * which the node consults its peers. The last probe shows the latter. It may also have waited for an election, so it
-     * counts only as far as the most distant node explains it.
+     * Estimates the network delay of a readiness probe: three round trips to connect and send the request, plus the time
+     * that the node needs to consult its peers. The second part is estimated from the last probe. That probe may also
+     * have waited for an election, so the estimate is capped at four round trips to the most distant node.
      * @param {Distance[]} all
      */
     travelTime(all: Distance[]): number;

@@ -28,7 +28,7 @@
  *   in docs/HTTP.md
  */
 
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
 
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
@@ -53,7 +53,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
-    /** With `rate_limited`: how long to wait before the next request. */
+    /** How long to wait before the next request, if the code is `rate_limited`. */
     this.retry_after_ms = details.retry_after_ms;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
@@ -67,7 +67,7 @@ export class KissVDBError extends Error {
   }
 }
 
-/** Statuses with which a proxy reports that it has not reached a node. */
+/** The statuses with which a proxy reports a temporary failure. */
 const PROXY_STATUSES = [429, 502, 503, 504];
 
 /** A response that does not come from a node. */
@@ -80,7 +80,7 @@ class ProxyError extends KissVDBError {
     const error = status === 413 ? 'payload_too_large' : 'unreachable';
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
     super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
-    /** Whether the request was certainly not passed on. */
+    /** Whether the proxy certainly did not forward the request. */
     this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }
 }
@@ -98,16 +98,18 @@ function orUndefined(result) {
 
 // Groups of calls that wait while other requests are in flight.
 
-/** The number of requests of a combiner at which further calls wait, and form a group. */
+/** The limit on a combiner's requests in flight. Further calls wait, and are combined into a group. */
 const MAX_IN_FLIGHT = 4;
-/** With CROWD calls in flight, MAX_CROWDED takes its place, so that nearly all calls are in groups. */
+/**
+ * With CROWD or more calls in flight, the limit drops to MAX_CROWDED requests, so that nearly all calls are combined.
+ */
 const CROWD = 32, MAX_CROWDED = 2;
 /** The number of calls at which a group is sent without waiting. */
 const MAX_GROUP = 128;
-/** The longest wait of a group, in ms. After it, the requests in flight no longer count. */
+/** How many ms a group waits at most. After that, the requests in flight no longer count toward the limit. */
 const STALL_TIME = 5;
 
-/** The result of a call that has had no effect, and must be sent alone. */
+/** The result that tells a call that it had no effect and must be sent in its own request. */
 const SEND_ALONE = Symbol('send alone');
 
 /** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
@@ -115,28 +117,30 @@ const SEND_ALONE = Symbol('send alone');
 
 /**
  * @typedef {object} Group the calls that share a request
- * @property {string | undefined} credential of all its calls
+ * @property {string | undefined} credential the API key or token that all its calls use
  * @property {SendGroup} send
- * @property {Set<SharedCall>} calls whose callers have not left
+ * @property {Set<SharedCall>} calls the calls that have not been aborted
  * @property {ReturnType<typeof setTimeout>} stall
- * @property {AbortController} controller of the request
+ * @property {AbortController} controller aborts the shared request
  * @property {Offer} [offer] is set once the group is sent
  */
 
-/** The calls that the attempts of a group carry. */
+/** The calls that are included in a group's request. They can change only while no attempt may have taken effect. */
 class Offer {
   /** @type {SharedCall[]} */ calls = [];
-  /** Is set while attempts may apply the calls, and resolves when that ends.
+  /** Exists while a request with these calls may still take effect, and resolves when it no longer can.
    *  @type {Promise<void> | undefined} */
   settled;
   #resolve = () => {};
   #waiting;
 
-  /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+  /** @param {Set<SharedCall>} waiting the calls of the group that have not been aborted */
   constructor(waiting) { this.#waiting = waiting; }
 
-  /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
-   *  until `settle` is called. */
+  /**
+   * Drops aborted calls before the next attempt, and returns whether the set of calls has changed. The set then stays
+   * fixed until `settle` is called.
+   */
   renew() {
     if (this.settled) return false;
     this.settled = new Promise(resolve => { this.#resolve = resolve; });
@@ -145,7 +149,7 @@ class Offer {
     return changed;
   }
 
-  /** Ends the offer, because no attempt has had an effect or because none will follow. */
+  /** Resolves `settled`, because no attempt has taken effect or because the request has ended. */
   settle() {
     this.#resolve();
     this.settled = undefined;
@@ -154,17 +158,17 @@ class Offer {
 
 /** Collects calls into groups. */
 class Combiner {
-  /** The number of calls of each request. @type {Map<Promise<unknown>, number>} */ #inFlight = new Map();
+  /** Maps each request to its number of calls. @type {Map<Promise<unknown>, number>} */ #inFlight = new Map();
   #limit = MAX_IN_FLIGHT;
   /** @type {Group | undefined} */ #open;
   #pausedUntil = 0;
   /** The mean length of the results of the last group. */
   resultLength = Infinity;
 
-  /** Whether the next call is to join a group. */
+  /** Whether the next call should join a group instead of being sent at once. */
   get busy() { return this.#inFlight.size >= this.#limit && performance.now() >= this.#pausedUntil; }
 
-  /** Lets all calls go alone for a while.
+  /** Suspends combining for `ms` milliseconds.
    *  @param {number} ms */
   pause(ms) { this.#pausedUntil = performance.now() + ms; }
 
@@ -178,9 +182,9 @@ class Combiner {
     });
   }
 
-  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn from all later
-   *  offers. If the current one has it, `stray` gets the end of that offer, and returns the error of the call. A
-   *  request is aborted when its last caller has left.
+  /** Adds a call to the open group, and returns its result. If `signal` aborts, the call is removed from the group. If
+   *  it has already been sent and may still take effect, `stray` is called with a promise for the end of that request,
+   *  and returns the call's error. The request itself is aborted when its last call is removed.
    *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal,
    *    stray?: (settled: Promise<void>) => Error) => Promise<any>} */
   join(element, credential, send, signal, stray) {
@@ -237,8 +241,9 @@ class Combiner {
 // The renewal of a token between the attempts of a request.
 
 /**
- * Returns the token function of a group. It returns `token` first, and then the fresh tokens of the same bearer.
- * Idempotency keys belong to a bearer, so a write that another bearer repeats could take effect twice.
+ * Returns the token function for a shared request. That function returns `token` first, and then renewed tokens with
+ * the same subject and permissions. Any other token has a different namespace of idempotency keys, so a write retried
+ * with it could take effect twice.
  * @param {string} token
  * @param {() => string | Promise<string>} key is called in the asynchronous context in which `renewing` was called
  */
@@ -247,13 +252,14 @@ function renewing(token, key) {
   let calls = 0;
   return async () => {
     if (calls++ === 0) return token;
-    const next = await fresh().catch(() => token); // The failure of one caller must not end the other calls.
+    const next = await fresh().catch(() => token); // One caller's failing token function must not fail the other calls.
     if (sameBearer(next, token)) token = next;
     return token;
   };
 }
 
-/** Binds a function to the current asynchronous context, which the callbacks of a promise keep.
+/** Binds `work` to the current asynchronous context. It relies on promise callbacks running in the context in which
+ *  they were registered.
  *  @type {(work: () => Promise<string>) => () => Promise<string>} */
 function inThisContext(work) {
   let start = () => {};
@@ -269,18 +275,18 @@ function inThisContext(work) {
   };
 }
 
-/** Returns whether two credentials share their idempotency keys.
+/** Returns whether credentials `a` and `b` have the same namespace of idempotency keys.
  *  @type {(a: string, b: string) => boolean} */
 function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
 
-/** Returns a string that is equal for credentials that the nodes take for the same bearer.
+/** Returns a string that is equal for credentials with the same subject and permissions.
  *  @type {(credential: string) => string} */
 function bearerOf(credential) {
   try {
     const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
     return JSON.stringify([sub, read, write, rules]);
   } catch {
-    return ''; // All API keys are one bearer.
+    return ''; // All API keys count as the same identity.
   }
 }
 
@@ -313,8 +319,8 @@ const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT 
  *  @type {(url: string, init: Init) => Promise<Response>} */
 function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
 
-/** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
- *  node:http stops reading after `limit` bytes, and `text` then rejects, as it does for a body that fits no string.
+/** Sends a request and reads the whole response. Where possible it uses node:http, which is several times as fast as
+ *  Node's fetch. With node:http, `text()` rejects if the body exceeds `limit` bytes or is too long for a string.
  *  @type {(url: string, init: Init, limit?: number) => Promise<Answer>} */
 function fetchWhole(url, init, limit = MAX_RESPONSE) {
   if (!http || !url.startsWith('http:') || !isUsual(init) || isCustomized()) return fetchStream(url, init);
@@ -326,7 +332,7 @@ function fetchWhole(url, init, limit = MAX_RESPONSE) {
     for (const [name, value] of init.headers) headers[name] = value;
     // With a string as the body, node:http would encode the headers in UTF-8 too. fetch encodes them in Latin-1.
     const body = init.body === undefined ? undefined : host.Buffer.from(init.body);
-    // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
+    // node:http adds Content-Length only for some methods. Without it, the server assumes that there is no body.
     if (body !== undefined) headers['content-length'] = `${body.length}`;
     const request = http.request(url, { method, agent, headers });
     const fail = (/** @type {Error} */ cause) => {
@@ -384,7 +390,7 @@ function isDefaultAgent(dispatcher) {
   return Object.values(options).every(value => value === undefined || value === Infinity);
 }
 
-/** As with fetch, a body that cannot be decoded makes `text` reject.
+/** Wraps a node:http response to look like a fetch response. `text()` rejects if the body cannot be decoded.
  *  @type {(response: {statusCode: number, headers: Record<string, string>}, parts: Uint8Array[], limit: number)
  *    => Answer} */
 function answerOf({ statusCode: status, headers }, parts, limit) {
@@ -401,7 +407,7 @@ function answerOf({ statusCode: status, headers }, parts, limit) {
 // Ids that are ordered by time.
 
 /**
- * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with that of the keys they have evicted. It
+ * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with the timestamps of evicted keys. The UUID
  * need only be unique, not unpredictable, so Math.random suffices.
  * @param {number} time in ms
  * @param {number} [fraction] 12 bits that order the UUIDs of one ms
@@ -413,11 +419,11 @@ function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
   return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
 }
 
-// JSON that keeps the digits of numbers, and values with a meaning for the nodes.
+// JSON encoding and parsing without loss of precision, and special values that the nodes interpret.
 
 /** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
 
-/** The results of `storeTime`, as opposed to data that looks like them. */
+/** The objects that `storeTime` has returned. The set tells them from user data that has a `$now` field. */
 const STORE_TIMES = new WeakSet();
 
 /** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
@@ -438,7 +444,7 @@ class Literal {
   /** @param {string} text */
   constructor(text) {
     this.text = text;
-    // As own properties, they make structuredClone throw instead of returning an ordinary object.
+    // These functions are own properties so that structuredClone throws instead of returning an ordinary object.
     this.valueOf = this.toJSON = () => Number(text);
   }
 }
@@ -446,7 +452,7 @@ class Literal {
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
  *  @type {(number: number) => unknown} */
 export function real(number) {
-  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
+  if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
   return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
 }
 
@@ -463,7 +469,7 @@ function stringify(body, exact = false, updates = []) {
   /** @type {string[]} */ const literals = [];
   const timed = new Set(updates);
   const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
-    const own = this[name]; // before its toJSON
+    const own = this[name]; // This is the value before its toJSON method was applied.
     if (timed.has(this) && name !== '$literal') {
       if (typeof value === 'object') timed.add(value);
     } else if (STORE_TIMES.has(value)) {
@@ -482,7 +488,7 @@ function stringify(body, exact = false, updates = []) {
  * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
  * precision or range of a number becomes a Literal. `exact` reports whether there was either.
  * @param {string} text
- * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, even if a number would print the same digits
  */
 function parseExactly(text, unsafe = false) {
   const integer = /^-?\d+$/;
@@ -516,26 +522,30 @@ function parseCounters(text) {
   return parsed;
 }
 
-// Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
+// Combines concurrent calls: reads into one batch_get, and writes into one transaction.
 
-/** The number of bytes above which a call goes alone. A full group stays below 1 MiB, the usual limit of proxies. */
+/**
+ * The size in bytes above which a call is sent in its own request. It keeps a shared request below 1 MiB, the usual
+ * limit of proxies.
+ */
 const MAX_ELEMENT = 8_000;
 /** The length up to which nodes do not compress a response. For a group of such results, compression would cost more
  *  time than it saves. */
 const SMALL_RESULT = 1_024;
-/** The size of a response, in bytes, above which the reads of a group may start over alone. */
+/** The response size in bytes above which a combined read may be abandoned and its calls resent separately. */
 const MAX_ITEMS = 16 * 2 ** 20;
-/** How long calls go alone after a node has refused a shared request as such, in ms. */
+/** How many ms combining is suspended after a node has refused a shared request as a whole. */
 const REFUSAL_PAUSE = 1_000;
 
-/** The combiners of the clients whose calls may share requests. */
+/** One combiner for reads and one for writes. Clients that use the same instance may share requests. */
 class Combiners {
   reads = new Combiner();
   writes = new Combiner();
 }
 
 /**
- * Sends a call that has `shares`, alone or in a group. The result of a read in a group is an item, or undefined.
+ * Sends `call` in a request shared with other calls, or else by passing it to `alone`. A combined read returns the
+ * item, or undefined if the key does not exist.
  * @param {Caller} caller
  * @param {Call} call
  * @param {(call: Call) => Promise<any>} alone
@@ -546,10 +556,11 @@ async function combine(caller, call, alone) {
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
   if (!combiner.busy) return combiner.track(alone(call));
 
-  const json = stringify(body); // at once, since the caller may change the value afterwards
+  const json = stringify(body); // Encode the body now, because the caller may change it afterwards.
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
   if (!element || isLarge(element)) return alone(call);
-  const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
+  // Fetch the token here, because it may depend on the caller's asynchronous context.
+  const credential = typeof key === 'function' ? await key() : key;
   signal?.throwIfAborted();
   const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
   /** @type {SendGroup} */
@@ -571,8 +582,8 @@ function isLarge(element) {
   return 3 * element.length > MAX_ELEMENT && new TextEncoder().encode(element).length > MAX_ELEMENT;
 }
 
-/** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
- *  which programs recognize an abort.
+/** Returns the error for an aborted write whose shared request may still take effect. The error takes its name and
+ *  message from `reason`, so that programs still recognize it as an abort.
  *  @type {(reason: any) => KissVDBError} */
 function abortedInDoubt(reason) {
   const message = reason?.message ?? 'the write was aborted, and may take effect';
@@ -581,8 +592,8 @@ function abortedInDoubt(reason) {
   return error;
 }
 
-/** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
- *  would fail the whole transaction.
+/** Returns whether a write with these options may share a request. A write with a precondition may not, because its
+ *  refusal would fail the whole transaction.
  *  @type {(options: any) => boolean} */
 function mayShare(options) {
   const { ttl_ms = 0, keep_ttl = false, ...others } = options ?? {};
@@ -590,7 +601,7 @@ function mayShare(options) {
   return valid && Object.values(others).every(value => value === undefined);
 }
 
-/** Returns the operation of a write whose body is `json`, or undefined if it has none.
+/** Encodes a write with the body `json` as an operation of a transaction. Returns undefined if that is not possible.
  *  @type {(call: Call, json: string | undefined) => string | undefined} */
 function operationOf({ shares, query }, json) {
   const operation = { ...query, .../** @type {{op: string}} */ (shares) };
@@ -618,13 +629,14 @@ async function sendGroup(caller, combiner, reads, offer) {
   } catch (error) {
     const refused = refusalOfGroup(error);
     if (!refused) throw error;
-    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
+    // If no operation is named, the request was refused as a whole, for example by an older node.
+    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE);
     return offer.calls.map(() => SEND_ALONE);
   }
 }
 
-/** Returns the results of a group. The items of its reads may exceed MAX_ITEMS or the longest string. Engines report
- *  that differently, so any failure to read them counts as a refusal of the group.
+/** Returns the results of a shared request. The response to combined reads may exceed MAX_ITEMS or the maximum string
+ *  length. JavaScript engines report that in different ways, so any failure to read that response counts as a refusal.
  *  @type {(answer: Answer, combiner: Combiner, reads: boolean) => Promise<any[]>} */
 async function resultsOf(answer, combiner, reads) {
   try {
@@ -638,12 +650,13 @@ async function resultsOf(answer, combiner, reads) {
   }
 }
 
-/** Returns the refusal if the request certainly had no effect, and its calls may fare better alone.
+/** Returns the node's refusal if the shared request certainly had no effect and its calls may succeed when sent
+ *  separately. Otherwise it returns undefined.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
   if (!(error instanceof KissVDBError)) return undefined;
   if (error.code === 'unknown_outcome') {
-    // The credential of the group was refused that operation in every attempt.
+    // All attempts had the same permissions, so a forbidden operation was refused every time and nothing was written.
     const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';
     return forbidden && cause.operation !== undefined ? cause : undefined;
   }
@@ -654,20 +667,24 @@ function refusalOfGroup(error) {
 
 /** The longest statement timeout that the nodes accept. All times are in ms. */
 const MAX_STATEMENT_TIMEOUT = 604_800_000;
-/** How long a transaction may last, unless its begin has a statement timeout. */
+/** How long the nodes let a transaction last, unless it was begun with a statement timeout. */
 const TRANSACTION_LIFETIME = 300_000;
-/** How many statement timeouts a node may need: one for the write lock, one to run, and two for slower members. */
+/**
+ * How long a call may take, as a multiple of its statement timeout: one timeout to wait for the write lock, one to run
+ * the statement, and two to wait for slower nodes.
+ */
 const TIMEOUTS_PER_CALL = 4;
-/** The duration after which an attempt is taken to have waited for its statement. */
+/** The duration after which a failed attempt is assumed to have been waiting for a running statement. */
 const LONG_ATTEMPT = 1_000;
 
-/** Throws unless the nodes accept a statement timeout. */
+/** Throws unless `ms` is a statement timeout that the nodes accept. */
 function checkStatementTimeout(ms = 0) {
   if (Number.isInteger(ms) && ms >= 0 && ms <= MAX_STATEMENT_TIMEOUT) return;
   throw invalid(`statement_timeout_ms must be a whole number from 0 to ${MAX_STATEMENT_TIMEOUT}`);
 }
 
-/** Returns the statement timeout for a request, or 0. A begin gets none that would shorten its transaction.
+/** Returns the statement timeout to send with a request to `path`, or 0 for none. A begin request gets a timeout only
+ *  if that extends the transaction's lifetime.
  *  @type {(path: string, ms?: number) => number} */
 function statementTimeout(path, ms = 0) {
   if (path === '/v1/sql/begin') return ms > TRANSACTION_LIFETIME ? ms : 0;
@@ -684,7 +701,7 @@ class Patience {
     this.renewableUntil = this.sent + TIMEOUTS_PER_CALL * statement_timeout_ms;
   }
 
-  /** Starts the time for retries again, if the attempt that has just failed may have waited for a long statement. */
+  /** Restarts the retry period if the attempt that has just failed may have waited for a long statement. */
   renew() {
     const now = Date.now();
     if (now - this.sent >= LONG_ATTEMPT && now <= this.renewableUntil) this.deadline = now + this.retry_ms;
@@ -693,7 +710,7 @@ class Patience {
 
 // Checks of arguments, before anything is sent.
 
-/** Valid option names, for the objects whose members the nodes do not check. */
+/** The valid field names of objects in which the nodes would not notice an unknown field. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
     'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
@@ -705,10 +722,10 @@ const OPTIONS = {
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
     'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
-  /** Members of a transaction's operation, in addition to `item` and `point`. */
+  /** The fields that an operation of a transaction may have, in addition to the fields in `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
     'big_integers'],
-  /** @type {Record<string, string[]>} All members of the operations that have others. */
+  /** @type {Record<string, string[]>} The complete field lists of operations that the lists above do not cover. */
   operations: {
     'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
     'vector.upsert_batch': ['op', 'collection', 'items'],
@@ -720,7 +737,7 @@ const OPTIONS = {
   statement: ['sql', 'params', 'expect_rows'],
 };
 
-/** Returns options after `checkValues`. It throws for an option that is not in names.
+/** Validates `options` and returns it. It throws for an option that is not in `names`, or that `checkValues` rejects.
  *  @type {<T>(options: T, names?: string[]) => T} */
 function checkOptions(options, names = []) {
   if (names.length && options && typeof options !== 'object') {
@@ -733,7 +750,8 @@ function checkOptions(options, names = []) {
   return checkValues(options);
 }
 
-/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
+/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
+ *  condition.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
@@ -746,11 +764,12 @@ function checkValues(members) {
     if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
     throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
   }
-  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
+  // A search may have nested options.
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
 }
 
-/** Throws unless a value is a whole number of ms.
+/** Throws unless `ms` is a whole number of at least `least`.
  *  @type {(name: string, ms: number, least: number) => void} */
 function checkDuration(name, ms, least) {
   if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
@@ -780,8 +799,8 @@ function lossless(name, value) {
   return value;
 }
 
-/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
- *  JavaScript would ignore it, so `drop(filter)` would delete everything.
+/** Wraps the methods of a class so that they fail if an extra argument holds options. JavaScript would ignore the
+ *  argument, so `drop(filter)` would delete everything. `parameters` maps each method name to its arity.
  *  @type {(type: Function, parameters: Record<string, number>) => void} */
 function refuseOptions({ prototype }, parameters) {
   for (const [name, count] of Object.entries(parameters)) {
@@ -790,7 +809,7 @@ function refuseOptions({ prototype }, parameters) {
       try {
         checkOptions(args[count]);
       } catch (error) {
-        if (name === 'list' || name === 'rows') throw error; // they return no promise
+        if (name === 'list' || name === 'rows') throw error; // These methods do not return a promise.
         return Promise.reject(error);
       }
       return method.apply(this, args);
@@ -809,7 +828,7 @@ const MAX_TIMER = 2 ** 31 - 1;
  * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
  */
 
-/** Returns the signal of a call that waits, and its deadline by `performance.now`.
+/** Returns the abort signal and the deadline for a call that waits. The deadline is a `performance.now` time.
  *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
 function waitOptions(options, client) {
   if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
@@ -818,8 +837,8 @@ function waitOptions(options, client) {
   return { signal, deadline: performance.now() + wait_ms };
 }
 
-/** Returns a controller that aborts by itself with one of the signals, or at a deadline by `performance.now`. It holds
- *  a timer until it is aborted.
+/** Returns a controller that aborts when one of `signals` does, or at `deadline`, a `performance.now` time. It holds a
+ *  timer until it is aborted.
  *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
 function until(deadline, ...signals) {
   const controller = new AbortController();
@@ -850,7 +869,8 @@ async function sleep(ms, signal) {
   signal?.throwIfAborted();
 }
 
-/** Returns the result of `work`. If the signal aborts first, it rejects, and the work is finished and then undone.
+/** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
+ *  and passes the result to `undo`.
  *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
 async function shielded(work, undo, signal) {
   signal?.throwIfAborted();
@@ -861,18 +881,20 @@ async function shielded(work, undo, signal) {
   return result;
 }
 
-// Writes whose calls have returned while their groups may still apply them.
+// A stray is an aborted write that may still take effect, because it is part of a shared request in flight.
 
 /** @typedef {{key: string, isPrefix?: boolean}} Target a key that a request may write, or the prefix of such keys */
 
-/** Holds the strays of a client and of those derived from it. A later write to the key of a stray waits, because the
- *  group could otherwise overwrite it. */
+/**
+ * Tracks the aborted writes that may still take effect, for a client and all clients derived from it. A later write to
+ * the same key must wait, or the aborted write could overwrite it.
+ */
 class Strays {
   /** @type {Set<{key: string, settled: Promise<void>}>} */ #all = new Set();
 
   get isEmpty() { return this.#all.size === 0; }
 
-  /** Records an operation. `settled` resolves when its group has ended, or goes on without it.
+  /** Records an aborted write. `settled` resolves when its shared request has ended or will be retried without it.
    *  @type {(operation: object, settled: Promise<void>) => void} */
   add(operation, settled) {
     const stray = { key: targetOfOperation(operation).key, settled };
@@ -880,7 +902,7 @@ class Strays {
     settled.then(() => this.#all.delete(stray));
   }
 
-  /** Resolves when the strays of the targets are settled, or rejects when the signal aborts.
+  /** Resolves when no aborted write to any of `targets` is in flight, or rejects when `signal` aborts.
    *  @type {(targets: Target[], signal?: AbortSignal) => Promise<void>} */
   async wait(targets, signal) {
     const earlier = [...this.#all].filter(({ key }) => targets.some(target => covers(target, key)));
@@ -891,7 +913,8 @@ class Strays {
   }
 }
 
-/** Returns the targets of a write. It reads them from the request, so that it covers `KissVDB.call` too.
+/** Returns the keys and key prefixes that a request may write. It parses the HTTP request, so that it works for
+ *  `KissVDB.call` too.
  *  @type {(method: string, path: string, body: any) => Target[]} */
 function targetsOf(method, path, body) {
   const posts = method.toUpperCase() === 'POST';
@@ -909,7 +932,7 @@ function targetOfOperation(operation) {
   return `${op}`.startsWith('doc.') ? documentTarget(collection, id) : { key };
 }
 
-/** Returns the target of a document, or that of the whole collection if there is no id.
+/** Returns a target that covers one document, or the whole collection if there is no id.
  *  @type {(collection: string, id?: string) => Target} */
 function documentTarget(collection, id = '') { return { key: `doc:${collection}:${id}`, isPrefix: id === '' }; }
 
@@ -920,11 +943,11 @@ function covers(target, key) { return target.isPrefix ? key.startsWith(target.ke
 
 /** How often the node of a pending request is probed. All times are in ms. */
 const CHECK_INTERVAL = 500;
-/** How long a node may take to catch up before the read moves to another. */
+/** How long a read waits for a lagging node to catch up before it tries another node. */
 const STALE_WAIT = 1_000;
-/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
+/** The minimum number of attempts if the client has never reached a node. It does not apply after a connect timeout. */
 const MIN_CONTACT_ATTEMPTS = 3;
-/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
+/** The number of attempts of a write on a full disk. A retry can succeed if a node with more space becomes leader. */
 const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 const MAX_BACKOFF = 1_000;
@@ -935,7 +958,8 @@ const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNEC
 /** Error codes that leave open whether an earlier attempt took effect. */
 const INCONCLUSIVE = [
   'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
-  'payload_too_large', 'not_enabled', 'idempotency_mismatch', // These depend on the settings of a node.
+  // These errors depend on a node's settings, so another node may have accepted the write.
+  'payload_too_large', 'not_enabled', 'idempotency_mismatch',
 ];
 
 /**
@@ -943,7 +967,7 @@ const INCONCLUSIVE = [
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
- * @property {number} [statement_timeout_ms] how long each SQL request may run, in place of the nodes' limits on steps,
+ * @property {number} [statement_timeout_ms] how long each SQL request may run; it replaces the nodes' limits on steps,
  *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
  *   is lost during the statement
  * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
@@ -960,7 +984,7 @@ const INCONCLUSIVE = [
  * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
  *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
- * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
+ * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before replicating them; true
  *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
@@ -976,14 +1000,15 @@ const INCONCLUSIVE = [
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {(names: string) => void} [onIgnored] receives the names of the members that the node has ignored
- * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
- * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
+ * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
+ * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
- * @property {Step} [step] of a request in an SQL transaction
- * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
- *   or the type and the names of its operation
- * @property {{body: () => any, retract: () => void}} [group] that it sends: `body` is called before each attempt, and
- *   returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
+ * @property {Step} [step] the state of a request that belongs to an SQL transaction
+ * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
+ *   it is the key of a read, or the transaction operation of a write without its value
+ * @property {{body: () => any, retract: () => void}} [group] the callbacks of a shared request: `body` is called before
+ *   each attempt, and returns the new body if it has changed; `retract` is called after a failure if no attempt can
+ *   have taken effect
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -1001,8 +1026,8 @@ class Caller {
     this.strays = new Strays();
   }
 
-  /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
-   *  share requests if only their signals differ.
+  /** Returns a Caller with other options. It shares the nodes and, unless `options` has an offset, the session. Calls
+   *  of the two Callers are combined into shared requests if their options differ only in `signal`.
    *  @param {Options} options */
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
@@ -1024,7 +1049,8 @@ class Caller {
     return this.#dispatchAfterStrays(method, path, call);
   }
 
-  /** The arguments are read at once, since the caller may change them during the wait.
+  /** Waits for aborted writes to the same keys, and then sends the call. The arguments are copied first, because the
+   *  caller may change them during the wait.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
   async #dispatchAfterStrays(method, path, call) {
     const json = stringify(call.body, false, updatesIn(method, path, call.body));
@@ -1059,8 +1085,9 @@ class Caller {
     const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
-    let pinned = ''; // the credential of the last attempt, once the write may have taken effect
-    // The drafts of a transaction stay on one node, and so do the requests that describe a node.
+    let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
+    // Reads are spread over the nodes, except for reads in an SQL transaction, whose unreplicated statements are on one
+    // node, and requests for a node's own status.
     const spreads = reads && !call.step && path !== '/v1/cluster' && path !== '/v1/metrics';
     for (let idempotencyKey = newKey(), failures = 0; ; failures++) {
       const first = failures === 0, body = call.group?.body();
@@ -1071,7 +1098,8 @@ class Caller {
       const request = await this.request(method, path, call, idempotencyKey);
       const { headers } = request.init;
       if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
-      // Only the first attempt may be a draft: the log must decide between it and a later one.
+      // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
+      // which decides which attempt counts.
       if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
@@ -1082,7 +1110,7 @@ class Caller {
       } catch (error) {
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (first && !idempotency_key && code === 'idempotency_expired') {
-          idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+          idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
           call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
@@ -1174,7 +1202,7 @@ class Caller {
       const error = cause instanceof KissVDBError ? cause
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
-      const reason = cause.cause?.code; // browsers do not report it
+      const reason = cause.cause?.code; // Browsers do not report this code.
       const fromProxy = error instanceof ProxyError;
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
@@ -1210,14 +1238,14 @@ class Caller {
  */
 function path(parts, ...names) {
   return String.raw({ raw: parts }, ...names.map(name => {
-    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
-      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
+    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // Such a name cannot be represented in a URL.
+      throw invalid(`${JSON.stringify(name)} is not a valid key, id or collection: a URL cannot represent it`);
     }
     return encodeURIComponent(name);
   }));
 }
 
-/** Returns the updates by filter in the body of a request.
+/** Returns the parts of `body` that are updates by filter, and so may contain `storeTime()`.
  *  @type {(method: string, path: string, body: any) => object[]} */
 function updatesIn(method, path, body) {
   if (method !== 'POST') return [];
@@ -1238,7 +1266,7 @@ const MAX_PAGE = 1_000;
 
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
 /** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions by default, a put clears the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T
@@ -1287,7 +1315,7 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
 
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 
-/** Yields the items in `member` of the pages that `fetchPage` returns, up to `limit` in total.
+/** Fetches pages with `fetchPage`, and yields the items in `page[member]`, up to `limit` in total.
  *  @type {(db: KissVDB, fetchPage: (body: object) => Promise<any>, member: string,
  *    query: {filter: Filter, limit?: number}) => AsyncGenerator<any, void>} */
 async function* findMatching(db, fetchPage, member, { limit, ...query }) {
@@ -1321,15 +1349,15 @@ async function deleteMatching(db, path, filter) {
  */
 
 /**
- * @typedef {object} Update the changes of `updateMatching`; paths have dots
- * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @typedef {object} Update the changes of `updateMatching`; fields are named by paths such as `address.city`
+ * @property {Record<string, any>} [set] the new value for each path; wrap untrusted data in `literal`
  * @property {string[]} [unset] paths to remove
- * @property {Record<string, Integer>} [add] increments by path
+ * @property {Record<string, Integer>} [add] the number to add for each path
  * @property {string[]} [sort] the order in which documents are chosen; by id by default
- * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {number} [limit] the maximum number of documents to change; 1 by default, at most 1,000
  * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
- * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
- *   written
+ * @property {number} [expect_documents] the number of documents that must change; otherwise the error is
+ *   `documents_mismatch`, and nothing is written
  */
 
 /**
@@ -1342,7 +1370,7 @@ async function deleteMatching(db, path, filter) {
  * @property {'any' | 'all'} [match] which words a document must have; `any` by default
  * @property {'plain'} [syntax] with `plain`, quotes, minus signs and stars in `text` have no meaning
  * @property {Filter} [filter]
- * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
+ * @property {string[]} [sort] as for `find`, but `-$score` may be combined with other fields; best first by default
  * @property {string[]} [fields] the fields to return
  * @property {number} [limit] the maximum number of hits; 20 by default
  * @property {number} [offset] the number of hits to skip, at most 10,000
@@ -1362,11 +1390,13 @@ async function deleteMatching(db, path, filter) {
  *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 
-/** A document is read as a key only if its names are valid by the nodes' default limits, because a read of a key does
- *  not check them. */
+/**
+ * Matches document paths that are within the nodes' default limits. A shared request reads a document as a plain key,
+ * which skips the validation of its collection name and id, so only these reads are combined.
+ */
 const USUAL_DOCUMENT = /^\/v1\/doc\/[\w-][\w.-]{0,63}\/.{1,128}$/;
 
-/** Returns the document that was read as a key.
+/** Converts the item of a document that was read as a plain key to a Document.
  *  @type {(item: {value: any, revision: number, expires_at_ms: number | null}, id: string) => Document} */
 function documentOf({ value, revision, expires_at_ms }, id) {
   const doc = typeof value === 'bigint' ? Number(value) : value;
@@ -1424,10 +1454,10 @@ export class Documents {
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
   async update(id, change, options = {}) {
     const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
-    // Nodes of version 0.2 report the expiry of a document only for its key.
+    // Nodes of version 0.2 report a document's expiry only if the document is read as a key.
     const key = `doc:${name}:${id}`;
     const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
-      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
+      if (error.code !== 'invalid_argument') throw error; // That code means that the key exceeds MAX_KEY_LEN.
       return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
     });
     return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
@@ -1466,7 +1496,7 @@ export class Documents {
     return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
   }
 
-  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+  /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
    *  beyond 2^53. The filter and `set` may contain `storeTime()`.
    *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
   async updateMatching(filter, update) {
@@ -1498,7 +1528,8 @@ export function fragments({ id, doc, highlights }, field) {
     .filter(({ text }) => text);
 }
 
-/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
+/** Returns the string at `path` within `value`, or ''. In `path`, a dot precedes each field name or array index. Field
+ *  names may themselves contain dots.
  *  @type {(value: any, path: string) => string} */
 function stringAt(value, path) {
   if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';
@@ -1517,9 +1548,9 @@ const CLAIM = '_claim';
 const UNCLAIMABLE = ['wrong_type', 'out_of_range', 'payload_too_large'];
 
 /**
- * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or
- * has been claimed or pushed again since. They run in the order of the calls, even if the client's signal has aborted.
- * The worker may change the job's document, except for `due`, `attempts` and `_claim`.
+ * A claimed job. Settle it with `ack` or `retry`. Its methods fail with `claim_lost` if the job is already settled, or
+ * has been claimed or pushed again. The methods run in the order in which they are called, even if the client's signal
+ * has aborted. The worker may change the job's document, except for `due`, `attempts` and `_claim`.
  * @template [T=any]
  */
 export class Job {
@@ -1530,7 +1561,7 @@ export class Job {
   /**
    * @param {Documents} jobs
    * @param {Document} document
-   * @param {boolean} last no attempt follows this one
+   * @param {boolean} last whether this is the job's last allowed attempt
    */
   constructor(jobs, document, last) {
     this.#claim = new Claim(jobs, document, last);
@@ -1538,7 +1569,7 @@ export class Job {
     this.id = document.id;
     /** @type {T} */
     this.payload = document.doc.payload;
-    /** @type {number} Including this one. */
+    /** @type {number} The number of claims, including this claim. */
     this.attempts = document.doc.attempts;
   }
 
@@ -1546,8 +1577,8 @@ export class Job {
    *  @returns {Promise<void>} */
   async ack() { await this.#inTurn(() => this.#claim.ack()); }
 
-  /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is
-   *  lost; with an `idempotency_key`, also if the job has changed since its last extension.
+  /** Returns an operation for `KissVDB.commit` that acknowledges the job. The transaction fails if the claim is lost.
+   *  With an `idempotency_key`, it also fails if the job's document has changed since the claim was last extended.
    *  @returns {Operation} */
   ackOperation() { return this.#claim.ackOperation(); }
 
@@ -1573,7 +1604,7 @@ export class Job {
   }
 }
 
-/** The collection of a queue, from which workers claim. */
+/** The collection that holds a queue's jobs, with methods to claim them. */
 class Jobs {
   /**
    * @param {Documents} documents
@@ -1589,44 +1620,47 @@ class Jobs {
    *  @type {(filter: Filter, update: Update) => Promise<Document | undefined>} */
   async update(filter, update) { return (await this.documents.updateMatching(filter, update))[0]; }
 
-  /** Claims the first job that is due and may run. Those before it become dead letters.
+  /** Claims the first job that is due and may run. Earlier jobs that may not run become dead letters.
    *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
   async claim(timeout_ms) {
     for (;;) {
-      const first = await this.update(DUE, claiming(timeout_ms)).catch(unclaimable);
+      const first = await this.update(DUE, claimUpdate(timeout_ms)).catch(unclaimable);
       if (!first) return undefined;
       const job = await (first instanceof KissVDBError ? this.#claimRefused(timeout_ms) : this.#admit(first));
       if (job) return job;
     }
   }
 
-  /** Acknowledges a job, and claims the next in the same request if there is one.
+  /** Acknowledges the job `done`, and claims the next due job, if any, in the same request.
    *  @type {(done: Claim, timeout_ms: number) => Promise<Job | undefined>} */
   async advance(done, timeout_ms) {
-    const next = { op: 'doc.update', collection: this.name, filter: DUE, ...claiming(timeout_ms) };
+    const next = { op: 'doc.update', collection: this.name, filter: DUE, ...claimUpdate(timeout_ms) };
     const results = await done.ack(next).catch(unclaimable);
     if (results instanceof KissVDBError) return done.ack().then(() => undefined);
     const [first] = results[1].documents;
     return first && this.#admit(first);
   }
 
-  /** Claims the first job, without an id for the claim if it has no room for one, or sets it aside.
+  /** Handles a job whose claim was refused. It tries again, if necessary without a claim id to save space, and turns
+   *  the job into a dead letter if that fails too.
    *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
   async #claimRefused(timeout_ms) {
-    // The refusal does not name the job. This update selects the same one, and does not enlarge it.
+    // The error does not say which job could not be claimed. Find its id with an update that selects the same job but
+    // does not make its document larger.
     const first = await this.update(DUE, { sort: ['due'], unset: [CLAIM] });
     if (!first) return undefined;
     const update = (/** @type {Update} */ update) => this.update({ ...DUE, $id: first.id }, update);
     let reason = '';
     for (const withID of [true, false]) {
-      const claimed = await update(claiming(timeout_ms, withID)).catch(unclaimable);
+      const claimed = await update(claimUpdate(timeout_ms, withID)).catch(unclaimable);
       if (!(claimed instanceof KissVDBError)) return claimed && this.#admit(claimed);
       reason = claimed.message;
     }
     return this.#setAside(first.id, reason, update);
   }
 
-  /** Returns a claimed job. If that must not run, it becomes a dead letter.
+  /** Returns the Job for a claimed document. If the attempt count is invalid or over the limit, it turns the job into a
+   *  dead letter and returns undefined.
    *  @type {(claimed: Document) => Promise<Job | undefined>} */
   async #admit(claimed) {
     if (!claimed.doc) {
@@ -1636,7 +1670,7 @@ class Jobs {
     const { attempts } = claimed.doc, whole = Number.isSafeInteger(attempts);
     const job = new Job(this.documents, claimed, attempts >= this.maxAttempts);
     if (whole && attempts <= this.maxAttempts) return job;
-    const reason = whole ? 'it has no attempts left' : 'its attempts are not a whole number below 2^53';
+    const reason = whole ? 'it has no attempts left' : 'its attempt count is not a whole number below 2^53';
     return this.#setAside(job.id, reason, update => claimOf(job).revoke(update));
   }
 
@@ -1653,15 +1687,15 @@ const CLAIMS = new WeakMap();
 /** @type {(job: Job) => Claim} */
 const claimOf = job => /** @type {Claim} */ (CLAIMS.get(job));
 
-/** A claim on a job. Its updates return whether it has lasted until them. */
+/** A claim on a job. Methods that update the job return whether the claim was still valid. */
 class Claim {
   /** @type {Documents} */ #jobs;
   /** @type {boolean} */ #last;
   /** @type {Filter} Matches the document while this claim lasts. */
   #held = {};
-  /** That of the last update. */
+  /** The revision of the job's document after the last update. */
   #revision = 0;
-  /** @type {Promise<unknown>} An update needs the result of the one before. */
+  /** @type {Promise<unknown>} Serializes updates, because each needs the result of the previous update. */
   #idle = Promise.resolve();
   settled = false;
 
@@ -1677,8 +1711,8 @@ class Claim {
     this.#observe(claimed);
   }
 
-  /** Records the document that the claim, or an update under it, has left. The id does not suffice to recognize the
-   *  claim: workers of version 0.3 leave it as it is.
+  /** Records the job's document after a claim or an update. The filter checks `attempts` and `due` as well as the claim
+   *  id, because workers of version 0.3 claim a job without changing the claim id.
    *  @param {Document} job */
   #observe({ id, doc, revision }) {
     this.#revision = revision;
@@ -1694,7 +1728,7 @@ class Claim {
         throw error;
       });
       if (!updated) return false;
-      if (settles) this.settled = true; // it keeps a revision that an ack cannot use
+      if (settles) this.settled = true; // Keep the old revision, so that a later ack fails.
       else this.#observe(updated);
       return true;
     });
@@ -1721,7 +1755,7 @@ class Claim {
     for (;;) {
       await aborted(until(performance.now() + timeout_ms / 3, done).signal);
       if (done.aborted) return;
-      const held = await this.update(dueAfter(timeout_ms)).catch(() => true); // the next extension may succeed
+      const held = await this.update(dueAfter(timeout_ms)).catch(() => true); // The next extension may succeed.
       if (this.settled) return;
       if (!held) throw this.#lost();
     }
@@ -1734,7 +1768,7 @@ class Claim {
     return ack;
   }
 
-  /** Commits the acknowledgment with operations that have no precondition, and returns all results.
+  /** Acknowledges the job in one transaction with `operations`, which must not have preconditions. Returns all results.
    *  @param {Operation[]} operations */
   ack(...operations) {
     return this.#jobs.db.commit([this.ackOperation(), ...operations]).catch(error => {
@@ -1744,16 +1778,18 @@ class Claim {
 
   acknowledged() { this.settled = true; }
 
-  /** Gives a refused acknowledgment the current revision, and returns whether it may succeed with that.
+  /** Sets the current revision in a refused acknowledgment, and returns whether the transaction should be retried.
    *  @param {Operation} ack */
   async refresh(ack) {
     if (!await this.update({ add: { attempts: 0 } })) return false;
-    const changed = this.#revision > ack.if_revision + 1; // otherwise the transaction itself changes the job
+    // The update above added one revision. If that is the only difference, the mismatch was caused by the transaction
+    // itself changing the job.
+    const changed = this.#revision > ack.if_revision + 1;
     ack.if_revision = this.#revision;
     return changed;
   }
 
-  /** Throws `claim_lost` unless an update has found the claim.
+  /** Waits for `update`, and throws `claim_lost` if it reports that the claim is no longer valid.
    *  @param {Promise<unknown>} update */
   async require(update) {
     if (!await update) throw this.#lost();
@@ -1773,7 +1809,7 @@ const dueAfter = delay_ms => ({ set: { due: storeTime(delay_ms) } });
 
 /** Returns the update that claims the first job that matches.
  *  @type {(timeout_ms: number, withID?: boolean) => Update} */
-function claiming(timeout_ms, withID = true) {
+function claimUpdate(timeout_ms, withID = true) {
   const set = { due: storeTime(timeout_ms), ...(withID && { [CLAIM]: newClaimID() }) };
   return { sort: ['due'], set, add: { attempts: 1 } };
 }
@@ -1784,7 +1820,7 @@ function newClaimID() {
   return btoa(String.fromCharCode(...bytes)).replace('=', '');
 }
 
-/** Returns an error with which a claim is refused because of the job's document, and throws any other.
+/** Returns `error` if it means that the job's document prevents a claim, and throws it otherwise.
  *  @type {(error: any) => KissVDBError} */
 function unclaimable(error) {
   if (!UNCLAIMABLE.includes(error.code)) throw error;
@@ -1795,8 +1831,8 @@ function unclaimable(error) {
  *  @type {(job?: Job) => Promise<unknown>} */
 const giveBack = async job => job && claimOf(job).revoke(dueAfter(0));
 
-/** Turns a job into a dead letter, with as much of `failed_at` as its document has room for. It returns what
- *  `apply` does.
+/** Turns a job into a dead letter, and returns the result of `apply`. If the document has no room for the timestamp
+ *  `failed_at`, it tries the shorter value 1, and then omits the field.
  *  @type {(apply: (update: Update) => Promise<unknown>) => Promise<unknown>} */
 async function bury(apply) {
   for (const failed_at of [storeTime(), 1]) {
@@ -1809,49 +1845,54 @@ async function bury(apply) {
   return apply({ unset: ['due'] });
 }
 
-// The statements of an SQL transaction that a node has answered before they were in the log.
+// A draft is a statement of an SQL transaction that is answered but not yet in the Raft log.
 
 /**
- * @typedef {object} Step what the attempts of a request in a transaction differ in
- * @property {boolean} [announcesDrafts] it begins a transaction that may have drafts
- * @property {string} [after] the position that it follows
- * @property {boolean} [mayDraft] its first attempt may be answered without the log
+ * @typedef {object} Step the state that a request in an SQL transaction keeps across its attempts
+ * @property {boolean} [announcesDrafts] makes a begin request tell the node that the client supports drafts
+ * @property {string} [after] the position of the transaction's previous statement
+ * @property {boolean} [mayDraft] allows the first attempt to be answered before it is replicated
  * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`
  * @property {Pick<Headers, 'get'>} [answer] is set to the headers of the last response
  */
 
-/** Precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by such an id needs a
- *  position. */
+/**
+ * The prefix that a node adds to a transaction id if it agrees to use drafts. A commit that uses the prefixed id must
+ * name the position of the last statement.
+ */
 const DRAFTS_MARK = '0';
 
-/** Keeps the drafts of a transaction, for the case that their node fails. Only `close` may overlap with a request. */
+/**
+ * Keeps the drafts of a transaction, so that they can be resent if their node fails. Only `close` may be called while a
+ * request is in flight.
+ */
 class Journal {
   /** @type {{body: object, position: string}[]} */ #drafts = [];
   /** @type {string | undefined} */ #position;
   #open = false;
 
-  /** Lets statements be drafts.
-   *  @param {Step} begin that of the request that has begun the transaction */
+  /** Allows statements to be answered as drafts, before they are replicated.
+   *  @param {Step} begin the Step of the begin request */
   open(begin) {
     this.#open = true;
     this.note(begin, {});
   }
 
-  /** Sends later statements through the log, and returns the position of the last draft, if there is one. */
+  /** Disables drafts for later statements, and returns the position of the last draft, if there is one. */
   close() {
     this.#open = false;
     return this.#drafts.at(-1)?.position;
   }
 
-  /** Returns the step of the next request. If the journal is closed and empty, the request follows whatever is in the
-   *  log, which may have statements of others.
+  /** Returns the Step for the next request. If the journal is closed and empty, the Step names no position, because
+   *  other clients may have added statements to the transaction.
    *  @type {(db: KissVDB, writes?: boolean) => Step} */
   next(db, writes = false) {
     if (!this.#open && this.#drafts.length === 0) return {};
     return { after: this.#position, mayDraft: writes && this.#open, redo: () => this.#redo(db) };
   }
 
-  /** Notes the response to a request.
+  /** Records an answered statement, and drops the drafts that have since reached the Raft log.
    *  @type {(step: Step, body: object) => void} */
   note({ answer }, body) {
     const position = answer?.get('Kiss-Step');
@@ -1861,7 +1902,7 @@ class Journal {
     this.#drafts.splice(0, this.#drafts.length - Number(answer?.get('Kiss-Drafts')));
   }
 
-  /** Sends the drafts of a closed journal to the log.
+  /** If the journal is closed, resends its remaining drafts so that they are written to the Raft log.
    *  @param {KissVDB} db */
   async drain(db) {
     if (this.#open || this.#drafts.length === 0) return;
@@ -1871,7 +1912,8 @@ class Journal {
     }
   }
 
-  /** If the transaction has ended, the request that has missed the drafts finds out how.
+  /** Resends the drafts so that they are written to the Raft log. If the transaction has already ended, it does not
+   *  throw: the retry of the original request finds out how it ended.
    *  @param {KissVDB} db */
   async #redo(db) {
     if (this.#drafts.length === 0) {
@@ -1915,11 +1957,12 @@ const EXACT = { rows: 'arrays', big_integers: 'strings' };
  * @property {'insert' | 'update' | 'delete'} op
  * @property {number | null} rowid null for a table WITHOUT ROWID
  * @property {RowKey} [key] missing in events that earlier versions have written
- * @property {RowKey} [old_key] if an update has changed the key
+ * @property {RowKey} [old_key] the previous key, if an update has changed it
  */
 
 /**
- * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params
+ * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; it can be
+ *   passed as Params
  */
 
 /** Sends SQL statements, alone or as part of a transaction. */
@@ -1938,13 +1981,14 @@ class SQL {
   async #write(statements) {
     const members = { ...statements, ...this.members };
     if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { body: members });
-    const body = new Literal(stringify(members)); // the caller may change its parameters afterwards
+    const body = new Literal(stringify(members)); // Encode the body now, because the caller may change it afterwards.
     const step = this.journal.next(this.db, true);
     try {
       return await this.db.call('POST', '/v1/sql/exec', { body, step });
     } finally {
       this.journal.note(step, body);
-      // An id that was read meanwhile does not name this statement, so it must be in the log before it has a result.
+      // If `Transaction.id` was read during the request, that id does not cover this statement. The statement must then
+      // be in the Raft log before its result is returned.
       await this.journal.drain(this.db).catch(cause => {
         if (!(cause instanceof KissVDBError)) throw cause;
         throw new KissVDBError({ error: 'unknown_outcome', message: cause.message }, { cause });
@@ -1990,18 +2034,18 @@ class SQL {
 }
 
 /**
- * Returns whether an element of a request has `expect_rows`. Nodes of version 0.2 would ignore it there, so the request
- * must get a member of its own that has no effect, but that they refuse.
+ * Returns whether any of `elements` has `expect_rows`. Nodes of version 0.2 would silently ignore it, so the request
+ * must then get a harmless top-level field that makes those nodes refuse it.
  * @param {Record<string, any>[]} elements
  */
 const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
 
 /**
- * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
- * order of the calls. After a failure of its node, it continues on another.
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its SQL methods work like the methods of `KissVDB`,
+ * and run in the order in which they are called. If its node fails, the transaction continues on another node.
  *
- * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
- * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ * A refused statement has no effect, and usually leaves the transaction open. Once the transaction has ended, calls
+ * fail with `transaction_ended`. Unless `id` has been read, only `commit` can fail with `unknown_outcome`.
  */
 export class Transaction {
   /** @type {SQL} */ #sql;
@@ -2015,7 +2059,7 @@ export class Transaction {
   /**
    * @param {KissVDB} db
    * @param {string} id
-   * @param {Step} [begin] that of the request that has begun it
+   * @param {Step} [begin] the Step of the begin request
    */
   constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
@@ -2026,24 +2070,27 @@ export class Transaction {
     }
   }
 
-  /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
-   *  Once it is read, each statement goes through the log. */
+  /**
+   * The id to pass as `transaction` in the HTTP API. A request with this id either runs after all statements that have
+   * returned, or is refused. Once the id has been read, each statement is replicated before it is answered.
+   */
   get id() {
     this.#sharedID ??= this.#share();
     return this.#sharedID;
   }
 
-  /** Ends the drafting, and returns an id that makes the nodes wait for the drafts so far. */
+  /** Disables drafts, and returns an id that makes the nodes wait until the earlier drafts are in the Raft log. */
   #share() {
     const { db, journal } = this.#sql, position = journal?.close();
-    this.#inTurn(async () => journal?.drain(db)).catch(() => {}); // The next request sends what remains.
+    // If this fails, the next request sends the remaining drafts.
+    this.#inTurn(async () => journal?.drain(db)).catch(() => {});
     return position ? `${this.#id}.${position}` : this.#id;
   }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
 
-  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect the yielded rows.
    *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params = []) {
     yield* await this.#inTurn(async () => {
@@ -2089,7 +2136,8 @@ export class Transaction {
         await db.call('POST', '/v1/sql/commit', { body: { transaction: this.#id }, step: journal?.next(db) });
         this.#ended = true;
       } finally {
-        await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
+        // Roll back after a failure, so that a delayed commit request cannot take effect later.
+        await this.#abandon().catch(() => {});
       }
     });
   }
@@ -2107,14 +2155,15 @@ export class Transaction {
     });
   }
 
-  /** Sends statements that write. If it is not known what they have done, the transaction must not commit.
+  /** Sends statements that write. If their outcome is unknown, it rolls the transaction back.
    *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
   #write(send) {
     return this.#inTurn(() => send().catch(async error => {
       const answered = error instanceof KissVDBError;
       if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
       await this.#abandon().catch(() => {});
-      if (!answered || this.#sharedID) throw error; // Whoever has the id may have committed the statement.
+      // If the id was shared, another client may have committed the statement.
+      if (!answered || this.#sharedID) throw error;
       const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
       throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
     }));
@@ -2155,17 +2204,17 @@ function decodeRows({ columns, types, rows, ...result }) {
 const LOCKS = 'locks';
 /** The shortest TTL of a lock, and the shortest timeout of a worker's claim. */
 const MIN_LEASE = 100;
-/** The share of a TTL that is certain, since the store's clock may run 10 % fast. */
+/** The fraction of a TTL that a holder can rely on, because the store's clock may run 10% fast. */
 const TRUSTED_TTL = 0.9;
 
-/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+/** A held lock, as returned by `KissVDB.lock`. Until the lock is acquired, the object is a waiter's place in line. */
 export class Lock {
   /** @type {KissVDB} */ #db;
   /** @type {Document} */ #document;
   /** @type {number} */ #ttl;
   /** @type {number} When the last successful write was sent, by `performance.now`. */
   #renewed;
-  /** @type {KissVDBError | undefined} Why a renewal was refused, if that of a new lock would be too. */
+  /** @type {KissVDBError | undefined} A permanent error of a renewal, which a new lock would get too. */
   #refusal;
   /** @type {Promise<void> | undefined} */ #released;
   #ended = new AbortController();
@@ -2179,11 +2228,11 @@ export class Lock {
     this.name = name;
     /** The fencing token: every later holder has a higher one. */
     this.token = token;
-    this.#renew().catch(() => {}); // it ends by an abort
+    this.#renew().catch(() => {}); // Both loops reject when the lock is released or lost.
     this.#expire().catch(() => {});
   }
 
-  /** Use `KissVDB.lock`.
+  /** Implements `KissVDB.lock`, which programs should call instead.
    *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
   static async acquire(db, name, ttl_ms, deadline, signal) {
     const join = async () => {
@@ -2209,9 +2258,9 @@ export class Lock {
     throw new KissVDBError({ error: 'locked', message: `the lock ${JSON.stringify(name)} was not free in time` });
   }
 
-  /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+  /** A signal that aborts with `lock_lost` when the lock is released or may have passed to another holder. */
   get signal() {
-    if (this.#remaining <= 0) this.#end('was not renewed in time'); // timers may be late
+    if (this.#remaining <= 0) this.#end('was not renewed in time'); // The expiry timer may fire late.
     return this.#ended.signal;
   }
 
@@ -2219,7 +2268,8 @@ export class Lock {
    *  @returns {Operation} */
   checkOperation() { return { op: 'state.check', key: this.#key, if_revision: this.#document.revision }; }
 
-  /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+  /** Releases the lock. The error is `lock_lost` if it was already lost. If no node responds, the lock is left to
+   *  expire.
    *  @returns {Promise<void>} */
   release() { return this.#released ??= this.#release(); }
 
@@ -2233,7 +2283,7 @@ export class Lock {
 
   get #key() { return `doc:${LOCKS}:${this.#document.id}`; }
 
-  /** How long the document is certain to exist. */
+  /** How many more ms the lock's document is certain not to expire. */
   get #remaining() { return this.#renewed + TRUSTED_TTL * this.#ttl - performance.now(); }
 
   /** @param {string} how */
@@ -2263,7 +2313,8 @@ export class Lock {
     }
   }
 
-  /** Waits until no document of the lock is older. False = this one is lost, or the deadline has passed.
+  /** Waits until this waiter is first in line and so holds the lock. Returns false if its place in line is lost or the
+   *  deadline passes.
    *  @type {(deadline: number, signal?: AbortSignal) => Promise<boolean>} */
   async #waitFirst(deadline, signal) {
     const filter = { name: this.name };
@@ -2285,24 +2336,27 @@ export class Lock {
   }
 }
 
-// The latency of a node is the shortest of its recent pings. A ping waits neither for data nor for other nodes, and
-// the minimum leaves out the time for connecting and most of that in queues. The clients for Go and Python follow the
-// same rules.
+// The latency of a node is the duration of its fastest recent ping. A ping waits neither for data nor for other nodes,
+// and taking the minimum excludes connection setup and most queuing delay. The Go and Python clients follow the same
+// rules.
 
 const PINGS_PER_ROUND = 3;
 const PINGS_KEPT = 12;
-/** The pause between the rounds of a node. */
+/** The time between two rounds of pings to a node. */
 const PING_INTERVAL = 5_000;
 /** Replaces PING_INTERVAL until PINGS_KEPT pings are known. */
 const PING_WARMUP = 250;
-/** A node is near if its latency is at most one and a half times the lowest median, plus this margin. The medians
- *  rise when the client or all nodes are busy, so that one lucky ping excludes no other node. */
+/**
+ * A node counts as near if its latency is at most 1.5 times the lowest median ping time of any node, plus this margin.
+ * Medians rise when the client or all nodes are busy, so one unusually fast ping does not make the other nodes look
+ * distant.
+ */
 const NEAR_MARGIN = 5;
 
-/** The measurements of a node, in ms. */
+/** The latency measurements of a node, in ms. */
 class Distance {
   /** @type {number[]} */ #pings = [];
-  /** It is infinite if none of the pings was answered. */
+  /** The duration of the fastest ping, or Infinity if no ping was answered. */
   latency = Infinity;
   /** The median of the answered pings. */
   median = Infinity;
@@ -2326,9 +2380,9 @@ class Distance {
   }
 
   /**
-   * Returns how much of a probe the network may account for: three round trips to connect and to ask, and those in
-   * which the node consults its peers. The last probe shows the latter. It may also have waited for an election, so it
-   * counts only as far as the most distant node explains it.
+   * Estimates the network delay of a readiness probe: three round trips to connect and send the request, plus the time
+   * that the node needs to consult its peers. The second part is estimated from the last probe. That probe may also
+   * have waited for an election, so the estimate is capped at four round trips to the most distant node.
    * @param {Distance[]} all
    */
   travelTime(all) {
@@ -2337,7 +2391,7 @@ class Distance {
   }
 }
 
-/** Returns those of the nodes that are measured and near.
+/** Returns the nodes whose measured latency is low enough to count as near.
  *  @type {<N extends {distance: Distance}>(nodes: N[]) => N[]} */
 function nearest(nodes) {
   const limit = 1.5 * Math.min(...nodes.map(node => node.distance.median)) + NEAR_MARGIN;
@@ -2346,11 +2400,16 @@ function nearest(nodes) {
 
 // Discovery, health checks and failover.
 
-/** How long a probe may take beyond its travel time. */
+/** How long a probe may take beyond the expected network delay. */
 const PROBE_TIMEOUT = 1_000;
-/** The timeout for a node at an unknown distance. It covers connecting, and the node's consulting its peers. */
+/**
+ * The probe timeout for a node whose latency is unknown. It allows time to connect and for the node to consult its
+ * peers.
+ */
 const DISTANT_TIMEOUT = 3_000;
-/** How long after its discovery a node is first measured. A request in flight would delay a short program's exit. */
+/**
+ * The delay before a discovered node is first pinged, so that a ping in flight does not hold up a short program's exit.
+ */
 const MEASURE_AFTER = 1_000;
 /** The number of failures after which a read no longer prefers near nodes, which may all be overloaded. */
 const NEAR_ATTEMPTS = 2;
@@ -2360,7 +2419,7 @@ const DISCOVERY_INTERVAL = 30_000;
 /**
  * @typedef {object} Node
  * @property {string} url
- * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
+ * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
  * @property {Promise<boolean>} [asked] the probe in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it may get reads; it is unset until a discovered node is probed
@@ -2369,8 +2428,10 @@ const DISCOVERY_INTERVAL = 30_000;
 
 /** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
 
-/** The known nodes of the cluster. Reads go to the near ones in turn. All other requests go to the current one, until
- *  it fails or turns out to be distant. */
+/**
+ * The known nodes of the cluster. Reads rotate among the nodes with the lowest latency. All other requests go to the
+ * node `current`, until it fails or turns out to be distant.
+ */
 class Nodes {
   /** @type {Node[]} */ #configured;
   /** @type {Node[]} */ #discovered = [];
@@ -2387,7 +2448,7 @@ class Nodes {
   constructor(endpoints) {
     this.#configured = endpoints.map(url => {
       if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url), up: true, distance: new Distance() };
-      throw new TypeError(`endpoint ${url} is no URL such as http://10.0.0.1:9917`);
+      throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
     });
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
@@ -2395,16 +2456,16 @@ class Nodes {
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
 
-  /** Returns the node for a read that has failed so many times. */
+  /** Returns the node for the next attempt of a read, given its number of failures so far. */
   forRead(failures = 0) {
     const anywhere = failures >= NEAR_ATTEMPTS;
-    // A page stays with its own origin, because any other costs a CORS preflight for each URL.
+    // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
     if (!anywhere && this.current.url === globalThis.location?.origin) return this.current;
     const choice = anywhere ? this.#all.filter(node => node.up) : this.#near;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
-  /** Determines the near nodes, with one URL for each member, and leaves a current node that is distant. */
+  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is distant. */
   #rank() {
     const near = nearest(this.#all.filter(node => node.up));
     this.#near = near.filter(node => node === near.find(other => other.member === node.member));
@@ -2413,7 +2474,7 @@ class Nodes {
     }
   }
 
-  /** Pings, in the background, the nodes whose round is due. A single node leaves no choice, and is not measured. */
+  /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
   #measure() {
     const all = this.#all, now = performance.now();
     if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#ping(node);
@@ -2431,12 +2492,13 @@ class Nodes {
       distance.notePing(answered && node.member ? performance.now() - start : Infinity);
       this.#rank();
     }
-    distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL); // The URL may be for another network.
+    // A URL that has never responded may belong to another network, so ping it less often.
+    distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL);
   }
 
   /**
-   * Starts a request to a node and probes that node at each interval. The returned signal aborts with the
-   * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
+   * Starts to watch a request to `node`, by probing the node every `interval` ms. The returned signal aborts when the
+   * signal `caller` does, or when the node is unhealthy and either another node is healthy or the deadline has passed.
    * @type {(interval: number, deadline: number, caller?: AbortSignal, node?: Node) => Connection}
    */
   connect(interval, deadline, caller, node = this.current) {
@@ -2459,7 +2521,8 @@ class Nodes {
     return { node, signal: controller.signal, close };
   }
 
-  /** Returns whether all endpoints have failed and none has ever responded: more likely misconfigured than down.
+  /** Returns whether all endpoints have failed and none has ever responded. In that case they are more likely
+   *  misconfigured than down.
    *  @type {(failed: Set<Node>) => boolean} */
   unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
 
@@ -2482,7 +2545,7 @@ class Nodes {
       ));
       this.current = await Promise.any(probes);
       return true;
-    } catch { // none is ready, but one that runs still serves local reads
+    } catch { // No node is ready, but a live node can still serve local reads.
       this.current = await this.#firstLive(rotate(all, failed)) ?? rotate(this.#configured, failed)[0];
       return false;
     }
@@ -2497,7 +2560,7 @@ class Nodes {
 
   /** Returns whether a node is ready. Concurrent callers share one probe.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
-  #healthy(node, timeout = this.#patience(node)) {
+  #healthy(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
@@ -2511,13 +2574,13 @@ class Nodes {
 
   /** Returns how long a probe of a node may take.
    *  @param {Node} node */
-  #patience({ distance }) {
+  #probeTimeout({ distance }) {
     return PROBE_TIMEOUT + Math.ceil(distance.travelTime(this.#all.map(other => other.distance)));
   }
 
   /** Returns whether a node passes a check.
    *  @type {(node: Node, check: string, timeout?: number) => Promise<boolean>} */
-  async #probe(node, check, timeout = this.#patience(node)) {
+  async #probe(node, check, timeout = this.#probeTimeout(node)) {
     const signal = /** @type {any} */ (AbortSignal).timeout(timeout);
     try {
       // No credential is sent, because a discovered URL may lead to some other server.
@@ -2550,7 +2613,7 @@ class Nodes {
     this.#rank();
   }
 
-  /** Returns the node for a member's URL. One that is known keeps its measurements.
+  /** Returns the Node for a member's URL. An already known Node is reused, so that it keeps its measurements.
    *  @type {(url: string, id: string) => Node} */
   #discover(url, id) {
     const distance = new Distance();
@@ -2564,7 +2627,7 @@ function unlessExiting() {
   return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve)).unref?.(); });
 }
 
-/** Returns the nodes in the order in which they take turns after `last`.
+/** Returns `nodes` rotated so that the node after `last` comes first.
  *  @type {(nodes: Node[], last: Node) => Node[]} */
 function rotate(nodes, last) {
   const next = nodes.findIndex(node => node.url === last.url) + 1;
@@ -2576,7 +2639,7 @@ const trimmed = (/** @type {string} */ url) => url.replace(/\/+$/, '');
 
 // Queues: pushing jobs, waiting for them, and running them.
 
-/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
+/** The initial delay before trying again when a job appears to be due but the claim finds nothing. */
 const MIN_RECHECK = 20;
 /** The delay after which `Queue.work` retries a job doubles with each attempt. */
 const MIN_RETRY_DELAY = 1_000, MAX_RETRY_DELAY = 300_000;
@@ -2593,7 +2656,7 @@ export class Queue {
 
   /**
    * @param {KissVDB} db
-   * @param {Options} options those of db
+   * @param {Options} options the options of `db`
    * @param {string} name
    * @param {number} max_attempts
    */
@@ -2656,7 +2719,7 @@ export class Queue {
   }
 
   /**
-   * Runs a job and settles it. It returns the next job, if the acknowledgment has brought one.
+   * Runs a job, and then acknowledges or retries it. Returns the next job if the same request has claimed one.
    * @param {Job<T>} job
    * @param {number} timeout_ms
    * @param {(job: Job<T>, signal: AbortSignal) => unknown} handle
@@ -2692,13 +2755,14 @@ export class Queue {
 function newJob(id, payload, options) {
   const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
   checkDuration('delay_ms', delay_ms, 0);
-  const text = stringify(payload); // as lenient as for a document
+  // Encoding the payload here skips the strict checks of an update, so that any valid document is accepted.
+  const text = stringify(payload);
   if (text === undefined) throw invalid('a job needs a payload');
   const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
   return { filter: { $id: id }, update: { set, upsert: true } };
 }
 
-/** The time in the last id of a job, in ms and 4096ths of one. */
+/** The timestamp of the last job id: Unix ms, and a fraction in units of 1/4096 ms. */
 const lastJob = { ms: 0, fraction: 0 };
 
 /** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
@@ -2709,12 +2773,12 @@ function newJobID() {
 }
 
 /**
- * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
- * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
+ * The callers that wait for a job of one queue. They share a live view of the job that is due next, which stays open
+ * while anybody waits. Only the first waiter is woken; when it leaves, the next waiter takes its place.
  */
 class Waiters {
   /** @type {{alarm?: AbortController}[]} */ #waiters = [];
-  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
+  /** @type {AbortController | undefined} Stops the view. If the view fails, its error is the abort reason. */
   #watch;
   /** When the first waiter should claim, by `performance.now`. */
   #due = Infinity;
@@ -2745,8 +2809,8 @@ class Waiters {
           await aborted(waiter.alarm.signal);
           continue;
         }
-        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
-        // slower than ours.
+        // Schedule another try, in case the store's clock is behind ours and the job is not due yet. If this or another
+        // worker claims the job, the view changes and resets the schedule.
         [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
         const job = await claim();
         if (job) return job;
@@ -2769,17 +2833,18 @@ class Waiters {
 
   /** @param {AbortSignal} signal */
   async #follow(signal) {
-    // A linearizable snapshot has the time of the claim that has just failed.
+    // A linearizable snapshot reflects the claim that has just found nothing, so its timestamp is recent.
     const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
     const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
-    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
+    // `ahead` is a lower bound on how far the store's clock is ahead of `performance.now`.
+    let ahead = -Infinity, loading = true;
     for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
       if (signal.aborted) return;
       if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
       if (type === 'caught_up') continue;
-      // The snapshot after a reconnect has the time of the last write, however old.
+      // After a reconnect, the snapshot's timestamp is the time of the last write, which may be long ago.
       if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
-      // In a group, the deletion of the previous job precedes the update of the next.
+      // When the first job changes, the event that removes the old job arrives before the event for the new job.
       this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
       this.#recheck = MIN_RECHECK;
       this.#waiters[0].alarm?.abort();
@@ -2802,7 +2867,7 @@ const REOPEN = new Error('the stream must be opened again');
  * @typedef {object} Selection selects the events of a stream; by default all
  * @property {string[]} [types]
  * @property {string} [key_prefix]
- * @property {string} [collection] of documents or vectors
+ * @property {string} [collection] a collection of documents or vectors
  * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
  * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
@@ -2836,8 +2901,8 @@ async function* streamEvents(caller, options) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
     const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
-    // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
-    // report the position only after 15 s, but at once on a new connection.
+    // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
+    // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(cursor.at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
@@ -2852,7 +2917,7 @@ async function* streamEvents(caller, options) {
         if (!event) continue;
         event.cluster = cursor.cluster;
         txEnd = event.tx?.[1] ?? txEnd;
-        // A read after an event reflects it.
+        // Advance the session, so that later reads reflect this event.
         if (!session.cluster || session.cluster === event.cluster) {
           session.offset = Math.max(session.offset, event.offset);
         }
@@ -2863,7 +2928,7 @@ async function* streamEvents(caller, options) {
       if (error === REOPEN) continue;
       const limited = error instanceof KissVDBError && error.code === 'rate_limited';
       if (limited && !cursor.connected && Date.now() > openBy) throw error;
-      if (cursor.at !== from) retry = caller.retryPolicy(); // the connection worked: reset the backoff
+      if (cursor.at !== from) retry = caller.retryPolicy(); // The connection worked, so reset the backoff.
       if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
     } finally {
       connection.close();
@@ -2874,20 +2939,20 @@ async function* streamEvents(caller, options) {
 /** The position of a stream, across reconnects. */
 class StreamCursor {
   #snapshot;
-  /** The position was of an unrelated cluster, and the consumer does not know yet. */
+  /** Whether the position belonged to an unrelated cluster, and the gap event for that has not been yielded yet. */
   #gapDue = false;
   /** The cluster that the last connection named in its header. */
   #responder = '';
-  /** What the credential of the last connection allowed. */
+  /** The permissions of the credential that the last connection used. */
   #grants = '';
-  /** The grants have changed since the last snapshot. */
+  /** Whether the permissions have changed since the last snapshot. */
   #outdated = false;
-  /** A node has accepted the stream. */
+  /** Whether a node has accepted the stream. */
   connected = false;
 
   /** @param {Start} start */
   constructor({ since, cluster, snapshot }) {
-    /** The offset of the last event; undefined = a snapshot is due. */
+    /** The offset of the last event, or undefined if a snapshot is needed. */
     this.at = since ?? (snapshot ? undefined : 0);
     /** The cluster that the offset belongs to, if it is known. */
     this.cluster = cluster;
@@ -2898,7 +2963,7 @@ class StreamCursor {
    *  @type {(headers: Headers, credential: string) => void} */
   opened(headers, credential) {
     this.#responder = headers.get('Kiss-Cluster') ?? '';
-    if (this.at === 'now') { // a reconnect resumes here
+    if (this.at === 'now') { // A reconnect resumes from this offset.
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
@@ -2911,24 +2976,25 @@ class StreamCursor {
   /** Advances past a frame, and returns its event unless it is to be skipped.
    *  @type {(frame: Record<string, string>, data: any) => Event | undefined} */
   advance({ event: type, id }, data) {
-    if (type === 'hello') return this.#greeted(data);
+    if (type === 'hello') return this.#handleHello(data);
     const offset = data.to_offset ?? data.head ?? data.offset, change = 'type' in data;
-    if (type === 'gap' && offset === this.at) return undefined; // the gap of #greeted has covered it
+    if (type === 'gap' && offset === this.at) return undefined; // This gap was already reported after the hello frame.
     if (type === 'snapshot') {
       this.at = undefined;
       this.#outdated = false;
     } else if (id || type === 'caught_up' || type === 'progress') {
       this.at = offset;
     } else if (!this.#snapshot || !change) {
-      return undefined; // a control frame of a newer server
+      return undefined; // Ignore an unknown control frame from a newer server.
     }
     return change ? data : { type, offset, data };
   }
 
-  /** Checks the cluster of a connection, and returns the gap that is due, if any. The client compares the clusters
-   *  itself: older nodes ignore the request header Kiss-Cluster, and it would cost a CORS preflight.
+  /** Checks the cluster id of a new connection, and returns a gap event if the cluster has changed. The client compares
+   *  the ids itself, because older nodes ignore the request header Kiss-Cluster, and sending it would cost a CORS
+   *  preflight.
    *  @type {(hello: {cluster: string, oldest: number}) => Event | undefined} */
-  #greeted(hello) {
+  #handleHello(hello) {
     const cluster = this.#responder || hello.cluster;
     if (!cluster) throw new Error('the node has not joined a cluster yet');
     const resumes = this.#resumesIn(cluster);
@@ -2946,7 +3012,8 @@ class StreamCursor {
     return { type: 'gap', offset, data };
   }
 
-  /** Returns whether the position is valid in a cluster. A restored successor reports its own gap.
+  /** Returns whether the position is valid in `cluster`. It is also valid in a cluster restored from a backup of the
+   *  original cluster, which reports any gap itself.
    *  @type {(cluster: string) => boolean} */
   #resumesIn(cluster) {
     const origin = this.cluster || cluster;
@@ -2955,7 +3022,8 @@ class StreamCursor {
   }
 }
 
-/** Returns whether a cluster was restored from a parent, whose first digits its id then contains.
+/** Returns whether `cluster` was restored from a backup of `parent`. The id of a restored cluster contains the first
+ *  digits of its parent's id.
  *  @type {(cluster: string, parent: string) => boolean} */
 function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.startsWith(cluster.slice(10, 18)); }
 
@@ -3172,10 +3240,10 @@ export class Vectors {
     // An empty filter would skip the points without metadata.
     const filter = stringify(checkValues(body).filter) === '{}' ? undefined : body.filter;
     return this.#post('find', { ...body, filter }, true).catch(error => {
-      // A node of version 0.4 lacks the route, which callers would take for a missing collection.
+      // A node of version 0.4 lacks the route. Callers would mistake its not_found for a missing collection.
       if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
         error.code = 'method_not_allowed';
-        error.message = 'the node cannot find or count vectors before an upgrade';
+        error.message = 'the node cannot find or count vectors until it is upgraded';
       }
       throw error;
     });
@@ -3189,14 +3257,15 @@ export class Vectors {
    *  @type {(searches: Search[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
-    // Nodes of version 0.2 ignore these options within a batch, but refuse `include_vector` beside it.
+    // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them
+    // refuse the request instead.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);
     const body = { searches, ...(guarded && { include_vector: false }) };
-    // Later nodes name the options that they ignore. Their hits would answer a different search.
+    // Newer nodes report the options that they ignore. Fail then, because the hits belong to a different search.
     let ignored = '';
     const call = { body, reads: true, onIgnored: (/** @type {string} */ names) => { ignored = names; } };
     const { results } = await this.db.call('POST', path`/v1/vector/${this.name}/search_batch`, call);
-    if (ignored) throw invalid(`the node does not support ${ignored} before an upgrade`);
+    if (ignored) throw invalid(`the node does not support ${ignored} until it is upgraded`);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
   }
 }
@@ -3212,8 +3281,9 @@ refuseOptions(Vectors, {
 /**
  * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
- * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
+ * @property {Map<string, any>} keys the keys and documents with their `value` and `revision`, indexed by key; they are
+ *   in order if `sort` or `limit` is set
+ * @property {Map<string, any>} vectors the vectors with their `vector` and `meta`, indexed by `collection/id`
  * @property {Event} change the latest change; of type `caught_up` after a reload
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
@@ -3240,7 +3310,8 @@ async function* streamViews(db, selection) {
       else if (pending.length) yield commitGroup(view, pending.splice(0), event.offset);
     } else {
       if (!position) {
-        yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
+        // First finish an earlier transaction, whose last event may have been filtered out.
+        yield* commit(view, pending, event.offset - 1);
         pending.push(event);
       }
       yield* commit(view, pending, event.offset);
@@ -3248,7 +3319,7 @@ async function* streamViews(db, selection) {
   }
 }
 
-/** Applies the pending events to a view if their transaction has ended at or before an offset, and then yields it.
+/** Applies the pending events and yields the view, if their transaction has ended at or before `offset`.
  *  @type {(view: View, pending: Event[], offset: number) => Generator<View, void>} */
 function* commit(view, pending, offset) {
   const change = pending.at(-1), end = change?.tx?.[1] ?? change?.offset ?? Infinity;
@@ -3258,7 +3329,7 @@ function* commit(view, pending, offset) {
   yield Object.assign(view, { offset: end, change, changes });
 }
 
-/** Applies a group of changes to an ordered view. Its updates ascend by their final position.
+/** Applies a group of changes to a sorted view. The updates arrive in ascending order of their final positions.
  *  @type {(view: View, changes: Event[], offset: number) => View} */
 function commitGroup(view, changes, offset) {
   changes.forEach(({ data }) => view.keys.delete(data.key));
@@ -3334,8 +3405,8 @@ export class KissVDB {
 
   /**
    * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
-   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
-   * created.
+   * the sum would be below `min` or above `max`, and `wrong_type` if the value is not an integer. `ttl_ms` applies only
+   * if the key is created.
    * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
    *   => Promise<Item<Integer>>}
    */
@@ -3344,7 +3415,8 @@ export class KissVDB {
     return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
   }
 
-  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+  /** Makes a key expire `ttl_ms` from now, without changing its value or revision. If the key does not exist, the error
+   *  is `not_found`.
    *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
   async touch(key, ttl_ms, options = {}) {
     const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
@@ -3401,8 +3473,8 @@ export class KissVDB {
   vectors(name) { return new Vectors(this, name); }
 
   /**
-   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
-   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+   * Waits for a lock and acquires it. Waiters get the lock in the order of their arrival; after `wait_ms` the error is
+   * `locked`. The client renews the lock until it is released. If the holder dies or is cut off, the lock expires after
    * `ttl_ms`.
    *
    *     const lock = await db.lock('report', 10_000);
@@ -3415,7 +3487,7 @@ export class KissVDB {
    */
   async lock(name, ttl_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
-    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
+    if (typeof name !== 'string' || !name) throw invalid('a lock name must be a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
     const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
     return Lock.acquire(db, name, ttl_ms, deadline, signal);
@@ -3429,7 +3501,7 @@ export class KissVDB {
    */
   queue(name, options = {}) {
     const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
-    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
+    if (!(max_attempts >= 1)) throw invalid('max_attempts must be at least 1');
     return new Queue(this, this.#options, name, max_attempts);
   }
 
@@ -3453,9 +3525,9 @@ export class KissVDB {
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
 
-  /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
-   *  was one. It needs the API key or a token that may write `*`.
-   *  It is not repeated after a lost response, because it could end the next statement.
+  /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
+   *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
+   *  abort the next statement.
    *  @returns {Promise<boolean>} */
   async abortSQL() { return (await this.call('POST', '/v1/sql/abort', { once: true })).aborted; }
 
@@ -3476,7 +3548,7 @@ export class KissVDB {
       await tx.commit();
       return result;
     } finally {
-      await tx.rollback().catch(() => {}); // the first error matters
+      await tx.rollback().catch(() => {}); // A failed rollback must not hide the original error.
     }
   }
 
@@ -3485,11 +3557,13 @@ export class KissVDB {
   async begin(options = {}) {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
-    // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
+    // The signal must not abort the request, because releasing the write lock requires the transaction id from the
+    // response.
     const step = { announcesDrafts: this.#options.drafts !== false };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
-      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
+      // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.
+      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; },
     );
     return shielded(send, tx => tx.rollback(), this.#options.signal);
   }
@@ -3512,7 +3586,8 @@ export class KissVDB {
         return results;
       } catch (/** @type {any} */ error) {
         const refused = error?.code === 'revision_mismatch' ? operations[error.operation] : undefined;
-        // The caller's key is bound to the refused request.
+        // Retry if the acknowledgment of a job had a stale revision. That is not possible with the caller's own
+        // idempotency key, which cannot be reused for a changed request.
         if (!refused || this.#options.idempotency_key || !await CLAIMS.get(refused)?.refresh(refused)) throw error;
       }
     }
@@ -3525,7 +3600,8 @@ export class KissVDB {
     operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
-    // Nodes refuse an empty batch. No id is empty, so its substitute has no effect, and the indexes stay the same.
+    // Nodes refuse an empty batch. Send a delete that matches nothing instead, so that later operations keep their
+    // indexes.
     const empty = operations.flatMap(({ items }, i) => (items?.length === 0 ? [i] : []));
     for (const i of empty) {
       body.operations[i] = { op: 'vector.delete_matching', collection: operations[i].collection, filter: { $id: '' } };
@@ -3544,7 +3620,7 @@ export class KissVDB {
   cluster() { return this.call('GET', '/v1/cluster'); }
 
   /**
-   * Makes a node that has halted set its data aside and copy the data of the others.
+   * Makes a halted node set its data aside and copy the data from the other nodes.
    * @param {string} id
    */
   async rebuildMember(id) { await this.call('POST', path`/v1/cluster/members/${id}/rebuild`); }

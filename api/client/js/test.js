@@ -10,7 +10,7 @@ const [key, ...endpoints] = process.argv.slice(2);
 const db = new KissVDB(endpoints, { key });
 const ended = { code: 'transaction_ended' }, invalid = { code: 'invalid_argument' }, failure = new Error('the work fails');
 
-/** Has TestJavaScript inject a fault of the cases, such as `kill leader`. */
+/** Asks TestJavaScript to inject a fault, such as `kill leader`. The names are the same as in cases.json. */
 async function fault(name) {
   console.log(name);
   await once(process.stdin, 'data');
@@ -19,7 +19,7 @@ async function fault(name) {
 const insert = (into, n) => into.exec('INSERT INTO t(n) VALUES (?)', [n]);
 const stored = async (from = db) => (await from.query('SELECT n FROM t ORDER BY id')).map(({ n }) => n);
 
-/** Passes the next request that matches `path` through `send`, which gets the function that sends it. */
+/** Intercepts the next request that matches `path`. `send` gets a function that performs the real request. */
 function intercept(path, send) {
   const { fetch } = globalThis;
   globalThis.fetch = (url, init) => {
@@ -32,7 +32,7 @@ function intercept(path, send) {
 /** Loses the response to a request that has taken effect. */
 const lose = send => send().then(() => Promise.reject(new Error('the response is lost')));
 
-/** Waits until a collection has that many documents. */
+/** Waits until `collection` has `size` documents. */
 async function reaches(collection, size) {
   for await (const { keys } of db.view({ collection })) if (keys.size === size) return;
 }
@@ -42,7 +42,8 @@ const HOUR = 3_600_000;
 /** The number of concurrent calls that are sent before a group forms. */
 const ALONE = 4;
 
-/** Starts a group with puts of the keys `name` and "stays". `leave` aborts the former, and returns its error.
+/** Starts a shared request that puts the keys `name` and "stays". `leave` aborts the put of `name` and returns its
+ *  error.
  *  @type {(name: string) => {leave: () => Promise<any>, done: Promise<unknown>}} */
 function startGroup(name) {
   const controller = new AbortController();
@@ -55,7 +56,8 @@ function startGroup(name) {
   return { leave, done: Promise.all([...ahead, db.put('stays', 1)]) };
 }
 
-/** Holds the next attempt of a group back. The result ends it with a function like that of `intercept`.
+/** Holds back the next attempt of a shared request. It resolves to a function that completes the attempt, given a
+ *  callback as for `intercept`.
  *  @type {() => Promise<(end: (send: () => Promise<Response>) => Promise<Response>) => void>} */
 const nextAttempt = () => new Promise(held => {
   intercept('/v1/tx', send => new Promise(resolve => held(end => resolve(end(send)))));
@@ -71,7 +73,7 @@ const REFUSALS = {
   down: () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })),
 };
 
-/** Calls `work` with a list that receives the URL of the node of each draft.
+/** Calls `work` with a list that collects a node's URL whenever the node answers a statement before replicating it.
  *  @type {(work: (drafters: string[]) => Promise<unknown>) => Promise<unknown>} */
 function watchDrafts(work) {
   const { fetch } = globalThis, drafters = [];
@@ -83,7 +85,8 @@ function watchDrafts(work) {
   return work(drafters).finally(() => { globalThis.fetch = fetch; });
 }
 
-/** Begins a transaction whose last insert is a draft. `commit` commits an id over plain HTTP on another node.
+/** Begins a transaction whose last insert is not yet replicated. The returned `commit` commits a transaction id on
+ *  another node, over plain HTTP.
  *  @type {() => Promise<{tx: any, rows: number, commit: (id: string) => Promise<any>}>} */
 const beginWithDraft = () => watchDrafts(async drafters => {
   const tx = await db.begin({ timeout_ms: 60_000 });
@@ -221,7 +224,7 @@ const tests = {
     controller.abort(failure);
     await waiter;
 
-    const early = new AbortController(); // while its document is created
+    const early = new AbortController(); // This aborts while the lock's document is being created.
     intercept('/v1/doc/locks', send => send().finally(() => early.abort(failure)));
     await rejects(db.with({ signal: early.signal }).lock('abort', HOUR), failure);
     await db.commit([held.checkOperation()]);
@@ -335,7 +338,7 @@ const tests = {
     const read = await db.begin({ mode: 'read' }), deferred = await db.begin({ mode: 'deferred' });
     deepEqual(await stored(deferred), []);
     const idle = await db.begin({ timeout_ms: 1 });
-    await insert(db, 1); // waits for the lock of idle
+    await insert(db, 1); // This waits until the idle transaction loses the write lock.
     await rejects(idle.commit(), ended);
     deepEqual(await stored(read), []);
     await rejects(insert(read, 2), { sqlite_code: 'SQLITE_READONLY' });

@@ -19,11 +19,11 @@ import { sleep } from './wait.js';
 
 /** How often the node of a pending request is probed. All times are in ms. */
 export const CHECK_INTERVAL = 500;
-/** How long a node may take to catch up before the read moves to another. */
+/** How long a read waits for a lagging node to catch up before it tries another node. */
 const STALE_WAIT = 1_000;
-/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
+/** The minimum number of attempts if the client has never reached a node. It does not apply after a connect timeout. */
 const MIN_CONTACT_ATTEMPTS = 3;
-/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
+/** The number of attempts of a write on a full disk. A retry can succeed if a node with more space becomes leader. */
 const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 export const MAX_BACKOFF = 1_000;
@@ -34,7 +34,8 @@ const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNEC
 /** Error codes that leave open whether an earlier attempt took effect. */
 const INCONCLUSIVE = [
   'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
-  'payload_too_large', 'not_enabled', 'idempotency_mismatch', // These depend on the settings of a node.
+  // These errors depend on a node's settings, so another node may have accepted the write.
+  'payload_too_large', 'not_enabled', 'idempotency_mismatch',
 ];
 
 /**
@@ -42,7 +43,7 @@ const INCONCLUSIVE = [
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
- * @property {number} [statement_timeout_ms] how long each SQL request may run, in place of the nodes' limits on steps,
+ * @property {number} [statement_timeout_ms] how long each SQL request may run; it replaces the nodes' limits on steps,
  *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
  *   is lost during the statement
  * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
@@ -59,7 +60,7 @@ const INCONCLUSIVE = [
  * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
  *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
  * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
- * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before they are in the log; true
+ * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before replicating them; true
  *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
@@ -75,14 +76,15 @@ const INCONCLUSIVE = [
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {(names: string) => void} [onIgnored] receives the names of the members that the node has ignored
- * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
- * @property {boolean} [once] it is not repeated after an attempt that may have taken effect
+ * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
+ * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
- * @property {Step} [step] of a request in an SQL transaction
- * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
- *   or the type and the names of its operation
- * @property {{body: () => any, retract: () => void}} [group] that it sends: `body` is called before each attempt, and
- *   returns a body if that has changed; `retract` is called after a failure if no attempt can have taken effect
+ * @property {Step} [step] the state of a request that belongs to an SQL transaction
+ * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
+ *   it is the key of a read, or the transaction operation of a write without its value
+ * @property {{body: () => any, retract: () => void}} [group] the callbacks of a shared request: `body` is called before
+ *   each attempt, and returns the new body if it has changed; `retract` is called after a failure if no attempt can
+ *   have taken effect
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -100,8 +102,8 @@ export class Caller {
     this.strays = new Strays();
   }
 
-  /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
-   *  share requests if only their signals differ.
+  /** Returns a Caller with other options. It shares the nodes and, unless `options` has an offset, the session. Calls
+   *  of the two Callers are combined into shared requests if their options differ only in `signal`.
    *  @param {Options} options */
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
@@ -123,7 +125,8 @@ export class Caller {
     return this.#dispatchAfterStrays(method, path, call);
   }
 
-  /** The arguments are read at once, since the caller may change them during the wait.
+  /** Waits for aborted writes to the same keys, and then sends the call. The arguments are copied first, because the
+   *  caller may change them during the wait.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
   async #dispatchAfterStrays(method, path, call) {
     const json = stringify(call.body, false, updatesIn(method, path, call.body));
@@ -158,8 +161,9 @@ export class Caller {
     const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
-    let pinned = ''; // the credential of the last attempt, once the write may have taken effect
-    // The drafts of a transaction stay on one node, and so do the requests that describe a node.
+    let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
+    // Reads are spread over the nodes, except for reads in an SQL transaction, whose unreplicated statements are on one
+    // node, and requests for a node's own status.
     const spreads = reads && !call.step && path !== '/v1/cluster' && path !== '/v1/metrics';
     for (let idempotencyKey = newKey(), failures = 0; ; failures++) {
       const first = failures === 0, body = call.group?.body();
@@ -170,7 +174,8 @@ export class Caller {
       const request = await this.request(method, path, call, idempotencyKey);
       const { headers } = request.init;
       if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
-      // Only the first attempt may be a draft: the log must decide between it and a later one.
+      // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
+      // which decides which attempt counts.
       if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
@@ -181,7 +186,7 @@ export class Caller {
       } catch (error) {
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (first && !idempotency_key && code === 'idempotency_expired') {
-          idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+          idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
           call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
@@ -273,7 +278,7 @@ export class Caller {
       const error = cause instanceof KissVDBError ? cause
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
-      const reason = cause.cause?.code; // browsers do not report it
+      const reason = cause.cause?.code; // Browsers do not report this code.
       const fromProxy = error instanceof ProxyError;
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
@@ -309,14 +314,14 @@ export class Caller {
  */
 export function path(parts, ...names) {
   return String.raw({ raw: parts }, ...names.map(name => {
-    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
-      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
+    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // Such a name cannot be represented in a URL.
+      throw invalid(`${JSON.stringify(name)} is not a valid key, id or collection: a URL cannot represent it`);
     }
     return encodeURIComponent(name);
   }));
 }
 
-/** Returns the updates by filter in the body of a request.
+/** Returns the parts of `body` that are updates by filter, and so may contain `storeTime()`.
  *  @type {(method: string, path: string, body: any) => object[]} */
 function updatesIn(method, path, body) {
   if (method !== 'POST') return [];

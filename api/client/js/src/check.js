@@ -3,7 +3,7 @@
 import { invalid } from './error.js';
 import { Literal } from './json.js';
 
-/** Valid option names, for the objects whose members the nodes do not check. */
+/** The valid field names of objects in which the nodes would not notice an unknown field. */
 export const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
     'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
@@ -15,10 +15,10 @@ export const OPTIONS = {
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
     'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
-  /** Members of a transaction's operation, in addition to `item` and `point`. */
+  /** The fields that an operation of a transaction may have, in addition to the fields in `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
     'big_integers'],
-  /** @type {Record<string, string[]>} All members of the operations that have others. */
+  /** @type {Record<string, string[]>} The complete field lists of operations that the lists above do not cover. */
   operations: {
     'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
     'vector.upsert_batch': ['op', 'collection', 'items'],
@@ -30,7 +30,7 @@ export const OPTIONS = {
   statement: ['sql', 'params', 'expect_rows'],
 };
 
-/** Returns options after `checkValues`. It throws for an option that is not in names.
+/** Validates `options` and returns it. It throws for an option that is not in `names`, or that `checkValues` rejects.
  *  @type {<T>(options: T, names?: string[]) => T} */
 export function checkOptions(options, names = []) {
   if (names.length && options && typeof options !== 'object') {
@@ -43,7 +43,8 @@ export function checkOptions(options, names = []) {
   return checkValues(options);
 }
 
-/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
+/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
+ *  condition.
  *  @type {<T>(members: T) => T} */
 export function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
@@ -56,11 +57,12 @@ export function checkValues(members) {
     if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
     throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
   }
-  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
+  // A search may have nested options.
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
 }
 
-/** Throws unless a value is a whole number of ms.
+/** Throws unless `ms` is a whole number of at least `least`.
  *  @type {(name: string, ms: number, least: number) => void} */
 export function checkDuration(name, ms, least) {
   if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
@@ -90,8 +92,8 @@ function lossless(name, value) {
   return value;
 }
 
-/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
- *  JavaScript would ignore it, so `drop(filter)` would delete everything.
+/** Wraps the methods of a class so that they fail if an extra argument holds options. JavaScript would ignore the
+ *  argument, so `drop(filter)` would delete everything. `parameters` maps each method name to its arity.
  *  @type {(type: Function, parameters: Record<string, number>) => void} */
 export function refuseOptions({ prototype }, parameters) {
   for (const [name, count] of Object.entries(parameters)) {
@@ -100,7 +102,7 @@ export function refuseOptions({ prototype }, parameters) {
       try {
         checkOptions(args[count]);
       } catch (error) {
-        if (name === 'list' || name === 'rows') throw error; // they return no promise
+        if (name === 'list' || name === 'rows') throw error; // These methods do not return a promise.
         return Promise.reject(error);
       }
       return method.apply(this, args);

@@ -91,8 +91,8 @@ export class KissVDB {
 
   /**
    * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
-   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
-   * created.
+   * the sum would be below `min` or above `max`, and `wrong_type` if the value is not an integer. `ttl_ms` applies only
+   * if the key is created.
    * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
    *   => Promise<Item<Integer>>}
    */
@@ -101,7 +101,8 @@ export class KissVDB {
     return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
   }
 
-  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+  /** Makes a key expire `ttl_ms` from now, without changing its value or revision. If the key does not exist, the error
+   *  is `not_found`.
    *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
   async touch(key, ttl_ms, options = {}) {
     const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
@@ -158,8 +159,8 @@ export class KissVDB {
   vectors(name) { return new Vectors(this, name); }
 
   /**
-   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
-   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+   * Waits for a lock and acquires it. Waiters get the lock in the order of their arrival; after `wait_ms` the error is
+   * `locked`. The client renews the lock until it is released. If the holder dies or is cut off, the lock expires after
    * `ttl_ms`.
    *
    *     const lock = await db.lock('report', 10_000);
@@ -172,7 +173,7 @@ export class KissVDB {
    */
   async lock(name, ttl_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
-    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
+    if (typeof name !== 'string' || !name) throw invalid('a lock name must be a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
     const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
     return Lock.acquire(db, name, ttl_ms, deadline, signal);
@@ -186,7 +187,7 @@ export class KissVDB {
    */
   queue(name, options = {}) {
     const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
-    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
+    if (!(max_attempts >= 1)) throw invalid('max_attempts must be at least 1');
     return new Queue(this, this.#options, name, max_attempts);
   }
 
@@ -210,9 +211,9 @@ export class KissVDB {
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
 
-  /** Ends the statement or the transaction that holds the SQL write lock, without an effect, and returns whether there
-   *  was one. It needs the API key or a token that may write `*`.
-   *  It is not repeated after a lost response, because it could end the next statement.
+  /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
+   *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
+   *  abort the next statement.
    *  @returns {Promise<boolean>} */
   async abortSQL() { return (await this.call('POST', '/v1/sql/abort', { once: true })).aborted; }
 
@@ -233,7 +234,7 @@ export class KissVDB {
       await tx.commit();
       return result;
     } finally {
-      await tx.rollback().catch(() => {}); // the first error matters
+      await tx.rollback().catch(() => {}); // A failed rollback must not hide the original error.
     }
   }
 
@@ -242,11 +243,13 @@ export class KissVDB {
   async begin(options = {}) {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
-    // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
+    // The signal must not abort the request, because releasing the write lock requires the transaction id from the
+    // response.
     const step = { announcesDrafts: this.#options.drafts !== false };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
-      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
+      // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.
+      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; },
     );
     return shielded(send, tx => tx.rollback(), this.#options.signal);
   }
@@ -269,7 +272,8 @@ export class KissVDB {
         return results;
       } catch (/** @type {any} */ error) {
         const refused = error?.code === 'revision_mismatch' ? operations[error.operation] : undefined;
-        // The caller's key is bound to the refused request.
+        // Retry if the acknowledgment of a job had a stale revision. That is not possible with the caller's own
+        // idempotency key, which cannot be reused for a changed request.
         if (!refused || this.#options.idempotency_key || !await CLAIMS.get(refused)?.refresh(refused)) throw error;
       }
     }
@@ -282,7 +286,8 @@ export class KissVDB {
     operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
-    // Nodes refuse an empty batch. No id is empty, so its substitute has no effect, and the indexes stay the same.
+    // Nodes refuse an empty batch. Send a delete that matches nothing instead, so that later operations keep their
+    // indexes.
     const empty = operations.flatMap(({ items }, i) => (items?.length === 0 ? [i] : []));
     for (const i of empty) {
       body.operations[i] = { op: 'vector.delete_matching', collection: operations[i].collection, filter: { $id: '' } };
@@ -301,7 +306,7 @@ export class KissVDB {
   cluster() { return this.call('GET', '/v1/cluster'); }
 
   /**
-   * Makes a node that has halted set its data aside and copy the data of the others.
+   * Makes a halted node set its data aside and copy the data from the other nodes.
    * @param {string} id
    */
   async rebuildMember(id) { await this.call('POST', path`/v1/cluster/members/${id}/rebuild`); }

@@ -1,4 +1,4 @@
-// Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
+// Combines concurrent calls: reads into one batch_get, and writes into one transaction.
 
 import { Combiner, SEND_ALONE } from './combiner.js';
 import { renewing } from './credential.js';
@@ -12,24 +12,28 @@ import { Literal, parseCounters, stringify } from './json.js';
 /** @typedef {import('./combiner.js').SendGroup} SendGroup */
 /** @typedef {import('./http.js').Answer} Answer */
 
-/** The number of bytes above which a call goes alone. A full group stays below 1 MiB, the usual limit of proxies. */
+/**
+ * The size in bytes above which a call is sent in its own request. It keeps a shared request below 1 MiB, the usual
+ * limit of proxies.
+ */
 const MAX_ELEMENT = 8_000;
 /** The length up to which nodes do not compress a response. For a group of such results, compression would cost more
  *  time than it saves. */
 const SMALL_RESULT = 1_024;
-/** The size of a response, in bytes, above which the reads of a group may start over alone. */
+/** The response size in bytes above which a combined read may be abandoned and its calls resent separately. */
 const MAX_ITEMS = 16 * 2 ** 20;
-/** How long calls go alone after a node has refused a shared request as such, in ms. */
+/** How many ms combining is suspended after a node has refused a shared request as a whole. */
 const REFUSAL_PAUSE = 1_000;
 
-/** The combiners of the clients whose calls may share requests. */
+/** One combiner for reads and one for writes. Clients that use the same instance may share requests. */
 export class Combiners {
   reads = new Combiner();
   writes = new Combiner();
 }
 
 /**
- * Sends a call that has `shares`, alone or in a group. The result of a read in a group is an item, or undefined.
+ * Sends `call` in a request shared with other calls, or else by passing it to `alone`. A combined read returns the
+ * item, or undefined if the key does not exist.
  * @param {Caller} caller
  * @param {Call} call
  * @param {(call: Call) => Promise<any>} alone
@@ -40,10 +44,11 @@ export async function combine(caller, call, alone) {
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
   if (!combiner.busy) return combiner.track(alone(call));
 
-  const json = stringify(body); // at once, since the caller may change the value afterwards
+  const json = stringify(body); // Encode the body now, because the caller may change it afterwards.
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
   if (!element || isLarge(element)) return alone(call);
-  const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
+  // Fetch the token here, because it may depend on the caller's asynchronous context.
+  const credential = typeof key === 'function' ? await key() : key;
   signal?.throwIfAborted();
   const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
   /** @type {SendGroup} */
@@ -65,8 +70,8 @@ function isLarge(element) {
   return 3 * element.length > MAX_ELEMENT && new TextEncoder().encode(element).length > MAX_ELEMENT;
 }
 
-/** Returns the error of an aborted write that its group may apply. It has the name and the message of the reason, by
- *  which programs recognize an abort.
+/** Returns the error for an aborted write whose shared request may still take effect. The error takes its name and
+ *  message from `reason`, so that programs still recognize it as an abort.
  *  @type {(reason: any) => KissVDBError} */
 function abortedInDoubt(reason) {
   const message = reason?.message ?? 'the write was aborted, and may take effect';
@@ -75,8 +80,8 @@ function abortedInDoubt(reason) {
   return error;
 }
 
-/** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
- *  would fail the whole transaction.
+/** Returns whether a write with these options may share a request. A write with a precondition may not, because its
+ *  refusal would fail the whole transaction.
  *  @type {(options: any) => boolean} */
 export function mayShare(options) {
   const { ttl_ms = 0, keep_ttl = false, ...others } = options ?? {};
@@ -84,7 +89,7 @@ export function mayShare(options) {
   return valid && Object.values(others).every(value => value === undefined);
 }
 
-/** Returns the operation of a write whose body is `json`, or undefined if it has none.
+/** Encodes a write with the body `json` as an operation of a transaction. Returns undefined if that is not possible.
  *  @type {(call: Call, json: string | undefined) => string | undefined} */
 function operationOf({ shares, query }, json) {
   const operation = { ...query, .../** @type {{op: string}} */ (shares) };
@@ -112,13 +117,14 @@ async function sendGroup(caller, combiner, reads, offer) {
   } catch (error) {
     const refused = refusalOfGroup(error);
     if (!refused) throw error;
-    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
+    // If no operation is named, the request was refused as a whole, for example by an older node.
+    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE);
     return offer.calls.map(() => SEND_ALONE);
   }
 }
 
-/** Returns the results of a group. The items of its reads may exceed MAX_ITEMS or the longest string. Engines report
- *  that differently, so any failure to read them counts as a refusal of the group.
+/** Returns the results of a shared request. The response to combined reads may exceed MAX_ITEMS or the maximum string
+ *  length. JavaScript engines report that in different ways, so any failure to read that response counts as a refusal.
  *  @type {(answer: Answer, combiner: Combiner, reads: boolean) => Promise<any[]>} */
 async function resultsOf(answer, combiner, reads) {
   try {
@@ -132,12 +138,13 @@ async function resultsOf(answer, combiner, reads) {
   }
 }
 
-/** Returns the refusal if the request certainly had no effect, and its calls may fare better alone.
+/** Returns the node's refusal if the shared request certainly had no effect and its calls may succeed when sent
+ *  separately. Otherwise it returns undefined.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
   if (!(error instanceof KissVDBError)) return undefined;
   if (error.code === 'unknown_outcome') {
-    // The credential of the group was refused that operation in every attempt.
+    // All attempts had the same permissions, so a forbidden operation was refused every time and nothing was written.
     const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';
     return forbidden && cause.operation !== undefined ? cause : undefined;
   }

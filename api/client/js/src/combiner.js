@@ -1,15 +1,17 @@
 // Groups of calls that wait while other requests are in flight.
 
-/** The number of requests of a combiner at which further calls wait, and form a group. */
+/** The limit on a combiner's requests in flight. Further calls wait, and are combined into a group. */
 const MAX_IN_FLIGHT = 4;
-/** With CROWD calls in flight, MAX_CROWDED takes its place, so that nearly all calls are in groups. */
+/**
+ * With CROWD or more calls in flight, the limit drops to MAX_CROWDED requests, so that nearly all calls are combined.
+ */
 const CROWD = 32, MAX_CROWDED = 2;
 /** The number of calls at which a group is sent without waiting. */
 const MAX_GROUP = 128;
-/** The longest wait of a group, in ms. After it, the requests in flight no longer count. */
+/** How many ms a group waits at most. After that, the requests in flight no longer count toward the limit. */
 const STALL_TIME = 5;
 
-/** The result of a call that has had no effect, and must be sent alone. */
+/** The result that tells a call that it had no effect and must be sent in its own request. */
 export const SEND_ALONE = Symbol('send alone');
 
 /** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
@@ -17,28 +19,30 @@ export const SEND_ALONE = Symbol('send alone');
 
 /**
  * @typedef {object} Group the calls that share a request
- * @property {string | undefined} credential of all its calls
+ * @property {string | undefined} credential the API key or token that all its calls use
  * @property {SendGroup} send
- * @property {Set<SharedCall>} calls whose callers have not left
+ * @property {Set<SharedCall>} calls the calls that have not been aborted
  * @property {ReturnType<typeof setTimeout>} stall
- * @property {AbortController} controller of the request
+ * @property {AbortController} controller aborts the shared request
  * @property {Offer} [offer] is set once the group is sent
  */
 
-/** The calls that the attempts of a group carry. */
+/** The calls that are included in a group's request. They can change only while no attempt may have taken effect. */
 export class Offer {
   /** @type {SharedCall[]} */ calls = [];
-  /** Is set while attempts may apply the calls, and resolves when that ends.
+  /** Exists while a request with these calls may still take effect, and resolves when it no longer can.
    *  @type {Promise<void> | undefined} */
   settled;
   #resolve = () => {};
   #waiting;
 
-  /** @param {Set<SharedCall>} waiting the calls of the group whose callers have not left */
+  /** @param {Set<SharedCall>} waiting the calls of the group that have not been aborted */
   constructor(waiting) { this.#waiting = waiting; }
 
-  /** Chooses the calls of the next attempt, and returns whether they differ from those of the last. They stay the same
-   *  until `settle` is called. */
+  /**
+   * Drops aborted calls before the next attempt, and returns whether the set of calls has changed. The set then stays
+   * fixed until `settle` is called.
+   */
   renew() {
     if (this.settled) return false;
     this.settled = new Promise(resolve => { this.#resolve = resolve; });
@@ -47,7 +51,7 @@ export class Offer {
     return changed;
   }
 
-  /** Ends the offer, because no attempt has had an effect or because none will follow. */
+  /** Resolves `settled`, because no attempt has taken effect or because the request has ended. */
   settle() {
     this.#resolve();
     this.settled = undefined;
@@ -56,17 +60,17 @@ export class Offer {
 
 /** Collects calls into groups. */
 export class Combiner {
-  /** The number of calls of each request. @type {Map<Promise<unknown>, number>} */ #inFlight = new Map();
+  /** Maps each request to its number of calls. @type {Map<Promise<unknown>, number>} */ #inFlight = new Map();
   #limit = MAX_IN_FLIGHT;
   /** @type {Group | undefined} */ #open;
   #pausedUntil = 0;
   /** The mean length of the results of the last group. */
   resultLength = Infinity;
 
-  /** Whether the next call is to join a group. */
+  /** Whether the next call should join a group instead of being sent at once. */
   get busy() { return this.#inFlight.size >= this.#limit && performance.now() >= this.#pausedUntil; }
 
-  /** Lets all calls go alone for a while.
+  /** Suspends combining for `ms` milliseconds.
    *  @param {number} ms */
   pause(ms) { this.#pausedUntil = performance.now() + ms; }
 
@@ -80,9 +84,9 @@ export class Combiner {
     });
   }
 
-  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn from all later
-   *  offers. If the current one has it, `stray` gets the end of that offer, and returns the error of the call. A
-   *  request is aborted when its last caller has left.
+  /** Adds a call to the open group, and returns its result. If `signal` aborts, the call is removed from the group. If
+   *  it has already been sent and may still take effect, `stray` is called with a promise for the end of that request,
+   *  and returns the call's error. The request itself is aborted when its last call is removed.
    *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal,
    *    stray?: (settled: Promise<void>) => Error) => Promise<any>} */
   join(element, credential, send, signal, stray) {

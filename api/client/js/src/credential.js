@@ -1,8 +1,9 @@
 // The renewal of a token between the attempts of a request.
 
 /**
- * Returns the token function of a group. It returns `token` first, and then the fresh tokens of the same bearer.
- * Idempotency keys belong to a bearer, so a write that another bearer repeats could take effect twice.
+ * Returns the token function for a shared request. That function returns `token` first, and then renewed tokens with
+ * the same subject and permissions. Any other token has a different namespace of idempotency keys, so a write retried
+ * with it could take effect twice.
  * @param {string} token
  * @param {() => string | Promise<string>} key is called in the asynchronous context in which `renewing` was called
  */
@@ -11,13 +12,14 @@ export function renewing(token, key) {
   let calls = 0;
   return async () => {
     if (calls++ === 0) return token;
-    const next = await fresh().catch(() => token); // The failure of one caller must not end the other calls.
+    const next = await fresh().catch(() => token); // One caller's failing token function must not fail the other calls.
     if (sameBearer(next, token)) token = next;
     return token;
   };
 }
 
-/** Binds a function to the current asynchronous context, which the callbacks of a promise keep.
+/** Binds `work` to the current asynchronous context. It relies on promise callbacks running in the context in which
+ *  they were registered.
  *  @type {(work: () => Promise<string>) => () => Promise<string>} */
 function inThisContext(work) {
   let start = () => {};
@@ -33,17 +35,17 @@ function inThisContext(work) {
   };
 }
 
-/** Returns whether two credentials share their idempotency keys.
+/** Returns whether credentials `a` and `b` have the same namespace of idempotency keys.
  *  @type {(a: string, b: string) => boolean} */
 export function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
 
-/** Returns a string that is equal for credentials that the nodes take for the same bearer.
+/** Returns a string that is equal for credentials with the same subject and permissions.
  *  @type {(credential: string) => string} */
 function bearerOf(credential) {
   try {
     const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
     return JSON.stringify([sub, read, write, rules]);
   } catch {
-    return ''; // All API keys are one bearer.
+    return ''; // All API keys count as the same identity.
   }
 }

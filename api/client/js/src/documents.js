@@ -23,15 +23,15 @@ import { update } from './state.js';
  */
 
 /**
- * @typedef {object} Update the changes of `updateMatching`; paths have dots
- * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @typedef {object} Update the changes of `updateMatching`; fields are named by paths such as `address.city`
+ * @property {Record<string, any>} [set] the new value for each path; wrap untrusted data in `literal`
  * @property {string[]} [unset] paths to remove
- * @property {Record<string, Integer>} [add] increments by path
+ * @property {Record<string, Integer>} [add] the number to add for each path
  * @property {string[]} [sort] the order in which documents are chosen; by id by default
- * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {number} [limit] the maximum number of documents to change; 1 by default, at most 1,000
  * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
- * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
- *   written
+ * @property {number} [expect_documents] the number of documents that must change; otherwise the error is
+ *   `documents_mismatch`, and nothing is written
  */
 
 /**
@@ -44,7 +44,7 @@ import { update } from './state.js';
  * @property {'any' | 'all'} [match] which words a document must have; `any` by default
  * @property {'plain'} [syntax] with `plain`, quotes, minus signs and stars in `text` have no meaning
  * @property {Filter} [filter]
- * @property {string[]} [sort] as for `find`, but `-$score` may be among fields; best first by default
+ * @property {string[]} [sort] as for `find`, but `-$score` may be combined with other fields; best first by default
  * @property {string[]} [fields] the fields to return
  * @property {number} [limit] the maximum number of hits; 20 by default
  * @property {number} [offset] the number of hits to skip, at most 10,000
@@ -64,11 +64,13 @@ import { update } from './state.js';
  *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 
-/** A document is read as a key only if its names are valid by the nodes' default limits, because a read of a key does
- *  not check them. */
+/**
+ * Matches document paths that are within the nodes' default limits. A shared request reads a document as a plain key,
+ * which skips the validation of its collection name and id, so only these reads are combined.
+ */
 const USUAL_DOCUMENT = /^\/v1\/doc\/[\w-][\w.-]{0,63}\/.{1,128}$/;
 
-/** Returns the document that was read as a key.
+/** Converts the item of a document that was read as a plain key to a Document.
  *  @type {(item: {value: any, revision: number, expires_at_ms: number | null}, id: string) => Document} */
 function documentOf({ value, revision, expires_at_ms }, id) {
   const doc = typeof value === 'bigint' ? Number(value) : value;
@@ -126,10 +128,10 @@ export class Documents {
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
   async update(id, change, options = {}) {
     const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
-    // Nodes of version 0.2 report the expiry of a document only for its key.
+    // Nodes of version 0.2 report a document's expiry only if the document is read as a key.
     const key = `doc:${name}:${id}`;
     const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
-      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
+      if (error.code !== 'invalid_argument') throw error; // That code means that the key exceeds MAX_KEY_LEN.
       return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
     });
     return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
@@ -168,7 +170,7 @@ export class Documents {
     return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
   }
 
-  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+  /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
    *  beyond 2^53. The filter and `set` may contain `storeTime()`.
    *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
   async updateMatching(filter, update) {
@@ -200,7 +202,8 @@ export function fragments({ id, doc, highlights }, field) {
     .filter(({ text }) => text);
 }
 
-/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
+/** Returns the string at `path` within `value`, or ''. In `path`, a dot precedes each field name or array index. Field
+ *  names may themselves contain dots.
  *  @type {(value: any, path: string) => string} */
 function stringAt(value, path) {
   if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';

@@ -10,7 +10,7 @@
  *   in docs/HTTP.md
  */
 
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
 
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
@@ -35,7 +35,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
-    /** With `rate_limited`: how long to wait before the next request. */
+    /** How long to wait before the next request, if the code is `rate_limited`. */
     this.retry_after_ms = details.retry_after_ms;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
@@ -49,7 +49,7 @@ export class KissVDBError extends Error {
   }
 }
 
-/** Statuses with which a proxy reports that it has not reached a node. */
+/** The statuses with which a proxy reports a temporary failure. */
 const PROXY_STATUSES = [429, 502, 503, 504];
 
 /** A response that does not come from a node. */
@@ -62,7 +62,7 @@ export class ProxyError extends KissVDBError {
     const error = status === 413 ? 'payload_too_large' : 'unreachable';
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
     super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
-    /** Whether the request was certainly not passed on. */
+    /** Whether the proxy certainly did not forward the request. */
     this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }
 }

@@ -8,7 +8,7 @@ import { MAX_PAGE } from './state.js';
 
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 
-/** Yields the items in `member` of the pages that `fetchPage` returns, up to `limit` in total.
+/** Fetches pages with `fetchPage`, and yields the items in `page[member]`, up to `limit` in total.
  *  @type {(db: KissVDB, fetchPage: (body: object) => Promise<any>, member: string,
  *    query: {filter: Filter, limit?: number}) => AsyncGenerator<any, void>} */
 export async function* findMatching(db, fetchPage, member, { limit, ...query }) {

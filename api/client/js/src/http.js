@@ -27,8 +27,8 @@ const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT 
  *  @type {(url: string, init: Init) => Promise<Response>} */
 export function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
 
-/** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
- *  node:http stops reading after `limit` bytes, and `text` then rejects, as it does for a body that fits no string.
+/** Sends a request and reads the whole response. Where possible it uses node:http, which is several times as fast as
+ *  Node's fetch. With node:http, `text()` rejects if the body exceeds `limit` bytes or is too long for a string.
  *  @type {(url: string, init: Init, limit?: number) => Promise<Answer>} */
 export function fetchWhole(url, init, limit = MAX_RESPONSE) {
   if (!http || !url.startsWith('http:') || !isUsual(init) || isCustomized()) return fetchStream(url, init);
@@ -40,7 +40,7 @@ export function fetchWhole(url, init, limit = MAX_RESPONSE) {
     for (const [name, value] of init.headers) headers[name] = value;
     // With a string as the body, node:http would encode the headers in UTF-8 too. fetch encodes them in Latin-1.
     const body = init.body === undefined ? undefined : host.Buffer.from(init.body);
-    // node:http adds the length only for some methods. Without it, a node takes the request for one without a body.
+    // node:http adds Content-Length only for some methods. Without it, the server assumes that there is no body.
     if (body !== undefined) headers['content-length'] = `${body.length}`;
     const request = http.request(url, { method, agent, headers });
     const fail = (/** @type {Error} */ cause) => {
@@ -98,7 +98,7 @@ function isDefaultAgent(dispatcher) {
   return Object.values(options).every(value => value === undefined || value === Infinity);
 }
 
-/** As with fetch, a body that cannot be decoded makes `text` reject.
+/** Wraps a node:http response to look like a fetch response. `text()` rejects if the body cannot be decoded.
  *  @type {(response: {statusCode: number, headers: Record<string, string>}, parts: Uint8Array[], limit: number)
  *    => Answer} */
 function answerOf({ statusCode: status, headers }, parts, limit) {

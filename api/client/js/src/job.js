@@ -17,9 +17,9 @@ const CLAIM = '_claim';
 const UNCLAIMABLE = ['wrong_type', 'out_of_range', 'payload_too_large'];
 
 /**
- * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or
- * has been claimed or pushed again since. They run in the order of the calls, even if the client's signal has aborted.
- * The worker may change the job's document, except for `due`, `attempts` and `_claim`.
+ * A claimed job. Settle it with `ack` or `retry`. Its methods fail with `claim_lost` if the job is already settled, or
+ * has been claimed or pushed again. The methods run in the order in which they are called, even if the client's signal
+ * has aborted. The worker may change the job's document, except for `due`, `attempts` and `_claim`.
  * @template [T=any]
  */
 export class Job {
@@ -30,7 +30,7 @@ export class Job {
   /**
    * @param {Documents} jobs
    * @param {Document} document
-   * @param {boolean} last no attempt follows this one
+   * @param {boolean} last whether this is the job's last allowed attempt
    */
   constructor(jobs, document, last) {
     this.#claim = new Claim(jobs, document, last);
@@ -38,7 +38,7 @@ export class Job {
     this.id = document.id;
     /** @type {T} */
     this.payload = document.doc.payload;
-    /** @type {number} Including this one. */
+    /** @type {number} The number of claims, including this claim. */
     this.attempts = document.doc.attempts;
   }
 
@@ -46,8 +46,8 @@ export class Job {
    *  @returns {Promise<void>} */
   async ack() { await this.#inTurn(() => this.#claim.ack()); }
 
-  /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is
-   *  lost; with an `idempotency_key`, also if the job has changed since its last extension.
+  /** Returns an operation for `KissVDB.commit` that acknowledges the job. The transaction fails if the claim is lost.
+   *  With an `idempotency_key`, it also fails if the job's document has changed since the claim was last extended.
    *  @returns {Operation} */
   ackOperation() { return this.#claim.ackOperation(); }
 
@@ -73,7 +73,7 @@ export class Job {
   }
 }
 
-/** The collection of a queue, from which workers claim. */
+/** The collection that holds a queue's jobs, with methods to claim them. */
 export class Jobs {
   /**
    * @param {Documents} documents
@@ -89,44 +89,47 @@ export class Jobs {
    *  @type {(filter: Filter, update: Update) => Promise<Document | undefined>} */
   async update(filter, update) { return (await this.documents.updateMatching(filter, update))[0]; }
 
-  /** Claims the first job that is due and may run. Those before it become dead letters.
+  /** Claims the first job that is due and may run. Earlier jobs that may not run become dead letters.
    *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
   async claim(timeout_ms) {
     for (;;) {
-      const first = await this.update(DUE, claiming(timeout_ms)).catch(unclaimable);
+      const first = await this.update(DUE, claimUpdate(timeout_ms)).catch(unclaimable);
       if (!first) return undefined;
       const job = await (first instanceof KissVDBError ? this.#claimRefused(timeout_ms) : this.#admit(first));
       if (job) return job;
     }
   }
 
-  /** Acknowledges a job, and claims the next in the same request if there is one.
+  /** Acknowledges the job `done`, and claims the next due job, if any, in the same request.
    *  @type {(done: Claim, timeout_ms: number) => Promise<Job | undefined>} */
   async advance(done, timeout_ms) {
-    const next = { op: 'doc.update', collection: this.name, filter: DUE, ...claiming(timeout_ms) };
+    const next = { op: 'doc.update', collection: this.name, filter: DUE, ...claimUpdate(timeout_ms) };
     const results = await done.ack(next).catch(unclaimable);
     if (results instanceof KissVDBError) return done.ack().then(() => undefined);
     const [first] = results[1].documents;
     return first && this.#admit(first);
   }
 
-  /** Claims the first job, without an id for the claim if it has no room for one, or sets it aside.
+  /** Handles a job whose claim was refused. It tries again, if necessary without a claim id to save space, and turns
+   *  the job into a dead letter if that fails too.
    *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
   async #claimRefused(timeout_ms) {
-    // The refusal does not name the job. This update selects the same one, and does not enlarge it.
+    // The error does not say which job could not be claimed. Find its id with an update that selects the same job but
+    // does not make its document larger.
     const first = await this.update(DUE, { sort: ['due'], unset: [CLAIM] });
     if (!first) return undefined;
     const update = (/** @type {Update} */ update) => this.update({ ...DUE, $id: first.id }, update);
     let reason = '';
     for (const withID of [true, false]) {
-      const claimed = await update(claiming(timeout_ms, withID)).catch(unclaimable);
+      const claimed = await update(claimUpdate(timeout_ms, withID)).catch(unclaimable);
       if (!(claimed instanceof KissVDBError)) return claimed && this.#admit(claimed);
       reason = claimed.message;
     }
     return this.#setAside(first.id, reason, update);
   }
 
-  /** Returns a claimed job. If that must not run, it becomes a dead letter.
+  /** Returns the Job for a claimed document. If the attempt count is invalid or over the limit, it turns the job into a
+   *  dead letter and returns undefined.
    *  @type {(claimed: Document) => Promise<Job | undefined>} */
   async #admit(claimed) {
     if (!claimed.doc) {
@@ -136,7 +139,7 @@ export class Jobs {
     const { attempts } = claimed.doc, whole = Number.isSafeInteger(attempts);
     const job = new Job(this.documents, claimed, attempts >= this.maxAttempts);
     if (whole && attempts <= this.maxAttempts) return job;
-    const reason = whole ? 'it has no attempts left' : 'its attempts are not a whole number below 2^53';
+    const reason = whole ? 'it has no attempts left' : 'its attempt count is not a whole number below 2^53';
     return this.#setAside(job.id, reason, update => claimOf(job).revoke(update));
   }
 
@@ -153,15 +156,15 @@ export const CLAIMS = new WeakMap();
 /** @type {(job: Job) => Claim} */
 export const claimOf = job => /** @type {Claim} */ (CLAIMS.get(job));
 
-/** A claim on a job. Its updates return whether it has lasted until them. */
+/** A claim on a job. Methods that update the job return whether the claim was still valid. */
 class Claim {
   /** @type {Documents} */ #jobs;
   /** @type {boolean} */ #last;
   /** @type {Filter} Matches the document while this claim lasts. */
   #held = {};
-  /** That of the last update. */
+  /** The revision of the job's document after the last update. */
   #revision = 0;
-  /** @type {Promise<unknown>} An update needs the result of the one before. */
+  /** @type {Promise<unknown>} Serializes updates, because each needs the result of the previous update. */
   #idle = Promise.resolve();
   settled = false;
 
@@ -177,8 +180,8 @@ class Claim {
     this.#observe(claimed);
   }
 
-  /** Records the document that the claim, or an update under it, has left. The id does not suffice to recognize the
-   *  claim: workers of version 0.3 leave it as it is.
+  /** Records the job's document after a claim or an update. The filter checks `attempts` and `due` as well as the claim
+   *  id, because workers of version 0.3 claim a job without changing the claim id.
    *  @param {Document} job */
   #observe({ id, doc, revision }) {
     this.#revision = revision;
@@ -194,7 +197,7 @@ class Claim {
         throw error;
       });
       if (!updated) return false;
-      if (settles) this.settled = true; // it keeps a revision that an ack cannot use
+      if (settles) this.settled = true; // Keep the old revision, so that a later ack fails.
       else this.#observe(updated);
       return true;
     });
@@ -221,7 +224,7 @@ class Claim {
     for (;;) {
       await aborted(until(performance.now() + timeout_ms / 3, done).signal);
       if (done.aborted) return;
-      const held = await this.update(dueAfter(timeout_ms)).catch(() => true); // the next extension may succeed
+      const held = await this.update(dueAfter(timeout_ms)).catch(() => true); // The next extension may succeed.
       if (this.settled) return;
       if (!held) throw this.#lost();
     }
@@ -234,7 +237,7 @@ class Claim {
     return ack;
   }
 
-  /** Commits the acknowledgment with operations that have no precondition, and returns all results.
+  /** Acknowledges the job in one transaction with `operations`, which must not have preconditions. Returns all results.
    *  @param {Operation[]} operations */
   ack(...operations) {
     return this.#jobs.db.commit([this.ackOperation(), ...operations]).catch(error => {
@@ -244,16 +247,18 @@ class Claim {
 
   acknowledged() { this.settled = true; }
 
-  /** Gives a refused acknowledgment the current revision, and returns whether it may succeed with that.
+  /** Sets the current revision in a refused acknowledgment, and returns whether the transaction should be retried.
    *  @param {Operation} ack */
   async refresh(ack) {
     if (!await this.update({ add: { attempts: 0 } })) return false;
-    const changed = this.#revision > ack.if_revision + 1; // otherwise the transaction itself changes the job
+    // The update above added one revision. If that is the only difference, the mismatch was caused by the transaction
+    // itself changing the job.
+    const changed = this.#revision > ack.if_revision + 1;
     ack.if_revision = this.#revision;
     return changed;
   }
 
-  /** Throws `claim_lost` unless an update has found the claim.
+  /** Waits for `update`, and throws `claim_lost` if it reports that the claim is no longer valid.
    *  @param {Promise<unknown>} update */
   async require(update) {
     if (!await update) throw this.#lost();
@@ -273,7 +278,7 @@ export const dueAfter = delay_ms => ({ set: { due: storeTime(delay_ms) } });
 
 /** Returns the update that claims the first job that matches.
  *  @type {(timeout_ms: number, withID?: boolean) => Update} */
-function claiming(timeout_ms, withID = true) {
+function claimUpdate(timeout_ms, withID = true) {
   const set = { due: storeTime(timeout_ms), ...(withID && { [CLAIM]: newClaimID() }) };
   return { sort: ['due'], set, add: { attempts: 1 } };
 }
@@ -284,7 +289,7 @@ function newClaimID() {
   return btoa(String.fromCharCode(...bytes)).replace('=', '');
 }
 
-/** Returns an error with which a claim is refused because of the job's document, and throws any other.
+/** Returns `error` if it means that the job's document prevents a claim, and throws it otherwise.
  *  @type {(error: any) => KissVDBError} */
 function unclaimable(error) {
   if (!UNCLAIMABLE.includes(error.code)) throw error;
@@ -295,8 +300,8 @@ function unclaimable(error) {
  *  @type {(job?: Job) => Promise<unknown>} */
 export const giveBack = async job => job && claimOf(job).revoke(dueAfter(0));
 
-/** Turns a job into a dead letter, with as much of `failed_at` as its document has room for. It returns what
- *  `apply` does.
+/** Turns a job into a dead letter, and returns the result of `apply`. If the document has no room for the timestamp
+ *  `failed_at`, it tries the shorter value 1, and then omits the field.
  *  @type {(apply: (update: Update) => Promise<unknown>) => Promise<unknown>} */
 async function bury(apply) {
   for (const failed_at of [storeTime(), 1]) {

@@ -1,50 +1,55 @@
-// The statements of an SQL transaction that a node has answered before they were in the log.
+// A draft is a statement of an SQL transaction that is answered but not yet in the Raft log.
 
 import { KissVDBError } from './error.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 
 /**
- * @typedef {object} Step what the attempts of a request in a transaction differ in
- * @property {boolean} [announcesDrafts] it begins a transaction that may have drafts
- * @property {string} [after] the position that it follows
- * @property {boolean} [mayDraft] its first attempt may be answered without the log
+ * @typedef {object} Step the state that a request in an SQL transaction keeps across its attempts
+ * @property {boolean} [announcesDrafts] makes a begin request tell the node that the client supports drafts
+ * @property {string} [after] the position of the transaction's previous statement
+ * @property {boolean} [mayDraft] allows the first attempt to be answered before it is replicated
  * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`
  * @property {Pick<Headers, 'get'>} [answer] is set to the headers of the last response
  */
 
-/** Precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by such an id needs a
- *  position. */
+/**
+ * The prefix that a node adds to a transaction id if it agrees to use drafts. A commit that uses the prefixed id must
+ * name the position of the last statement.
+ */
 export const DRAFTS_MARK = '0';
 
-/** Keeps the drafts of a transaction, for the case that their node fails. Only `close` may overlap with a request. */
+/**
+ * Keeps the drafts of a transaction, so that they can be resent if their node fails. Only `close` may be called while a
+ * request is in flight.
+ */
 export class Journal {
   /** @type {{body: object, position: string}[]} */ #drafts = [];
   /** @type {string | undefined} */ #position;
   #open = false;
 
-  /** Lets statements be drafts.
-   *  @param {Step} begin that of the request that has begun the transaction */
+  /** Allows statements to be answered as drafts, before they are replicated.
+   *  @param {Step} begin the Step of the begin request */
   open(begin) {
     this.#open = true;
     this.note(begin, {});
   }
 
-  /** Sends later statements through the log, and returns the position of the last draft, if there is one. */
+  /** Disables drafts for later statements, and returns the position of the last draft, if there is one. */
   close() {
     this.#open = false;
     return this.#drafts.at(-1)?.position;
   }
 
-  /** Returns the step of the next request. If the journal is closed and empty, the request follows whatever is in the
-   *  log, which may have statements of others.
+  /** Returns the Step for the next request. If the journal is closed and empty, the Step names no position, because
+   *  other clients may have added statements to the transaction.
    *  @type {(db: KissVDB, writes?: boolean) => Step} */
   next(db, writes = false) {
     if (!this.#open && this.#drafts.length === 0) return {};
     return { after: this.#position, mayDraft: writes && this.#open, redo: () => this.#redo(db) };
   }
 
-  /** Notes the response to a request.
+  /** Records an answered statement, and drops the drafts that have since reached the Raft log.
    *  @type {(step: Step, body: object) => void} */
   note({ answer }, body) {
     const position = answer?.get('Kiss-Step');
@@ -54,7 +59,7 @@ export class Journal {
     this.#drafts.splice(0, this.#drafts.length - Number(answer?.get('Kiss-Drafts')));
   }
 
-  /** Sends the drafts of a closed journal to the log.
+  /** If the journal is closed, resends its remaining drafts so that they are written to the Raft log.
    *  @param {KissVDB} db */
   async drain(db) {
     if (this.#open || this.#drafts.length === 0) return;
@@ -64,7 +69,8 @@ export class Journal {
     }
   }
 
-  /** If the transaction has ended, the request that has missed the drafts finds out how.
+  /** Resends the drafts so that they are written to the Raft log. If the transaction has already ended, it does not
+   *  throw: the retry of the original request finds out how it ended.
    *  @param {KissVDB} db */
   async #redo(db) {
     if (this.#drafts.length === 0) {

@@ -1,11 +1,11 @@
-// JSON that keeps the digits of numbers, and values with a meaning for the nodes.
+// JSON encoding and parsing without loss of precision, and special values that the nodes interpret.
 
 import { invalid } from './error.js';
 import { uuid } from './uuid.js';
 
 /** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
 
-/** The results of `storeTime`, as opposed to data that looks like them. */
+/** The objects that `storeTime` has returned. The set tells them from user data that has a `$now` field. */
 const STORE_TIMES = new WeakSet();
 
 /** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
@@ -26,7 +26,7 @@ export class Literal {
   /** @param {string} text */
   constructor(text) {
     this.text = text;
-    // As own properties, they make structuredClone throw instead of returning an ordinary object.
+    // These functions are own properties so that structuredClone throws instead of returning an ordinary object.
     this.valueOf = this.toJSON = () => Number(text);
   }
 }
@@ -34,7 +34,7 @@ export class Literal {
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
  *  @type {(number: number) => unknown} */
 export function real(number) {
-  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
+  if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
   return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
 }
 
@@ -51,7 +51,7 @@ export function stringify(body, exact = false, updates = []) {
   /** @type {string[]} */ const literals = [];
   const timed = new Set(updates);
   const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
-    const own = this[name]; // before its toJSON
+    const own = this[name]; // This is the value before its toJSON method was applied.
     if (timed.has(this) && name !== '$literal') {
       if (typeof value === 'object') timed.add(value);
     } else if (STORE_TIMES.has(value)) {
@@ -70,7 +70,7 @@ export function stringify(body, exact = false, updates = []) {
  * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
  * precision or range of a number becomes a Literal. `exact` reports whether there was either.
  * @param {string} text
- * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, even if a number would print the same digits
  */
 export function parseExactly(text, unsafe = false) {
   const integer = /^-?\d+$/;

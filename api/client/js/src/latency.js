@@ -1,21 +1,24 @@
-// The latency of a node is the shortest of its recent pings. A ping waits neither for data nor for other nodes, and
-// the minimum leaves out the time for connecting and most of that in queues. The clients for Go and Python follow the
-// same rules.
+// The latency of a node is the duration of its fastest recent ping. A ping waits neither for data nor for other nodes,
+// and taking the minimum excludes connection setup and most queuing delay. The Go and Python clients follow the same
+// rules.
 
 export const PINGS_PER_ROUND = 3;
 const PINGS_KEPT = 12;
-/** The pause between the rounds of a node. */
+/** The time between two rounds of pings to a node. */
 const PING_INTERVAL = 5_000;
 /** Replaces PING_INTERVAL until PINGS_KEPT pings are known. */
 const PING_WARMUP = 250;
-/** A node is near if its latency is at most one and a half times the lowest median, plus this margin. The medians
- *  rise when the client or all nodes are busy, so that one lucky ping excludes no other node. */
+/**
+ * A node counts as near if its latency is at most 1.5 times the lowest median ping time of any node, plus this margin.
+ * Medians rise when the client or all nodes are busy, so one unusually fast ping does not make the other nodes look
+ * distant.
+ */
 const NEAR_MARGIN = 5;
 
-/** The measurements of a node, in ms. */
+/** The latency measurements of a node, in ms. */
 export class Distance {
   /** @type {number[]} */ #pings = [];
-  /** It is infinite if none of the pings was answered. */
+  /** The duration of the fastest ping, or Infinity if no ping was answered. */
   latency = Infinity;
   /** The median of the answered pings. */
   median = Infinity;
@@ -39,9 +42,9 @@ export class Distance {
   }
 
   /**
-   * Returns how much of a probe the network may account for: three round trips to connect and to ask, and those in
-   * which the node consults its peers. The last probe shows the latter. It may also have waited for an election, so it
-   * counts only as far as the most distant node explains it.
+   * Estimates the network delay of a readiness probe: three round trips to connect and send the request, plus the time
+   * that the node needs to consult its peers. The second part is estimated from the last probe. That probe may also
+   * have waited for an election, so the estimate is capped at four round trips to the most distant node.
    * @param {Distance[]} all
    */
   travelTime(all) {
@@ -50,7 +53,7 @@ export class Distance {
   }
 }
 
-/** Returns those of the nodes that are measured and near.
+/** Returns the nodes whose measured latency is low enough to count as near.
  *  @type {<N extends {distance: Distance}>(nodes: N[]) => N[]} */
 export function nearest(nodes) {
   const limit = 1.5 * Math.min(...nodes.map(node => node.distance.median)) + NEAR_MARGIN;

@@ -12,17 +12,17 @@ import { shielded, sleep, until } from './wait.js';
 const LOCKS = 'locks';
 /** The shortest TTL of a lock, and the shortest timeout of a worker's claim. */
 export const MIN_LEASE = 100;
-/** The share of a TTL that is certain, since the store's clock may run 10 % fast. */
+/** The fraction of a TTL that a holder can rely on, because the store's clock may run 10% fast. */
 const TRUSTED_TTL = 0.9;
 
-/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+/** A held lock, as returned by `KissVDB.lock`. Until the lock is acquired, the object is a waiter's place in line. */
 export class Lock {
   /** @type {KissVDB} */ #db;
   /** @type {Document} */ #document;
   /** @type {number} */ #ttl;
   /** @type {number} When the last successful write was sent, by `performance.now`. */
   #renewed;
-  /** @type {KissVDBError | undefined} Why a renewal was refused, if that of a new lock would be too. */
+  /** @type {KissVDBError | undefined} A permanent error of a renewal, which a new lock would get too. */
   #refusal;
   /** @type {Promise<void> | undefined} */ #released;
   #ended = new AbortController();
@@ -36,11 +36,11 @@ export class Lock {
     this.name = name;
     /** The fencing token: every later holder has a higher one. */
     this.token = token;
-    this.#renew().catch(() => {}); // it ends by an abort
+    this.#renew().catch(() => {}); // Both loops reject when the lock is released or lost.
     this.#expire().catch(() => {});
   }
 
-  /** Use `KissVDB.lock`.
+  /** Implements `KissVDB.lock`, which programs should call instead.
    *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
   static async acquire(db, name, ttl_ms, deadline, signal) {
     const join = async () => {
@@ -66,9 +66,9 @@ export class Lock {
     throw new KissVDBError({ error: 'locked', message: `the lock ${JSON.stringify(name)} was not free in time` });
   }
 
-  /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+  /** A signal that aborts with `lock_lost` when the lock is released or may have passed to another holder. */
   get signal() {
-    if (this.#remaining <= 0) this.#end('was not renewed in time'); // timers may be late
+    if (this.#remaining <= 0) this.#end('was not renewed in time'); // The expiry timer may fire late.
     return this.#ended.signal;
   }
 
@@ -76,7 +76,8 @@ export class Lock {
    *  @returns {Operation} */
   checkOperation() { return { op: 'state.check', key: this.#key, if_revision: this.#document.revision }; }
 
-  /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+  /** Releases the lock. The error is `lock_lost` if it was already lost. If no node responds, the lock is left to
+   *  expire.
    *  @returns {Promise<void>} */
   release() { return this.#released ??= this.#release(); }
 
@@ -90,7 +91,7 @@ export class Lock {
 
   get #key() { return `doc:${LOCKS}:${this.#document.id}`; }
 
-  /** How long the document is certain to exist. */
+  /** How many more ms the lock's document is certain not to expire. */
   get #remaining() { return this.#renewed + TRUSTED_TTL * this.#ttl - performance.now(); }
 
   /** @param {string} how */
@@ -120,7 +121,8 @@ export class Lock {
     }
   }
 
-  /** Waits until no document of the lock is older. False = this one is lost, or the deadline has passed.
+  /** Waits until this waiter is first in line and so holds the lock. Returns false if its place in line is lost or the
+   *  deadline passes.
    *  @type {(deadline: number, signal?: AbortSignal) => Promise<boolean>} */
   async #waitFirst(deadline, signal) {
     const filter = { name: this.name };

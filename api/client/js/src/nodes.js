@@ -3,11 +3,16 @@
 import { fetchWhole } from './http.js';
 import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
 
-/** How long a probe may take beyond its travel time. */
+/** How long a probe may take beyond the expected network delay. */
 const PROBE_TIMEOUT = 1_000;
-/** The timeout for a node at an unknown distance. It covers connecting, and the node's consulting its peers. */
+/**
+ * The probe timeout for a node whose latency is unknown. It allows time to connect and for the node to consult its
+ * peers.
+ */
 const DISTANT_TIMEOUT = 3_000;
-/** How long after its discovery a node is first measured. A request in flight would delay a short program's exit. */
+/**
+ * The delay before a discovered node is first pinged, so that a ping in flight does not hold up a short program's exit.
+ */
 const MEASURE_AFTER = 1_000;
 /** The number of failures after which a read no longer prefers near nodes, which may all be overloaded. */
 const NEAR_ATTEMPTS = 2;
@@ -17,7 +22,7 @@ const DISCOVERY_INTERVAL = 30_000;
 /**
  * @typedef {object} Node
  * @property {string} url
- * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
+ * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
  * @property {Promise<boolean>} [asked] the probe in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it may get reads; it is unset until a discovered node is probed
@@ -26,8 +31,10 @@ const DISCOVERY_INTERVAL = 30_000;
 
 /** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
 
-/** The known nodes of the cluster. Reads go to the near ones in turn. All other requests go to the current one, until
- *  it fails or turns out to be distant. */
+/**
+ * The known nodes of the cluster. Reads rotate among the nodes with the lowest latency. All other requests go to the
+ * node `current`, until it fails or turns out to be distant.
+ */
 export class Nodes {
   /** @type {Node[]} */ #configured;
   /** @type {Node[]} */ #discovered = [];
@@ -44,7 +51,7 @@ export class Nodes {
   constructor(endpoints) {
     this.#configured = endpoints.map(url => {
       if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url), up: true, distance: new Distance() };
-      throw new TypeError(`endpoint ${url} is no URL such as http://10.0.0.1:9917`);
+      throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
     });
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
@@ -52,16 +59,16 @@ export class Nodes {
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
 
-  /** Returns the node for a read that has failed so many times. */
+  /** Returns the node for the next attempt of a read, given its number of failures so far. */
   forRead(failures = 0) {
     const anywhere = failures >= NEAR_ATTEMPTS;
-    // A page stays with its own origin, because any other costs a CORS preflight for each URL.
+    // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
     if (!anywhere && this.current.url === globalThis.location?.origin) return this.current;
     const choice = anywhere ? this.#all.filter(node => node.up) : this.#near;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
-  /** Determines the near nodes, with one URL for each member, and leaves a current node that is distant. */
+  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is distant. */
   #rank() {
     const near = nearest(this.#all.filter(node => node.up));
     this.#near = near.filter(node => node === near.find(other => other.member === node.member));
@@ -70,7 +77,7 @@ export class Nodes {
     }
   }
 
-  /** Pings, in the background, the nodes whose round is due. A single node leaves no choice, and is not measured. */
+  /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
   #measure() {
     const all = this.#all, now = performance.now();
     if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#ping(node);
@@ -88,12 +95,13 @@ export class Nodes {
       distance.notePing(answered && node.member ? performance.now() - start : Infinity);
       this.#rank();
     }
-    distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL); // The URL may be for another network.
+    // A URL that has never responded may belong to another network, so ping it less often.
+    distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL);
   }
 
   /**
-   * Starts a request to a node and probes that node at each interval. The returned signal aborts with the
-   * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
+   * Starts to watch a request to `node`, by probing the node every `interval` ms. The returned signal aborts when the
+   * signal `caller` does, or when the node is unhealthy and either another node is healthy or the deadline has passed.
    * @type {(interval: number, deadline: number, caller?: AbortSignal, node?: Node) => Connection}
    */
   connect(interval, deadline, caller, node = this.current) {
@@ -116,7 +124,8 @@ export class Nodes {
     return { node, signal: controller.signal, close };
   }
 
-  /** Returns whether all endpoints have failed and none has ever responded: more likely misconfigured than down.
+  /** Returns whether all endpoints have failed and none has ever responded. In that case they are more likely
+   *  misconfigured than down.
    *  @type {(failed: Set<Node>) => boolean} */
   unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
 
@@ -139,7 +148,7 @@ export class Nodes {
       ));
       this.current = await Promise.any(probes);
       return true;
-    } catch { // none is ready, but one that runs still serves local reads
+    } catch { // No node is ready, but a live node can still serve local reads.
       this.current = await this.#firstLive(rotate(all, failed)) ?? rotate(this.#configured, failed)[0];
       return false;
     }
@@ -154,7 +163,7 @@ export class Nodes {
 
   /** Returns whether a node is ready. Concurrent callers share one probe.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
-  #healthy(node, timeout = this.#patience(node)) {
+  #healthy(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
@@ -168,13 +177,13 @@ export class Nodes {
 
   /** Returns how long a probe of a node may take.
    *  @param {Node} node */
-  #patience({ distance }) {
+  #probeTimeout({ distance }) {
     return PROBE_TIMEOUT + Math.ceil(distance.travelTime(this.#all.map(other => other.distance)));
   }
 
   /** Returns whether a node passes a check.
    *  @type {(node: Node, check: string, timeout?: number) => Promise<boolean>} */
-  async #probe(node, check, timeout = this.#patience(node)) {
+  async #probe(node, check, timeout = this.#probeTimeout(node)) {
     const signal = /** @type {any} */ (AbortSignal).timeout(timeout);
     try {
       // No credential is sent, because a discovered URL may lead to some other server.
@@ -207,7 +216,7 @@ export class Nodes {
     this.#rank();
   }
 
-  /** Returns the node for a member's URL. One that is known keeps its measurements.
+  /** Returns the Node for a member's URL. An already known Node is reused, so that it keeps its measurements.
    *  @type {(url: string, id: string) => Node} */
   #discover(url, id) {
     const distance = new Distance();
@@ -221,7 +230,7 @@ function unlessExiting() {
   return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve)).unref?.(); });
 }
 
-/** Returns the nodes in the order in which they take turns after `last`.
+/** Returns `nodes` rotated so that the node after `last` comes first.
  *  @type {(nodes: Node[], last: Node) => Node[]} */
 function rotate(nodes, last) {
   const next = nodes.findIndex(node => node.url === last.url) + 1;

@@ -4,20 +4,24 @@ import { invalid } from './error.js';
 
 /** The longest statement timeout that the nodes accept. All times are in ms. */
 const MAX_STATEMENT_TIMEOUT = 604_800_000;
-/** How long a transaction may last, unless its begin has a statement timeout. */
+/** How long the nodes let a transaction last, unless it was begun with a statement timeout. */
 const TRANSACTION_LIFETIME = 300_000;
-/** How many statement timeouts a node may need: one for the write lock, one to run, and two for slower members. */
+/**
+ * How long a call may take, as a multiple of its statement timeout: one timeout to wait for the write lock, one to run
+ * the statement, and two to wait for slower nodes.
+ */
 const TIMEOUTS_PER_CALL = 4;
-/** The duration after which an attempt is taken to have waited for its statement. */
+/** The duration after which a failed attempt is assumed to have been waiting for a running statement. */
 const LONG_ATTEMPT = 1_000;
 
-/** Throws unless the nodes accept a statement timeout. */
+/** Throws unless `ms` is a statement timeout that the nodes accept. */
 export function checkStatementTimeout(ms = 0) {
   if (Number.isInteger(ms) && ms >= 0 && ms <= MAX_STATEMENT_TIMEOUT) return;
   throw invalid(`statement_timeout_ms must be a whole number from 0 to ${MAX_STATEMENT_TIMEOUT}`);
 }
 
-/** Returns the statement timeout for a request, or 0. A begin gets none that would shorten its transaction.
+/** Returns the statement timeout to send with a request to `path`, or 0 for none. A begin request gets a timeout only
+ *  if that extends the transaction's lifetime.
  *  @type {(path: string, ms?: number) => number} */
 export function statementTimeout(path, ms = 0) {
   if (path === '/v1/sql/begin') return ms > TRANSACTION_LIFETIME ? ms : 0;
@@ -34,7 +38,7 @@ export class Patience {
     this.renewableUntil = this.sent + TIMEOUTS_PER_CALL * statement_timeout_ms;
   }
 
-  /** Starts the time for retries again, if the attempt that has just failed may have waited for a long statement. */
+  /** Restarts the retry period if the attempt that has just failed may have waited for a long statement. */
   renew() {
     const now = Date.now();
     if (now - this.sent >= LONG_ATTEMPT && now <= this.renewableUntil) this.deadline = now + this.retry_ms;

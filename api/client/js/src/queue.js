@@ -16,7 +16,7 @@ import { aborted, shielded, until, waitOptions } from './wait.js';
 /** @template [T=any] @typedef {import('./job.js').Job<T>} Job */
 /** @typedef {import('./wait.js').Wait} Wait */
 
-/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
+/** The initial delay before trying again when a job appears to be due but the claim finds nothing. */
 const MIN_RECHECK = 20;
 /** The delay after which `Queue.work` retries a job doubles with each attempt. */
 const MIN_RETRY_DELAY = 1_000, MAX_RETRY_DELAY = 300_000;
@@ -33,7 +33,7 @@ export class Queue {
 
   /**
    * @param {KissVDB} db
-   * @param {Options} options those of db
+   * @param {Options} options the options of `db`
    * @param {string} name
    * @param {number} max_attempts
    */
@@ -96,7 +96,7 @@ export class Queue {
   }
 
   /**
-   * Runs a job and settles it. It returns the next job, if the acknowledgment has brought one.
+   * Runs a job, and then acknowledges or retries it. Returns the next job if the same request has claimed one.
    * @param {Job<T>} job
    * @param {number} timeout_ms
    * @param {(job: Job<T>, signal: AbortSignal) => unknown} handle
@@ -132,13 +132,14 @@ export class Queue {
 function newJob(id, payload, options) {
   const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
   checkDuration('delay_ms', delay_ms, 0);
-  const text = stringify(payload); // as lenient as for a document
+  // Encoding the payload here skips the strict checks of an update, so that any valid document is accepted.
+  const text = stringify(payload);
   if (text === undefined) throw invalid('a job needs a payload');
   const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
   return { filter: { $id: id }, update: { set, upsert: true } };
 }
 
-/** The time in the last id of a job, in ms and 4096ths of one. */
+/** The timestamp of the last job id: Unix ms, and a fraction in units of 1/4096 ms. */
 const lastJob = { ms: 0, fraction: 0 };
 
 /** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
@@ -149,12 +150,12 @@ function newJobID() {
 }
 
 /**
- * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
- * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
+ * The callers that wait for a job of one queue. They share a live view of the job that is due next, which stays open
+ * while anybody waits. Only the first waiter is woken; when it leaves, the next waiter takes its place.
  */
 class Waiters {
   /** @type {{alarm?: AbortController}[]} */ #waiters = [];
-  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
+  /** @type {AbortController | undefined} Stops the view. If the view fails, its error is the abort reason. */
   #watch;
   /** When the first waiter should claim, by `performance.now`. */
   #due = Infinity;
@@ -185,8 +186,8 @@ class Waiters {
           await aborted(waiter.alarm.signal);
           continue;
         }
-        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
-        // slower than ours.
+        // Schedule another try, in case the store's clock is behind ours and the job is not due yet. If this or another
+        // worker claims the job, the view changes and resets the schedule.
         [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
         const job = await claim();
         if (job) return job;
@@ -209,17 +210,18 @@ class Waiters {
 
   /** @param {AbortSignal} signal */
   async #follow(signal) {
-    // A linearizable snapshot has the time of the claim that has just failed.
+    // A linearizable snapshot reflects the claim that has just found nothing, so its timestamp is recent.
     const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
     const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
-    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
+    // `ahead` is a lower bound on how far the store's clock is ahead of `performance.now`.
+    let ahead = -Infinity, loading = true;
     for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
       if (signal.aborted) return;
       if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
       if (type === 'caught_up') continue;
-      // The snapshot after a reconnect has the time of the last write, however old.
+      // After a reconnect, the snapshot's timestamp is the time of the last write, which may be long ago.
       if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
-      // In a group, the deletion of the previous job precedes the update of the next.
+      // When the first job changes, the event that removes the old job arrives before the event for the new job.
       this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
       this.#recheck = MIN_RECHECK;
       this.#waiters[0].alarm?.abort();

@@ -32,11 +32,12 @@ export const EXACT = { rows: 'arrays', big_integers: 'strings' };
  * @property {'insert' | 'update' | 'delete'} op
  * @property {number | null} rowid null for a table WITHOUT ROWID
  * @property {RowKey} [key] missing in events that earlier versions have written
- * @property {RowKey} [old_key] if an update has changed the key
+ * @property {RowKey} [old_key] the previous key, if an update has changed it
  */
 
 /**
- * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params
+ * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; it can be
+ *   passed as Params
  */
 
 /** Sends SQL statements, alone or as part of a transaction. */
@@ -55,13 +56,14 @@ export class SQL {
   async #write(statements) {
     const members = { ...statements, ...this.members };
     if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { body: members });
-    const body = new Literal(stringify(members)); // the caller may change its parameters afterwards
+    const body = new Literal(stringify(members)); // Encode the body now, because the caller may change it afterwards.
     const step = this.journal.next(this.db, true);
     try {
       return await this.db.call('POST', '/v1/sql/exec', { body, step });
     } finally {
       this.journal.note(step, body);
-      // An id that was read meanwhile does not name this statement, so it must be in the log before it has a result.
+      // If `Transaction.id` was read during the request, that id does not cover this statement. The statement must then
+      // be in the Raft log before its result is returned.
       await this.journal.drain(this.db).catch(cause => {
         if (!(cause instanceof KissVDBError)) throw cause;
         throw new KissVDBError({ error: 'unknown_outcome', message: cause.message }, { cause });
@@ -107,18 +109,18 @@ export class SQL {
 }
 
 /**
- * Returns whether an element of a request has `expect_rows`. Nodes of version 0.2 would ignore it there, so the request
- * must get a member of its own that has no effect, but that they refuse.
+ * Returns whether any of `elements` has `expect_rows`. Nodes of version 0.2 would silently ignore it, so the request
+ * must then get a harmless top-level field that makes those nodes refuse it.
  * @param {Record<string, any>[]} elements
  */
 export const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
 
 /**
- * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
- * order of the calls. After a failure of its node, it continues on another.
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its SQL methods work like the methods of `KissVDB`,
+ * and run in the order in which they are called. If its node fails, the transaction continues on another node.
  *
- * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
- * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ * A refused statement has no effect, and usually leaves the transaction open. Once the transaction has ended, calls
+ * fail with `transaction_ended`. Unless `id` has been read, only `commit` can fail with `unknown_outcome`.
  */
 export class Transaction {
   /** @type {SQL} */ #sql;
@@ -132,7 +134,7 @@ export class Transaction {
   /**
    * @param {KissVDB} db
    * @param {string} id
-   * @param {Step} [begin] that of the request that has begun it
+   * @param {Step} [begin] the Step of the begin request
    */
   constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
@@ -143,24 +145,27 @@ export class Transaction {
     }
   }
 
-  /** The `transaction` of the HTTP API. A request with it follows all statements that have returned, or is refused.
-   *  Once it is read, each statement goes through the log. */
+  /**
+   * The id to pass as `transaction` in the HTTP API. A request with this id either runs after all statements that have
+   * returned, or is refused. Once the id has been read, each statement is replicated before it is answered.
+   */
   get id() {
     this.#sharedID ??= this.#share();
     return this.#sharedID;
   }
 
-  /** Ends the drafting, and returns an id that makes the nodes wait for the drafts so far. */
+  /** Disables drafts, and returns an id that makes the nodes wait until the earlier drafts are in the Raft log. */
   #share() {
     const { db, journal } = this.#sql, position = journal?.close();
-    this.#inTurn(async () => journal?.drain(db)).catch(() => {}); // The next request sends what remains.
+    // If this fails, the next request sends the remaining drafts.
+    this.#inTurn(async () => journal?.drain(db)).catch(() => {});
     return position ? `${this.#id}.${position}` : this.#id;
   }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
 
-  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect the yielded rows.
    *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params = []) {
     yield* await this.#inTurn(async () => {
@@ -206,7 +211,8 @@ export class Transaction {
         await db.call('POST', '/v1/sql/commit', { body: { transaction: this.#id }, step: journal?.next(db) });
         this.#ended = true;
       } finally {
-        await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
+        // Roll back after a failure, so that a delayed commit request cannot take effect later.
+        await this.#abandon().catch(() => {});
       }
     });
   }
@@ -224,14 +230,15 @@ export class Transaction {
     });
   }
 
-  /** Sends statements that write. If it is not known what they have done, the transaction must not commit.
+  /** Sends statements that write. If their outcome is unknown, it rolls the transaction back.
    *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
   #write(send) {
     return this.#inTurn(() => send().catch(async error => {
       const answered = error instanceof KissVDBError;
       if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
       await this.#abandon().catch(() => {});
-      if (!answered || this.#sharedID) throw error; // Whoever has the id may have committed the statement.
+      // If the id was shared, another client may have committed the statement.
+      if (!answered || this.#sharedID) throw error;
       const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
       throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
     }));

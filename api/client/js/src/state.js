@@ -16,7 +16,7 @@ export const MAX_PAGE = 1_000;
 
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
 /** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions by default, a put clears the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T

@@ -1,17 +1,19 @@
-// Writes whose calls have returned while their groups may still apply them.
+// A stray is an aborted write that may still take effect, because it is part of a shared request in flight.
 
 import { aborted, until } from './wait.js';
 
 /** @typedef {{key: string, isPrefix?: boolean}} Target a key that a request may write, or the prefix of such keys */
 
-/** Holds the strays of a client and of those derived from it. A later write to the key of a stray waits, because the
- *  group could otherwise overwrite it. */
+/**
+ * Tracks the aborted writes that may still take effect, for a client and all clients derived from it. A later write to
+ * the same key must wait, or the aborted write could overwrite it.
+ */
 export class Strays {
   /** @type {Set<{key: string, settled: Promise<void>}>} */ #all = new Set();
 
   get isEmpty() { return this.#all.size === 0; }
 
-  /** Records an operation. `settled` resolves when its group has ended, or goes on without it.
+  /** Records an aborted write. `settled` resolves when its shared request has ended or will be retried without it.
    *  @type {(operation: object, settled: Promise<void>) => void} */
   add(operation, settled) {
     const stray = { key: targetOfOperation(operation).key, settled };
@@ -19,7 +21,7 @@ export class Strays {
     settled.then(() => this.#all.delete(stray));
   }
 
-  /** Resolves when the strays of the targets are settled, or rejects when the signal aborts.
+  /** Resolves when no aborted write to any of `targets` is in flight, or rejects when `signal` aborts.
    *  @type {(targets: Target[], signal?: AbortSignal) => Promise<void>} */
   async wait(targets, signal) {
     const earlier = [...this.#all].filter(({ key }) => targets.some(target => covers(target, key)));
@@ -30,7 +32,8 @@ export class Strays {
   }
 }
 
-/** Returns the targets of a write. It reads them from the request, so that it covers `KissVDB.call` too.
+/** Returns the keys and key prefixes that a request may write. It parses the HTTP request, so that it works for
+ *  `KissVDB.call` too.
  *  @type {(method: string, path: string, body: any) => Target[]} */
 export function targetsOf(method, path, body) {
   const posts = method.toUpperCase() === 'POST';
@@ -48,7 +51,7 @@ function targetOfOperation(operation) {
   return `${op}`.startsWith('doc.') ? documentTarget(collection, id) : { key };
 }
 
-/** Returns the target of a document, or that of the whole collection if there is no id.
+/** Returns a target that covers one document, or the whole collection if there is no id.
  *  @type {(collection: string, id?: string) => Target} */
 function documentTarget(collection, id = '') { return { key: `doc:${collection}:${id}`, isPrefix: id === '' }; }
 

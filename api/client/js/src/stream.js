@@ -21,7 +21,7 @@ const REOPEN = new Error('the stream must be opened again');
  * @typedef {object} Selection selects the events of a stream; by default all
  * @property {string[]} [types]
  * @property {string} [key_prefix]
- * @property {string} [collection] of documents or vectors
+ * @property {string} [collection] a collection of documents or vectors
  * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
  * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
@@ -55,8 +55,8 @@ export async function* streamEvents(caller, options) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
     const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
-    // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
-    // report the position only after 15 s, but at once on a new connection.
+    // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
+    // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(cursor.at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
@@ -71,7 +71,7 @@ export async function* streamEvents(caller, options) {
         if (!event) continue;
         event.cluster = cursor.cluster;
         txEnd = event.tx?.[1] ?? txEnd;
-        // A read after an event reflects it.
+        // Advance the session, so that later reads reflect this event.
         if (!session.cluster || session.cluster === event.cluster) {
           session.offset = Math.max(session.offset, event.offset);
         }
@@ -82,7 +82,7 @@ export async function* streamEvents(caller, options) {
       if (error === REOPEN) continue;
       const limited = error instanceof KissVDBError && error.code === 'rate_limited';
       if (limited && !cursor.connected && Date.now() > openBy) throw error;
-      if (cursor.at !== from) retry = caller.retryPolicy(); // the connection worked: reset the backoff
+      if (cursor.at !== from) retry = caller.retryPolicy(); // The connection worked, so reset the backoff.
       if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
     } finally {
       connection.close();
@@ -93,20 +93,20 @@ export async function* streamEvents(caller, options) {
 /** The position of a stream, across reconnects. */
 class StreamCursor {
   #snapshot;
-  /** The position was of an unrelated cluster, and the consumer does not know yet. */
+  /** Whether the position belonged to an unrelated cluster, and the gap event for that has not been yielded yet. */
   #gapDue = false;
   /** The cluster that the last connection named in its header. */
   #responder = '';
-  /** What the credential of the last connection allowed. */
+  /** The permissions of the credential that the last connection used. */
   #grants = '';
-  /** The grants have changed since the last snapshot. */
+  /** Whether the permissions have changed since the last snapshot. */
   #outdated = false;
-  /** A node has accepted the stream. */
+  /** Whether a node has accepted the stream. */
   connected = false;
 
   /** @param {Start} start */
   constructor({ since, cluster, snapshot }) {
-    /** The offset of the last event; undefined = a snapshot is due. */
+    /** The offset of the last event, or undefined if a snapshot is needed. */
     this.at = since ?? (snapshot ? undefined : 0);
     /** The cluster that the offset belongs to, if it is known. */
     this.cluster = cluster;
@@ -117,7 +117,7 @@ class StreamCursor {
    *  @type {(headers: Headers, credential: string) => void} */
   opened(headers, credential) {
     this.#responder = headers.get('Kiss-Cluster') ?? '';
-    if (this.at === 'now') { // a reconnect resumes here
+    if (this.at === 'now') { // A reconnect resumes from this offset.
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
@@ -130,24 +130,25 @@ class StreamCursor {
   /** Advances past a frame, and returns its event unless it is to be skipped.
    *  @type {(frame: Record<string, string>, data: any) => Event | undefined} */
   advance({ event: type, id }, data) {
-    if (type === 'hello') return this.#greeted(data);
+    if (type === 'hello') return this.#handleHello(data);
     const offset = data.to_offset ?? data.head ?? data.offset, change = 'type' in data;
-    if (type === 'gap' && offset === this.at) return undefined; // the gap of #greeted has covered it
+    if (type === 'gap' && offset === this.at) return undefined; // This gap was already reported after the hello frame.
     if (type === 'snapshot') {
       this.at = undefined;
       this.#outdated = false;
     } else if (id || type === 'caught_up' || type === 'progress') {
       this.at = offset;
     } else if (!this.#snapshot || !change) {
-      return undefined; // a control frame of a newer server
+      return undefined; // Ignore an unknown control frame from a newer server.
     }
     return change ? data : { type, offset, data };
   }
 
-  /** Checks the cluster of a connection, and returns the gap that is due, if any. The client compares the clusters
-   *  itself: older nodes ignore the request header Kiss-Cluster, and it would cost a CORS preflight.
+  /** Checks the cluster id of a new connection, and returns a gap event if the cluster has changed. The client compares
+   *  the ids itself, because older nodes ignore the request header Kiss-Cluster, and sending it would cost a CORS
+   *  preflight.
    *  @type {(hello: {cluster: string, oldest: number}) => Event | undefined} */
-  #greeted(hello) {
+  #handleHello(hello) {
     const cluster = this.#responder || hello.cluster;
     if (!cluster) throw new Error('the node has not joined a cluster yet');
     const resumes = this.#resumesIn(cluster);
@@ -165,7 +166,8 @@ class StreamCursor {
     return { type: 'gap', offset, data };
   }
 
-  /** Returns whether the position is valid in a cluster. A restored successor reports its own gap.
+  /** Returns whether the position is valid in `cluster`. It is also valid in a cluster restored from a backup of the
+   *  original cluster, which reports any gap itself.
    *  @type {(cluster: string) => boolean} */
   #resumesIn(cluster) {
     const origin = this.cluster || cluster;
@@ -174,7 +176,8 @@ class StreamCursor {
   }
 }
 
-/** Returns whether a cluster was restored from a parent, whose first digits its id then contains.
+/** Returns whether `cluster` was restored from a backup of `parent`. The id of a restored cluster contains the first
+ *  digits of its parent's id.
  *  @type {(cluster: string, parent: string) => boolean} */
 function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.startsWith(cluster.slice(10, 18)); }
 

@@ -1,7 +1,7 @@
 // Ids that are ordered by time.
 
 /**
- * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with that of the keys they have evicted. It
+ * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with the timestamps of evicted keys. The UUID
  * need only be unique, not unpredictable, so Math.random suffices.
  * @param {number} time in ms
  * @param {number} [fraction] 12 bits that order the UUIDs of one ms

@@ -129,10 +129,10 @@ export class Vectors {
     // An empty filter would skip the points without metadata.
     const filter = stringify(checkValues(body).filter) === '{}' ? undefined : body.filter;
     return this.#post('find', { ...body, filter }, true).catch(error => {
-      // A node of version 0.4 lacks the route, which callers would take for a missing collection.
+      // A node of version 0.4 lacks the route. Callers would mistake its not_found for a missing collection.
       if (error?.code === 'not_found' && error.message.startsWith('no such route')) {
         error.code = 'method_not_allowed';
-        error.message = 'the node cannot find or count vectors before an upgrade';
+        error.message = 'the node cannot find or count vectors until it is upgraded';
       }
       throw error;
     });
@@ -146,14 +146,15 @@ export class Vectors {
    *  @type {(searches: Search[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
-    // Nodes of version 0.2 ignore these options within a batch, but refuse `include_vector` beside it.
+    // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them
+    // refuse the request instead.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);
     const body = { searches, ...(guarded && { include_vector: false }) };
-    // Later nodes name the options that they ignore. Their hits would answer a different search.
+    // Newer nodes report the options that they ignore. Fail then, because the hits belong to a different search.
     let ignored = '';
     const call = { body, reads: true, onIgnored: (/** @type {string} */ names) => { ignored = names; } };
     const { results } = await this.db.call('POST', path`/v1/vector/${this.name}/search_batch`, call);
-    if (ignored) throw invalid(`the node does not support ${ignored} before an upgrade`);
+    if (ignored) throw invalid(`the node does not support ${ignored} until it is upgraded`);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
   }
 }

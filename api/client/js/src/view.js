@@ -11,8 +11,9 @@ import { OPTIONS, checkOptions } from './check.js';
 /**
  * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
- * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
+ * @property {Map<string, any>} keys the keys and documents with their `value` and `revision`, indexed by key; they are
+ *   in order if `sort` or `limit` is set
+ * @property {Map<string, any>} vectors the vectors with their `vector` and `meta`, indexed by `collection/id`
  * @property {Event} change the latest change; of type `caught_up` after a reload
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
@@ -39,7 +40,8 @@ export async function* streamViews(db, selection) {
       else if (pending.length) yield commitGroup(view, pending.splice(0), event.offset);
     } else {
       if (!position) {
-        yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
+        // First finish an earlier transaction, whose last event may have been filtered out.
+        yield* commit(view, pending, event.offset - 1);
         pending.push(event);
       }
       yield* commit(view, pending, event.offset);
@@ -47,7 +49,7 @@ export async function* streamViews(db, selection) {
   }
 }
 
-/** Applies the pending events to a view if their transaction has ended at or before an offset, and then yields it.
+/** Applies the pending events and yields the view, if their transaction has ended at or before `offset`.
  *  @type {(view: View, pending: Event[], offset: number) => Generator<View, void>} */
 function* commit(view, pending, offset) {
   const change = pending.at(-1), end = change?.tx?.[1] ?? change?.offset ?? Infinity;
@@ -57,7 +59,7 @@ function* commit(view, pending, offset) {
   yield Object.assign(view, { offset: end, change, changes });
 }
 
-/** Applies a group of changes to an ordered view. Its updates ascend by their final position.
+/** Applies a group of changes to a sorted view. The updates arrive in ascending order of their final positions.
  *  @type {(view: View, changes: Event[], offset: number) => View} */
 function commitGroup(view, changes, offset) {
   changes.forEach(({ data }) => view.keys.delete(data.key));

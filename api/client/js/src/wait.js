@@ -14,7 +14,7 @@ const MAX_TIMER = 2 ** 31 - 1;
  * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
  */
 
-/** Returns the signal of a call that waits, and its deadline by `performance.now`.
+/** Returns the abort signal and the deadline for a call that waits. The deadline is a `performance.now` time.
  *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
 export function waitOptions(options, client) {
   if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
@@ -23,8 +23,8 @@ export function waitOptions(options, client) {
   return { signal, deadline: performance.now() + wait_ms };
 }
 
-/** Returns a controller that aborts by itself with one of the signals, or at a deadline by `performance.now`. It holds
- *  a timer until it is aborted.
+/** Returns a controller that aborts when one of `signals` does, or at `deadline`, a `performance.now` time. It holds a
+ *  timer until it is aborted.
  *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
 export function until(deadline, ...signals) {
   const controller = new AbortController();
@@ -55,7 +55,8 @@ export async function sleep(ms, signal) {
   signal?.throwIfAborted();
 }
 
-/** Returns the result of `work`. If the signal aborts first, it rejects, and the work is finished and then undone.
+/** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
+ *  and passes the result to `undo`.
  *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
 export async function shielded(work, undo, signal) {
   signal?.throwIfAborted();
