@@ -43,7 +43,7 @@ def native(members):
 
 
 def keywords(members):
-    """Convert the names and units of the cases to those of the client."""
+    """Convert argument names and units from cases.json to what the client expects."""
     durations = {"ttl_ms": "ttl", "delay_ms": "delay", "claim_ms": "timeout"}
     return {
         durations.get(name) or RENAMED.get(name, name): value / 1000 if name in durations else value

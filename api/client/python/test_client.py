@@ -20,7 +20,7 @@ URL = os.environ["KISSVDB_URL"]
 
 def serve(listener, response):
     """Send the same response to every request."""
-    with suppress(OSError):  # the listener is closed
+    with suppress(OSError):  # The loop ends when the listener is closed.
         while True:
             connection, _ = listener.accept()
             connection.recv(65536)
@@ -30,7 +30,7 @@ def serve(listener, response):
 
 def lose_responses(listener, lost):
     """Forward requests to a node, and drop the first response to each write."""
-    with suppress(OSError):  # the listener is closed
+    with suppress(OSError):  # The loop ends when the listener is closed.
         while True:
             with listener.accept()[0] as connection, connection.makefile("rb") as request:
                 method, at, _ = request.readline().decode().split()
@@ -194,7 +194,7 @@ class ClientTest(unittest.TestCase):
     def test_abandoned_begin_releases_the_lock(self):
         async def cancel():
             async with AsyncClient(URL) as db:
-                await db.cluster()  # leaves a connection, on which the begin is sent at once
+                await db.cluster()  # This opens a connection, so the begin is sent at once.
                 with self.db.sql_transaction(timeout=60):
                     task = asyncio.ensure_future(db.sql_transaction(timeout=60).__aenter__())
                     for _ in range(20):
@@ -230,7 +230,7 @@ class ClientTest(unittest.TestCase):
             async with AsyncClient(URL) as db, db.sql_transaction(timeout=60) as tx:
                 await tx.execute("INSERT INTO cancelled VALUES (1)")
                 call = asyncio.ensure_future(tx.execute("INSERT INTO cancelled VALUES (2)"))
-                await asyncio.sleep(0)  # lets it start
+                await asyncio.sleep(0)  # Let the call start.
                 call.cancel()
 
         self.assertRaises(Conflict, asyncio.run, main())

@@ -1,4 +1,4 @@
-"""Tests of callers that leave a group. TestCombinedCalls has the rest."""
+"""Tests of canceling calls that share a request. See also TestCombinedCalls."""
 
 import asyncio
 import unittest
@@ -23,7 +23,7 @@ class CombinerTest(unittest.IsolatedAsyncioTestCase):
     async def join(self, *elements):
         joins = [self.combiner.join(AsyncNet(), e, "ann", self.send, Mock()) for e in elements]
         calls = [asyncio.create_task(join) for join in joins]
-        await asyncio.sleep(0)  # lets them start
+        await asyncio.sleep(0)  # Let the calls start.
         return calls
 
     async def leave(self, call):

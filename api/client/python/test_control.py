@@ -1,4 +1,4 @@
-"""Runs the shared cases through the driver's parser, and those of transactions through SQLite."""
+"""Checks the shared cases against the driver's parser, and transaction cases against SQLite."""
 
 import json
 import sqlite3

@@ -36,7 +36,7 @@ def observe(connection, step):
             step(cursor)
         else:
             cursor.execute(*([step] if isinstance(step, str) else step))
-        rows = repr(cursor.fetchall())  # in which 1.0 is not 1
+        rows = repr(cursor.fetchall())  # repr distinguishes 1.0 from 1.
     except sqlite3.ProgrammingError:
         return "misuse", connection.in_transaction  # the message depends on Python's version
     except Exception as error:
@@ -44,7 +44,7 @@ def observe(connection, step):
     return rows, cursor.description, cursor.rowcount, cursor.lastrowid, connection.in_transaction
 
 
-# In these templates, {a|b} is one of its parts, and each ? gets a value.
+# In these templates, {a|b} is replaced by either a or b, and each ? gets a value.
 TEMPLATES = [
     "INSERT {|OR IGNORE|OR REPLACE} INTO parent {(v) VALUES (?)|VALUES (?, ?)}",
     "INSERT INTO parent (v) VALUES (?) ON CONFLICT (v) DO {NOTHING|UPDATE SET v = v}",
@@ -231,7 +231,8 @@ class DBAPITest(unittest.TestCase):
 
     def test_large_results(self):
         numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) SELECT "
-        overflow = numbers + "abs(-9223372036854763808 - i) FROM n"  # in the last row
+        # The overflow occurs only in the last row of the result.
+        overflow = numbers + "abs(-9223372036854763808 - i) FROM n"
         self.compare(numbers + "i FROM n", overflow, "BEGIN", numbers + "i FROM n", overflow)
 
     def test_cursors_and_rows(self):
@@ -272,7 +273,8 @@ class DBAPITest(unittest.TestCase):
     def test_locked(self):
         self.db.execute(INSERT, [1])
         with self.assertRaisesRegex(dbapi.OperationalError, "database is locked"):
-            # Its begin may yet get the lock, and then holds it until it times out.
+            # The abandoned begin request may still get the lock, and would hold it until the
+            # transaction times out.
             self.connect(timeout=0.3, transaction_timeout=0.1).execute(INSERT, [2])
         self.db.rollback()
 
@@ -307,7 +309,7 @@ class DBAPITest(unittest.TestCase):
 
         def slowly():
             yield [1]
-            for _ in range(10):  # longer than the timeout
+            for _ in range(10):  # Ten pings take longer than the transaction timeout.
                 self.assertTrue(pinged.acquire(timeout=60))
             yield [2]
 

@@ -19,7 +19,9 @@ from kissvdb import AsyncClient, Client, InvalidRequest, Unavailable, UnknownOut
 
 URL = os.environ["KISSVDB_URL"]
 
-PASS, LOSE, HOLD = 0, 1, 2  # what happens to a response; any other verdict is a refusal's status
+# A verdict says whether the gateway passes, loses or holds a response. Any other verdict is the
+# HTTP status with which it refuses the request.
+PASS, LOSE, HOLD = 0, 1, 2
 CROWD = 40  # concurrent calls, most of which may join groups
 
 
@@ -42,7 +44,7 @@ class Exchange(BaseHTTPRequestHandler):
             node.request(self.command, self.path, body, dict(self.headers))
             response = node.getresponse()
             if verdict == HOLD:
-                self.rfile.read()  # It returns when the client gives up.
+                self.rfile.read()  # This blocks until the client gives up.
             if verdict != PASS:
                 return
             self.send_response(response.status)
@@ -108,7 +110,7 @@ class GatewayTest(unittest.TestCase):
         return {exchange.token for exchange in self.gateway.seen}
 
     def expiring_token(self, successor: str = "ann") -> Callable[[], str]:
-        """Lose the response to the first group or begin, and let Ann's token expire meanwhile."""
+        """Lose the response to the first shared or begin request, and expire Ann's token."""
         expired, lost = token("ann", 1), threading.Event()
         keys: Set[str] = set()
 

@@ -15,7 +15,7 @@ NEARBY, DISTANT = 0.001, 0.35
 
 
 class LatencyTest(unittest.TestCase):
-    """The client is given n1. n2 is near too, and their leader n3 is distant."""
+    """The client is configured with n1. n1 and n2 are near, and the leader n3 is distant."""
 
     def setUp(self):
         self.now, self.work, self.overloaded = 1.0, {}, ()

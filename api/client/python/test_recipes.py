@@ -19,7 +19,7 @@ class RecipeTest(unittest.TestCase):
         self.addCleanup(self.db.close)
 
     def wait_for_documents(self, name: str, count: int) -> None:
-        """Wait until a lock has that many holders and waiters."""
+        """Wait until the lock `name` has `count` holders and waiters in total."""
         views = self.db.view(collection="locks", filter={"name": name})
         next(view for view in views if len(view.items) == count)
 
@@ -98,7 +98,7 @@ class RecipeTest(unittest.TestCase):
                 await queue.push(None)
                 for call in (db.lock("cancel", HOUR).__aenter__(), queue.claim(HOUR)):
                     task = asyncio.ensure_future(call)
-                    await asyncio.sleep(0)  # lets it start its write
+                    await asyncio.sleep(0)  # Let the call start.
                     task.cancel()
                     with self.assertRaises(asyncio.CancelledError):
                         await task

@@ -1,4 +1,4 @@
-"""Tests of writes whose callers leave a group that has been sent."""
+"""Tests of writes that are canceled after their shared request has been sent."""
 
 import asyncio
 import unittest
@@ -25,7 +25,7 @@ def refused(status: int, code: bytes) -> Response:
 
 
 class StrayTest(unittest.IsolatedAsyncioTestCase):
-    """A group has puts of the keys "stale" and "stays", and the test ends each of its attempts."""
+    """A shared request puts the keys "stale" and "stays". The test decides how attempts end."""
 
     async def asyncSetUp(self) -> None:
         self.attempts: asyncio.Queue[bytes] = asyncio.Queue()

@@ -46,12 +46,21 @@ T = TypeVar("T")
 
 log = logging.getLogger("kissvdb")
 
-MIN_BACKOFF, MAX_BACKOFF = 0.01, 1.0  # between attempts; doubled each time
-STALE_WAIT_MS = 1000  # how long a node may take to catch up before the read moves to another
-DISK_FULL_ATTEMPTS = 4  # on a full disk, since the leader may hand over to a node with space
-MIN_CONTACT_ATTEMPTS = 3  # if no node was ever reached, unless connecting times out
-TIMEOUTS_PER_CALL = 4  # statement timeouts: for the write lock, to run, and two for slower members
-LONG_ATTEMPT = 1.0  # after which an attempt is taken to have waited for its statement
+# The delay between attempts starts at MIN_BACKOFF seconds and doubles up to MAX_BACKOFF.
+MIN_BACKOFF, MAX_BACKOFF = 0.01, 1.0
+# How long a read waits for a lagging node to catch up before it tries another node.
+STALE_WAIT_MS = 1000
+# The number of attempts of a write on a full disk. A retry can succeed if a node with more space
+# becomes leader.
+DISK_FULL_ATTEMPTS = 4
+# The minimum number of attempts if the client has never reached a node. It does not apply after a
+# connect timeout.
+MIN_CONTACT_ATTEMPTS = 3
+# How long a call may take, as a multiple of its statement timeout: one timeout to wait for the
+# write lock, one to run the statement, and two to wait for slower nodes.
+TIMEOUTS_PER_CALL = 4
+# The duration after which a failed attempt is assumed to have been waiting for a running statement.
+LONG_ATTEMPT = 1.0
 FOREVER = float("inf")
 
 NOT_A_NODE = "not_kissvdb"  # the code of a response that no node would send
@@ -80,7 +89,7 @@ INCONCLUSIVE = {
     "unauthorized",
     "forbidden",
     "drafts_missing",
-    # These depend on the settings of a node.
+    # These errors depend on a node's settings, so another node may have accepted the write.
     "payload_too_large",
     "not_enabled",
     "idempotency_mismatch",
@@ -88,7 +97,7 @@ INCONCLUSIVE = {
 
 
 def proxy_refused(status: int) -> bool:
-    """Report whether a response of a proxy shows that it has not passed the request on."""
+    """Report whether a proxy's status code proves that it did not forward the request."""
     return 400 <= status < 500 and status not in (408, 499)
 
 
@@ -101,7 +110,7 @@ class Session(ForkSafe):
         self.cluster = ""
 
     def observe(self, cluster: str, offset: int) -> None:
-        """Record the offset of a response. Another cluster, such as a restored one, resets it."""
+        """Record the offset of a response. A different cluster id resets the session."""
         with self._lock:
             if cluster and cluster != self.cluster:
                 if self.cluster:
@@ -125,8 +134,8 @@ class Options:
     combine: bool = True
     drafts: bool = True
     in_transaction: bool = False
-    statement_timeout: float = 0  #: in seconds; 0 = none
-    # Only calls with the same options share requests: `replace` creates other combiners.
+    statement_timeout: float = 0  #: the limit in seconds, or 0 for the nodes' usual limits
+    # Calls share requests only if they use the same Options: `replace` creates new combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
 
@@ -142,7 +151,7 @@ class Options:
     def refuse_key(self, what: str) -> None:
         """Raise an error if there is an idempotency key, because `what` takes several writes."""
         if self.key:
-            raise new_error("invalid_argument", f"a key is for one write, not {what}")
+            raise new_error("invalid_argument", f"an idempotency key is for one write, not {what}")
 
     def for_part(self, part: int) -> Options:
         """Return the options for one request of a call that needs several.
@@ -158,19 +167,20 @@ class Call:
     def __init__(self, core: Core, options: Options, request: Request) -> None:
         self.core, self.options, self.request = core, options, request
         self.attempts = 0
-        self.offset = 0  #: of the last response
+        self.offset = 0  #: the offset of the last response
         self.deadline = time.monotonic() + options.timeout
         self._statement_timeout = request.statement_timeout(options.statement_timeout)
-        # The deadline limits the retries. A pending attempt may go on until this time.
+        # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
         self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
         self._key = options.key or new_key(core.skew)
-        self._credential = ""  # of the last attempt
+        self._credential = ""  # the API key or token that the last attempt sent
         self._rekeyed = False
-        self._unknown = False  # an attempt may have taken effect
-        self._unresponsive: List[Endpoint] = []  # those that failed before any node was reached
-        self._limited: Optional[Endpoint] = None  # has refused the last attempt for its rate
-        self._headers: Mapping[str, str] = {}  # of the last response
-        self._watchdog: Optional[Watchdog] = None  # of the last attempt
+        self._unknown = False  # whether an attempt may have taken effect
+        # The endpoint of each attempt that failed before the client had reached any node.
+        self._unresponsive: List[Endpoint] = []
+        self._limited: Optional[Endpoint] = None  # the endpoint that rate-limited the last attempt
+        self._headers: Mapping[str, str] = {}  # the headers of the last response
+        self._watchdog: Optional[Watchdog] = None  # the watchdog of the last attempt
 
     async def read(self) -> bytes:
         """Return the body of the successful response."""
@@ -208,7 +218,7 @@ class Call:
             await self.core.net.sleep(delay)
 
     def _renew_deadline(self, sent: float, error: Union[Error, OSError]) -> None:
-        """Start the time for retries again, if an attempt may have waited for a long statement.
+        """Restart the retry period if an attempt may have waited for a long statement.
 
         Attempts that find the cluster unavailable do not count, so an outage ends the call.
         """
@@ -220,7 +230,7 @@ class Call:
             self.deadline = min(now + self.options.timeout, self._last_deadline)
 
     async def _repair(self, error: Union[Error, OSError]) -> Union[Error, OSError, None]:
-        """Send the drafts of a transaction if a node misses them. Return the error that remains."""
+        """Resend SQL statements if `error` says they are missing. Return any remaining error."""
         redo = self.request.sql and self.request.sql.redo
         if not redo or not isinstance(error, Error) or error.code != "drafts_missing":
             return error
@@ -245,7 +255,9 @@ class Call:
         request, headers = self._with_consistency(), self._attempt_headers()
         fresh = self.options.credential()
         if not self._unknown or bearer(fresh) == bearer(self._credential):
-            self._credential = fresh  # A write that another bearer repeats could take effect twice.
+            # A write that may have taken effect is retried only with the same subject and
+            # permissions. With other credentials, it could take effect twice.
+            self._credential = fresh
         if self._credential:
             request = replace(request, credential=self._credential)
         response = await self.core.open(e, request, headers, self._watchdog)
@@ -259,10 +271,12 @@ class Call:
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""
         self._headers, node = response.headers, response.headers.get("kiss-node", "")
-        # Until a node has responded, a page or a redirect means that the address is wrong.
+        # A success or redirect without a node header is attributed to a proxy only if a node has
+        # responded before. Otherwise it means that the address is wrong.
         from_proxy = not node and (response.status >= 400 or self.options.session.cluster)
         if response.resent or from_proxy and not proxy_refused(response.status):
-            self._mark_unknown()  # A node may have got the first copy, or the proxy's request.
+            # The request may have reached a node, either before it was resent or through the proxy.
+            self._mark_unknown()
         if self.request.sql:
             self.request.sql.answer = response.headers
         if node:
@@ -275,7 +289,7 @@ class Call:
             self.core.nodes.mark_up(e, response.headers)
 
     def not_found(self, what: str) -> Error:
-        """Return the error that the node of the last response would have sent for a single read."""
+        """Build the NotFound error that the node would have sent for an uncombined read."""
         body = json.dumps({"error": "not_found", "message": f"{what} not found"})
         return response_error(404, self._headers, body.encode())
 
@@ -300,7 +314,7 @@ class Call:
         return headers
 
     def _destination(self) -> Destination:
-        """Return where the request is answered soonest.
+        """Return which kind of node can answer the request soonest.
 
         Writes and linearizable reads pass through the leader in any case.
         """
@@ -338,7 +352,7 @@ class Call:
             raise UnknownOutcome("unknown_outcome", message) from error
         if isinstance(error, Error):
             raise error
-        hint = "; `tls` says whom to trust" if _untrusted(error) else ""
+        hint = "; set the trusted certificate authorities in `tls`" if _untrusted(error) else ""
         raise new_error("unreachable", f"{e.url}: {error}{hint}") from error
 
     def _retry_failure(self, e: Endpoint, error: OSError) -> bool:
@@ -366,7 +380,7 @@ class Call:
         return not self._untried() and not self.core.wait_for_nodes
 
     def _untried(self) -> List[Endpoint]:
-        """Return the endpoints that must still fail before the call gives up on reaching any."""
+        """Return the endpoints left to try before giving up, if no node was ever reached."""
         if not self._unresponsive or self.options.only or self.core.wait_for_nodes:
             return []
         others = self.core.nodes.others(self._unresponsive[0])
@@ -438,12 +452,12 @@ class Call:
 
 
 def deadline_after(timeout: Optional[TTL]) -> float:
-    """Return when a timeout ends, by the monotonic clock. None = never."""
+    """Return the monotonic time at which `timeout` ends, or FOREVER if it is None."""
     return FOREVER if timeout is None else time.monotonic() + seconds(timeout)
 
 
 def _inconclusive(error: Exception) -> bool:
-    """Report whether an error leaves open what earlier attempts did. A proxy cannot know that."""
+    """Report whether `error` leaves the outcome of earlier attempts open, as proxy errors do."""
     if not isinstance(error, Error):
         return True
     from_proxy = error.status != 0 and not error.node
@@ -458,14 +472,14 @@ def _untrusted(error: Exception) -> bool:
 def new_key(skew: float) -> str:
     """Return an idempotency key, a UUIDv7.
 
-    The nodes compare its timestamp with that of the keys they have evicted, so it must follow their
-    clock, which is `skew` seconds ahead of the local one.
+    The nodes compare its timestamp with the timestamps of evicted keys, so it must follow the
+    nodes' clock, which is `skew` seconds ahead of the local clock.
     """
     return uuid7(int((time.time() + skew) * 1000))
 
 
 def uuid7(ms: int, fraction: int = 0) -> str:
-    """Return a random UUID that sorts by a time: Unix milliseconds, and 4096ths of one."""
+    """Return a UUIDv7 for the Unix time `ms`, plus `fraction` in units of 1/4096 ms."""
     value = ms << 80 | 0x7 << 76 | fraction << 64 | 0x2 << 62
     return str(UUID(int=value | int.from_bytes(os.urandom(8), "big") >> 2))
 

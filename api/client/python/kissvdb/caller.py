@@ -84,7 +84,7 @@ class Caller:
         return run(work)
 
     def _shielded(self, work: Callable[[], T], undo: Callable[[T], object]) -> T:
-        return work()  # a thread cannot be cancelled
+        return work()  # A thread cannot be canceled, so there is nothing to undo.
 
     def _each(self, items: AsyncGenerator[T, None]) -> Iterator[T]:
         return iterate(items)

@@ -16,12 +16,13 @@ from .models import TTL, Document, Filter, encode, read_documents, store_time, u
 from .request import path, write_request
 from .transport import Signal
 
-Changes = Dict[str, Any]  # the members of an update besides its filter
+Changes = Dict[str, Any]  # the fields of an update, except for its filter
 
 CLAIM = "_claim"  # the field with the id of a job's latest claim
-CLAIM_BYTES = 8  # few, because a full store accepts only small updates
-EXTENSIONS = 3  # per timeout
-MAX_EXACT_INTEGER = 2**53 - 1  # the largest number of attempts that all clients can count
+CLAIM_BYTES = 8  # A claim id is short, because a full store accepts only small updates.
+EXTENSIONS = 3  # how often a claim is extended within one timeout
+# The largest attempt count that the clients in all languages can represent exactly.
+MAX_EXACT_INTEGER = 2**53 - 1
 DUE: Filter = {"due": {"$lte": store_time()}}
 
 # The codes with which a claim is refused because of the job's document.
@@ -32,7 +33,7 @@ def due_after(delay: TTL) -> Changes:
     return {"set": {"due": store_time(delay)}}
 
 
-def claiming(timeout: TTL, with_id: bool = True) -> Changes:
+def claim_update(timeout: TTL, with_id: bool = True) -> Changes:
     """Return the changes that claim the first job that matches."""
     changes: Changes = {**due_after(timeout), "sort": ["due"], "add": {"attempts": 1}}
     if with_id:
@@ -41,9 +42,10 @@ def claiming(timeout: TTL, with_id: bool = True) -> Changes:
 
 
 async def bury(apply: Callable[[Changes], Awaitable[object]]) -> bool:
-    """Turn a job into a dead letter, with as much of `failed_at` as its document has room for.
+    """Turn a job into a dead letter, and report whether the job was found.
 
-    `apply` makes changes. Its result, and this one, tell whether it has found the job.
+    `apply` updates the job and returns a true value if it found the job. If the document has no
+    room for the timestamp `failed_at`, the shorter value 1 is tried, and then the field is omitted.
     """
     for failed_at in (store_time(), 1):
         try:
@@ -55,7 +57,7 @@ async def bury(apply: Callable[[Changes], Awaitable[object]]) -> bool:
 
 
 class Jobs:
-    """The collection of a queue, from which workers claim."""
+    """The collection that holds a queue's jobs, with methods to claim them."""
 
     def __init__(
         self, core: Core, options: Options, name: str, max_attempts: Optional[int]
@@ -71,10 +73,10 @@ class Jobs:
         return updated[0] if updated else None
 
     async def claim(self, timeout: TTL) -> Optional[Document]:
-        """Claim the first job that is due and may run. Those before it become dead letters."""
+        """Claim the first due job that may run. Earlier due jobs become dead letters."""
         while True:
             try:
-                first = await self.update(DUE, claiming(timeout))
+                first = await self.update(DUE, claim_update(timeout))
             except Error as error:
                 if error.code not in UNCLAIMABLE:
                     raise
@@ -87,15 +89,16 @@ class Jobs:
                 return job
 
     async def _claim_refused(self, timeout: TTL) -> Optional[Document]:
-        """Claim the first job, without an id for the claim if it has no room, or set it aside."""
-        # The refusal does not name the job. This update selects it too, and does not enlarge it.
+        """Retry a refused claim, if need be without a claim id, or make the job a dead letter."""
+        # The error does not say which job could not be claimed. Find its id with an update that
+        # selects the same job but does not make its document larger.
         first = await self.update(DUE, {"sort": ["due"], "unset": [CLAIM]})
         if first is None:
             return None
         update = partial(self.update, {**DUE, "$id": first.id})
         for with_id in (True, False):
             try:
-                claimed = await update(claiming(timeout, with_id))
+                claimed = await update(claim_update(timeout, with_id))
             except Error as error:
                 if error.code not in UNCLAIMABLE:
                     raise
@@ -112,7 +115,7 @@ class Jobs:
             raise AccessDenied("forbidden", message)
         claim = Claim(self, claimed)
         if not isinstance(claim.attempts, int) or abs(claim.attempts) > MAX_EXACT_INTEGER:
-            reason = "its attempts are not a whole number below 2^53"
+            reason = "its attempt count is not a whole number below 2^53"
         elif self.max_attempts is not None and claim.attempts > self.max_attempts:
             reason = "it has no attempts left"
         else:
@@ -128,22 +131,24 @@ class Jobs:
 
 
 class Claim:
-    """A claim on a job. Its writes report whether it has lasted until them."""
+    """A claim on a job. Methods that update the job return whether the claim was still valid."""
 
     def __init__(self, jobs: Jobs, claimed: Document) -> None:
         self.jobs, self.id = jobs, claimed.id
         self.attempts: int = claimed.doc["attempts"]
         self.settled = False
-        self.lost = False  #: an update has found that it is
-        self._mutex = jobs.core.net.mutex()  # an update needs the result of the one before
+        self.lost = False  #: whether an update has found that the claim is no longer valid
+        # Updates are serialized, because each needs the result of the previous update.
+        self._mutex = jobs.core.net.mutex()
         self._observe(claimed)
 
     def _observe(self, job: Document) -> None:
-        """Record the document that the claim, or an update under it, has left.
+        """Record the job's document after a claim or an update.
 
-        The id does not suffice to recognize the claim: workers of version 0.3 leave it as it is.
+        The filter checks `attempts` and `due` as well as the claim id, because workers of version
+        0.3 claim a job without changing the claim id.
         """
-        self.revision = job.revision  #: of the last update
+        self.revision = job.revision  #: the document's revision after the last update
         if job.doc is not None:
             self._held = {"$id": job.id, "attempts": job.doc["attempts"], "due": job.doc["due"]}
             self._held[CLAIM] = job.doc.get(CLAIM, {"$exists": False})
@@ -159,7 +164,7 @@ class Claim:
                 raise
             if updated is None:
                 self.lost = True
-            elif settles:  # it keeps a revision that an ack cannot use
+            elif settles:  # Keep the old revision, so that a later ack fails.
                 self.settled = True
             else:
                 self._observe(updated)
@@ -188,13 +193,13 @@ class Claim:
                 log.info("job %s of %s was not extended: %s", self.id, self.jobs.name, error)
 
     def loss(self) -> Conflict:
-        """Return the error for a write that has found no claim."""
+        """Return the error for an operation on a claim that is no longer valid."""
         reason = "is settled already" if self.settled else "was claimed again or removed"
         return Conflict("claim_lost", f"job {self.id} of {self.jobs.name} {reason}")
 
 
 class Claimed(Protocol):
-    """A job of either client."""
+    """A job of the blocking client or the asyncio client."""
 
     @property
     def claim(self) -> Claim:

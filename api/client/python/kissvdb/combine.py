@@ -1,4 +1,4 @@
-"""Calls that share a request: reads as keys of batch_get, and writes in a transaction."""
+"""Combines concurrent calls: reads into one batch_get, and writes into one transaction."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ from .http import Response
 from .nodes import Endpoint
 from .request import Kind, Request
 
-MAX_ELEMENT = 8000  # the size above which a call goes alone
-REFUSAL_PAUSE = 1.0  # how long calls go alone after a node has refused a shared request as such
+MAX_ELEMENT = 8000  # the size in bytes above which a call is sent in its own request
+# How many seconds combining is suspended after a node has refused a shared request as a whole.
+REFUSAL_PAUSE = 1.0
 
 _encode = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -27,7 +28,7 @@ _encode = json.JSONEncoder(separators=(",", ":")).encode
 async def combine(core: Core, options: Options, request: Request) -> Any:
     """Send a request, alone or in a group, and return the decoded response.
 
-    The response to a read in a group is the item of its key.
+    A combined read always returns a key-value item, even if it reads a document.
     """
     if not _may_share(options, request) or core.strays.before(request):
         return await _send_alone(core, options, request)
@@ -45,7 +46,7 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
     try:
         result = await combiner.join(core.net, element, options.api_key, send, stray)
     except Error as error:
-        raise copy(error) from error.__cause__  # each caller has its own traceback
+        raise copy(error) from error.__cause__  # The copy gives each caller its own traceback.
     if result is SEND_ALONE:
         return await _send_alone(core, options, request)
     if isinstance(result, Call):
@@ -54,10 +55,11 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
 
 
 def _may_share(options: Options, request: Request) -> bool:
-    """Report whether a call keeps its guarantees in a group."""
+    """Report whether `request` may be combined with other calls."""
     if not request.shares or not options.combine or options.key:
         return False
-    return not sys.is_finalizing()  # The threads that send groups no longer run then.
+    # While the interpreter exits, the threads that send shared requests no longer run.
+    return not sys.is_finalizing()
 
 
 async def _send_alone(core: Core, options: Options, request: Request) -> Any:
@@ -65,7 +67,7 @@ async def _send_alone(core: Core, options: Options, request: Request) -> Any:
 
 
 def _element(request: Request) -> bytes:
-    """Return the part of a shared request for a call."""
+    """Encode `request` as an element of a shared request."""
     element = _encode(request.shares).encode()
     if request.body is None:
         return element
@@ -75,7 +77,7 @@ def _element(request: Request) -> bytes:
 
 
 class Abandoned(Exception):
-    """All callers have left a group."""
+    """All calls of a shared request have been canceled."""
 
 
 class GroupCall(Call):
@@ -87,10 +89,12 @@ class GroupCall(Call):
         shared = replace(options, api_key=lambda: group.credential.value)
         super().__init__(core, shared, Request("POST", at, kind=kind))
         self.combiner = options.reads if reads else options.writes
-        self.elements: Dict[object, bytes] = {}  #: by call, of those that the request has
+        self.elements: Dict[object, bytes] = {}  #: the encoded form of each call in the request
         self._group = group
         self._renews = callable(options.api_key)
-        self._fixed = False  # An attempt may have taken effect, so the request must not change.
+        # This is set once an attempt may have taken effect. Retries must then repeat the request
+        # unchanged.
+        self._fixed = False
 
     async def read(self) -> bytes:
         return await self._retry(self._attempt)
@@ -115,7 +119,7 @@ class GroupCall(Call):
             raise
 
     def _offer(self) -> None:
-        """Build the request from the calls whose callers wait."""
+        """Build the request from the calls that have not been canceled."""
         elements = self.combiner.offer(self.core.net, self._group)
         if len(elements) == len(self.elements):
             return
@@ -138,7 +142,7 @@ def _had_no_effect(error: Exception) -> bool:
 async def _send_group(core: Core, options: Options, kind: Kind, group: Group) -> Results:
     """Send calls of one kind in one request, and return their results.
 
-    That of a key which does not exist is the Call.
+    The result for a missing key is the Call itself, from which the caller builds a NotFound error.
     """
     call = GroupCall(core, options, kind, group)
     try:
@@ -149,7 +153,9 @@ async def _send_group(core: Core, options: Options, kind: Kind, group: Group) ->
         refused = _refusal_of_group(error)
         if not refused:
             raise
-        if refused.operation is None:  # for example by an older node
+        # If no operation is named, the request was refused as a whole, for example by an older
+        # node.
+        if refused.operation is None:
             call.combiner.pause(REFUSAL_PAUSE)
         return dict.fromkeys(call.elements, SEND_ALONE)
     elements = call.elements
@@ -159,9 +165,10 @@ async def _send_group(core: Core, options: Options, kind: Kind, group: Group) ->
 
 
 def _refusal_of_group(error: Error) -> Optional[Error]:
-    """Return the response if the request certainly had no effect, and may fare better in parts."""
+    """Return the refusal if the request had no effect and its calls may succeed separately."""
     if isinstance(error, UnknownOutcome):
-        # The credential of the group was refused that operation in every attempt.
+        # All attempts had the same permissions, so a forbidden operation was refused every time and
+        # nothing was written.
         cause = error.__cause__
         if isinstance(cause, Error) and cause.code == "forbidden" and cause.operation is not None:
             return cause

@@ -9,16 +9,21 @@ from .credential import APIKey, SharedCredential, current
 from .process import CannotStart, ForkSafe
 from .transport import Net, Signal
 
-# The numbers of requests in flight at which further calls wait, and form a group. A write that
-# waits loses a round of the log, which pays only with many callers.
+# The limits on requests in flight. Further calls wait, and are combined into a group. The limit for
+# writes is higher because a waiting write misses a round of replication, which pays off only with
+# many callers.
 MAX_READS, MAX_WRITES = 4, 8
-# With CROWD calls in flight, MAX_CROWDED takes the place of both, so that nearly all are in groups.
+# With CROWD or more calls in flight, the limit drops to MAX_CROWDED requests, so that nearly all
+# calls are combined.
 CROWD, MAX_CROWDED = 32, 2
 MAX_GROUP = 128  # the number of calls at which a group is sent without waiting
-STALL_TIME = 0.005  # the longest wait of a group; after it, the requests in flight no longer count
-SEND_ALONE = object()  # the result of a call that has had no effect, and must be sent alone
+# How many seconds a group waits at most. After that, the requests in flight no longer count toward
+# the limit.
+STALL_TIME = 0.005
+# The result that tells a call that it had no effect and must be sent in its own request.
+SEND_ALONE = object()
 
-Results = Dict[object, Any]  #: by call
+Results = Dict[object, Any]  #: maps each call to its result
 SendGroup = Callable[["Group"], Awaitable[Results]]  #: sends the calls of a group in one request
 
 
@@ -29,8 +34,8 @@ class Group:
         self, net: Net, credential: str, run: Callable[[Group], Coroutine[Any, Any, Results]]
     ) -> None:
         self.credential = SharedCredential(net, credential)
-        self.elements: Dict[object, bytes] = {}  #: by call, of the callers that have not left
-        #: exists while attempts may apply the calls, and is set when that ends
+        self.elements: Dict[object, bytes] = {}  #: the encoded form of each call not yet canceled
+        #: Exists while a sent request may still take effect, and is set when it no longer can.
         self.offer: Optional[Signal] = None
         self.due = net.signal()
         self.context = net.context()
@@ -46,13 +51,13 @@ class Combiner(ForkSafe):
 
     def _reset(self) -> None:
         super()._reset()
-        self._in_flight: Dict[object, int] = {}  # the number of calls of each request
-        self._crowded = False  # when the last group was sent
-        self._open: Optional[Group] = None  # that calls can join
+        self._in_flight: Dict[object, int] = {}  # maps each request to its number of calls
+        self._crowded = False  # whether CROWD calls were in flight when the last group was sent
+        self._open: Optional[Group] = None  # the unsent group that new calls join
         self._paused_until = 0.0
 
     def enter(self, request: object) -> bool:
-        """Report whether a call is to be sent alone. If so, `exit` must follow."""
+        """Report whether a call should get its own request. If so, call `exit` when it ends."""
         with self._lock:
             if self._busy() and time.monotonic() >= self._paused_until:
                 return False
@@ -66,7 +71,7 @@ class Combiner(ForkSafe):
             self._send_if_due()
 
     def pause(self, seconds: float) -> None:
-        """Let all calls go alone for a while."""
+        """Suspend combining for the given number of seconds."""
         self._paused_until = time.monotonic() + seconds
 
     async def join(
@@ -79,9 +84,9 @@ class Combiner(ForkSafe):
     ) -> Any:
         """Add a call to the open group, and return its result.
 
-        If the caller is cancelled, the call is withdrawn from all later offers. If the current one
-        has it, `stray` gets the signal of its end. A request is cancelled when its last caller has
-        left.
+        If the caller is canceled, the call is removed from the group. If it has already been sent
+        and may still take effect, `stray` is called with a signal for the end of that request. The
+        request itself is canceled when its last call is removed.
         """
         call, credential = object(), current(api_key)
         with self._lock:
@@ -110,7 +115,7 @@ class Combiner(ForkSafe):
             return dict(group.elements)
 
     def settle(self, group: Group) -> None:
-        """End the offer, because no attempt has had an effect or because none will follow."""
+        """Signal that no attempt of `group` has taken effect, or that its request has ended."""
         with self._lock:
             if group.offer:
                 group.offer.set()

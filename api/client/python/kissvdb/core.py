@@ -22,16 +22,19 @@ from .strays import Strays
 from .transport import Net, Signal
 
 CONNECT_TIMEOUT = 5.0
-IDLE_CONNECTIONS = 64  # per node
+IDLE_CONNECTIONS = 64  # the maximum number of idle connections to each node
 
 CHECK_INTERVAL = 0.5  # how often the node of a pending request is probed
-LONG_CHECK_INTERVAL = 5.0  # the same for streams, and for calls that cannot be retried
+LONG_CHECK_INTERVAL = 5.0  # the probe interval for streams and calls that cannot be retried
 
-DISCOVERY_INTERVAL = 30.0  # while all nodes are healthy
-DISCOVERY_MIN_BACKOFF, DISCOVERY_MAX_BACKOFF = 0.1, 5.0  # after a failure, or without a leader
-DISCOVERY_TIMEOUT = 5.0  # the node queries its peers before it responds
-DISCOVERY_LEASE = 25.0  # after which an unfinished round counts as lost, as with its event loop
-PROBE_TIMEOUT = 3.0  # covers connecting to a distant node, which then consults its peers
+DISCOVERY_INTERVAL = 30.0  # the time between rounds of discovery while all nodes are healthy
+# While a node is down or there is no leader, the time between rounds doubles within these bounds.
+DISCOVERY_MIN_BACKOFF, DISCOVERY_MAX_BACKOFF = 0.1, 5.0
+DISCOVERY_TIMEOUT = 5.0  # This allows for the node querying its peers before it responds.
+# A round of discovery that has not finished after this time is considered lost, for example because
+# its event loop was closed.
+DISCOVERY_LEASE = 25.0
+PROBE_TIMEOUT = 3.0  # This allows for connecting to a distant node, which consults its peers.
 PROBE_TTL = 0.25  # how long a successful probe is reused
 
 # Errors of a request on an idle connection that the node has closed.
@@ -60,7 +63,7 @@ class Watchdog:
     """Aborts a request at its deadline, or when its node is unhealthy and another is healthy."""
 
     core: Core
-    endpoint: Optional[Endpoint]  #: None = no node to fail over to
+    endpoint: Optional[Endpoint]  #: the node to probe, or None to disable failover
     deadline: float
     interval: float = CHECK_INTERVAL  #: idle time after which the node is probed
     max_idle: float = float("inf")  #: idle time after which the request fails
@@ -78,11 +81,11 @@ class Watchdog:
         if seconds > self.max_idle:
             raise ConnectionError("the stream was silent for too long")
         if self.endpoint and await self.core.should_fail_over(self.endpoint, self):
-            raise ConnectionError("the node no longer works, another does")
+            raise ConnectionError("the node is unhealthy and another node is ready")
 
 
 class Core(ForkSafe):
-    """The state shared by a client and those derived from it: connections and endpoints."""
+    """The connections and endpoints that a client shares with all clients derived from it."""
 
     def __init__(
         self,
@@ -98,8 +101,10 @@ class Core(ForkSafe):
         self.strays = Strays(net)
         self.skew = 0.0  #: how far the nodes' clock is ahead of the local one
         self.closed = False
-        self.wait_for_nodes = wait_for_nodes  #: also set once an endpoint has responded
-        self._api_key = api_key  # for probes and discovery; calls use the key in their options
+        #: Whether to keep retrying when all endpoints fail. The first response also sets it.
+        self.wait_for_nodes = wait_for_nodes
+        # This key is for probes and discovery. Calls use the key in their options.
+        self._api_key = api_key
         self._tls = tls
         self._idle: Dict[Address, List[Connection]] = {}
         self._busy: Set[Connection] = set()
@@ -110,7 +115,7 @@ class Core(ForkSafe):
     def _reset(self) -> None:
         super()._reset()
         self._signals: WeakSet[Signal] = WeakSet()
-        self._discovery_until = 0.0  # when the lease of the running round ends; 0 = none is running
+        self._discovery_until = 0.0  # when the running round counts as lost, or 0 if none runs
 
     def close(self) -> None:
         self.closed = True
@@ -138,7 +143,8 @@ class Core(ForkSafe):
         runs after them may still make calls.
         """
         self._max_idle = 0
-        for idle in list(self._idle.values()):  # a copy: discovery may run in its thread
+        # Iterate over a copy, because discovery may change the pool from another thread.
+        for idle in list(self._idle.values()):
             while idle:
                 idle.pop().transport.close()
 
@@ -148,7 +154,7 @@ class Core(ForkSafe):
         """Return a connection, and whether it comes from the pool."""
         address = (e.host, e.port, e.encrypted)
         idle = [] if fresh else self._idle.get(address, [])
-        with suppress(IndexError):  # the pool is empty
+        with suppress(IndexError):  # An IndexError means that the pool is empty.
             while True:
                 connection = idle.pop()
                 if connection.transport.usable():
@@ -197,7 +203,7 @@ class Core(ForkSafe):
                 self.release(connection)
                 if not (reused and isinstance(error, STALE_CONNECTION)) or connection.received:
                     raise
-            sent = True  # the node had closed the idle connection; retry on a new one
+            sent = True  # The node had closed the idle connection. Retry on a new connection.
 
     def _encode(self, e: Endpoint, r: Request, headers: Mapping[str, str]) -> bytes:
         target = e.path + r.path + ("?" + urlencode(query_values(r.query)) if r.query else "")
@@ -251,7 +257,7 @@ class Core(ForkSafe):
         return response, time.monotonic() - start
 
     def measure(self) -> None:
-        """Ping, in the background, the nodes whose round is due."""
+        """Start the rounds of pings that are due, in the background."""
         if not self.closed:
             for e in self.nodes.start_rounds(time.monotonic(), PINGS_PER_ROUND * PROBE_TIMEOUT):
                 with suppress(CannotStart):
@@ -293,7 +299,7 @@ class Core(ForkSafe):
         try:
             await self._probe_unverified()
             healthy = await self._refresh_members(api_key)
-            await self._probe_unverified()  # the members just discovered
+            await self._probe_unverified()  # Probe the members that were just discovered.
         finally:
             self._discovery_until = 0.0
         if healthy and not self.nodes.unverified():
@@ -317,7 +323,8 @@ class Core(ForkSafe):
             request = Request("GET", "/v1/cluster", credential=current(api_key))
             response = await self.exchange(e, request, {}, watchdog)
             if response.status != 200:
-                return response.status == 403  # the token may not read the membership
+                # If the token may not read the membership, retrying sooner would not help.
+                return response.status == 403
             self.skew = clock_skew(response.headers) or self.skew
             view = json.loads(response.body)
             self.nodes.update(view)

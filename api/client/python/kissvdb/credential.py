@@ -27,19 +27,20 @@ def is_token(text: str) -> bool:
 
 
 def bearer(credential: str) -> object:
-    """Return a value that is equal for credentials that the nodes take for the same bearer."""
+    """Return a value that is equal for credentials with the same subject and permissions."""
     try:
         claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
         return [claims.get(name) for name in ("sub", "read", "write", "rules")]
     except (IndexError, ValueError, AttributeError):
-        return None  # All API keys are one bearer.
+        return None  # All API keys count as the same identity.
 
 
 class SharedCredential:
-    """The credential of a group. Its callers renew it, since a token may depend on their context.
+    """The credential of a shared request.
 
-    It accepts only tokens of the same bearer. Idempotency keys belong to a bearer, so a write that
-    another bearer repeats could take effect twice.
+    The waiting callers renew it, because a token may depend on the caller's thread or task. A new
+    token must have the same subject and permissions. Any other token has a different namespace of
+    idempotency keys, so a write retried with it could take effect twice.
     """
 
     def __init__(self, net: Net, value: str) -> None:

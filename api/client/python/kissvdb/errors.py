@@ -12,8 +12,8 @@ class Error(Exception):
         super().__init__(code, message)
         self.code = code  #: one of the codes in docs/HTTP.md
         self.message = message
-        self.sqlite_code = ""  #: of a refused statement, such as SQLITE_CONSTRAINT_UNIQUE
-        self.status = 0  #: HTTP status; 0 = no response
+        self.sqlite_code = ""  #: SQLite's result code, if any, such as SQLITE_CONSTRAINT_UNIQUE
+        self.status = 0  #: the HTTP status, or 0 if there was no response
         #: index of the refused operation of a transaction or batch
         self.operation: Optional[int] = None
         self.offset = 0  #: the offset that the error reflects, if it depends on the data
@@ -42,8 +42,8 @@ class NotFound(Error):
 class Conflict(Error):
     """The data is not as expected, the name or id is in use, or the SQL transaction is over.
 
-    The transaction has ended, or what it has read is outdated; it can be run again. The client's
-    own codes are `locked`, `lock_lost` and `claim_lost`.
+    A transaction that has ended, or whose reads are outdated, can be run again. The client itself
+    raises this error with the codes `locked`, `lock_lost` and `claim_lost`.
     """
 
 

@@ -16,7 +16,7 @@ from .request import read_request
 async def find_pages(
     core: Core, options: Options, at: str, member: str, query: Dict[str, Any], limit: Optional[int]
 ) -> AsyncGenerator[Any, None]:
-    """Yield the list in `member` of each page, with up to `limit` items in total."""
+    """Yield `page[member]` for each page of results, with up to `limit` items in total."""
     left = sys.maxsize if limit is None else limit
     if left < 0:
         raise InvalidRequest("invalid_argument", "limit is negative")
@@ -39,8 +39,9 @@ async def _fetch(core: Core, options: Options, at: str, query: Dict[str, Any]) -
     try:
         return json.loads(await Call(core, options, read_request(at, encode(query))).read())
     except NotFound as error:
-        # A node of version 0.4 lacks the route, which callers would take for a missing collection.
+        # A node of version 0.4 lacks the route. Callers would mistake its not_found for a missing
+        # collection.
         if at.startswith("/v1/vector/") and error.message.startswith("no such route"):
-            message = "the node cannot find or count vectors before an upgrade"
+            message = "the node cannot find or count vectors until it is upgraded"
             raise Error("method_not_allowed", message) from error
         raise

@@ -57,8 +57,8 @@ class Response:
     def __init__(self, connection: Connection, status: int, headers: Dict[str, str]) -> None:
         self.connection = connection
         self.status = status
-        self.headers = headers  #: names in lower case
-        self.resent = False  #: the request was sent before, on a connection that broke
+        self.headers = headers  #: the headers, with names in lower case
+        self.resent = False  #: whether the request was first sent on a connection that broke
 
     async def parts(self) -> AsyncGenerator[bytes, None]:
         """Yield the body as it arrives."""
@@ -104,9 +104,9 @@ class Connection:
     def __init__(self, transport: Transport, address: Address) -> None:
         self.transport = transport
         self.address = address
-        self.idle = False  #: the last response was read completely
-        self.received = False  #: some bytes of the current response have arrived
-        self.watchdog: Optional[Watchdog] = None  #: of the current request
+        self.idle = False  #: whether the last response was read completely
+        self.received = False  #: whether any bytes of the current response have arrived
+        self.watchdog: Optional[Watchdog] = None  #: the watchdog of the current request
         self._buffer = bytearray()
 
     async def round_trip(self, request: bytes, watchdog: Watchdog) -> Response:

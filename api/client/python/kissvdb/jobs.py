@@ -1,4 +1,4 @@
-"""The documents of queues, and waiting for them. docs/RECIPES.md describes the layout."""
+"""Creating jobs and waiting for them. docs/RECIPES.md describes the layout of a queue."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from .stream import selection
 from .transport import Signal
 from .watch import Watch
 
-MIN_RECHECK = 0.02  # after a claim that has found nothing although the view has a job that is due
+# The initial delay before trying again when a job appears to be due but the claim finds nothing.
+MIN_RECHECK = 0.02
 
 
 class JobIDs(ForkSafe):
@@ -22,7 +23,7 @@ class JobIDs(ForkSafe):
 
     def __init__(self) -> None:
         super().__init__()
-        self._last = 0  # in 4096ths of a millisecond
+        self._last = 0  # the timestamp of the last id, in units of 1/4096 ms
 
     def __call__(self) -> str:
         with self._lock:
@@ -42,15 +43,17 @@ def new_job(id: str, payload: Any, delay: TTL) -> Dict[str, Any]:
 class Waiters(ForkSafe):
     """The callers that wait for a job of one queue. It is thread-safe.
 
-    They share a view of the job that is due next, which is open while anybody waits. Only the first
-    waiter is woken; when it leaves, the next has the turn.
+    They share a live view of the job that is due next, which stays open while anybody waits. Only
+    the first waiter is woken; when it leaves, the next waiter takes its place.
     """
 
     def __init__(self, core: Core, options: Options, queue: str) -> None:
         super().__init__()
         self._core, self._options = core, options
         self._wanted = selection(collection=queue, filter={"due": {"$gte": 0}}, sort="due", limit=1)
-        self._wanted["consistency"] = "linearizable"  # for the time of the claim that just failed
+        # A linearizable snapshot reflects the claim that has just found nothing, so its timestamp
+        # is recent.
+        self._wanted["consistency"] = "linearizable"
 
     def _reset(self) -> None:
         super()._reset()
@@ -81,7 +84,7 @@ class Waiters(ForkSafe):
                     self._watch = None
 
     async def wait(self, signal: Signal, deadline: float) -> bool:
-        """Wait until it is this waiter's turn to claim. False = the deadline has passed."""
+        """Wait until it is this waiter's turn to claim. Return False at the deadline."""
         while True:
             with self._lock:
                 assert self._watch is not None
@@ -91,8 +94,9 @@ class Waiters(ForkSafe):
                 if now >= deadline:
                     return False
                 if now >= due:
-                    # If the claim succeeds, or another has been faster, the view changes. If it
-                    # does not, the store's clock is slower than ours.
+                    # Schedule another try, in case the store's clock is behind ours and the job is
+                    # not due yet. If this or another worker claims the job, the view changes and
+                    # resets the schedule.
                     self._due = now + self._recheck
                     self._recheck = min(2 * self._recheck, MAX_BACKOFF)
                     return True
@@ -105,7 +109,8 @@ class Waiters(ForkSafe):
             job = next(iter(state.items.values()), None) if state else None
             self._due, self._recheck = FOREVER, MIN_RECHECK
             if state and job and job.time:
-                # The snapshot after a reconnect has the time of the last write, however old.
+                # After a reconnect, the snapshot's timestamp is the time of the last write, which
+                # may be long ago.
                 ahead = job.time.timestamp() - time.monotonic()
                 self._ahead = ahead if state.changes else max(ahead, self._ahead)
                 self._due = min(job.value["due"], 2**53) / 1000 - self._ahead

@@ -1,4 +1,4 @@
-"""The statements of an SQL transaction that a node has answered before they were in the log."""
+"""A draft is a statement of an SQL transaction that is answered but not yet in the Raft log."""
 
 from __future__ import annotations
 
@@ -10,35 +10,36 @@ from .core import Core
 from .errors import Error, new_error
 from .request import SQLCall, write_request
 
-#: Precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by
-#: such an id needs a position.
+#: The prefix that a node adds to a transaction id if it agrees to use drafts. A commit that uses
+#: the prefixed id must name the position of the last statement.
 DRAFTS_MARK = "0"
 
 
 class Journal:
-    """Keeps the drafts of a transaction, for the case that their node fails.
+    """Keeps the drafts of a transaction, so that they can be resent if their node fails.
 
-    Its calls must not overlap. Unless the id has the mark, it keeps no position, and all statements
-    go through the log.
+    Its methods must not be called concurrently. Unless the transaction id starts with DRAFTS_MARK,
+    the journal stays empty, and each statement is replicated before it is answered.
     """
 
     def __init__(self, core: Core, options: Options, id: str) -> None:
-        self.position = ""  #: of the last statement; empty = the nodes name none
+        self.position = ""  #: the last statement's position, or empty if no node reported it
         self._core, self._options = core, options
         self._enabled = id.startswith(DRAFTS_MARK)
         self._drafts: List[Tuple[bytes, str]] = []
 
     def note(self, headers: Mapping[str, str], body: bytes) -> None:
-        """Note the response to a request with this body."""
+        """Record an answered statement, and drop the drafts that have reached the Raft log."""
         if self._enabled and "kiss-step" in headers:
             self.position = headers["kiss-step"]
             self._drafts.append((body, self.position))
             del self._drafts[: max(len(self._drafts) - int(headers.get("kiss-drafts", 0)), 0)]
 
     async def redo(self) -> None:
-        """Send the drafts to the log.
+        """Resend the drafts so that they are written to the Raft log.
 
-        If the transaction has ended, the request that has missed them finds out how.
+        If the transaction has already ended, nothing is raised: the retry of the original request
+        finds out how it ended.
         """
         if not self._drafts:
             message = "the cluster has lost statements of the transaction"

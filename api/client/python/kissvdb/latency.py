@@ -1,7 +1,7 @@
 """The latency of a node, which is the shortest of its recent pings.
 
-A ping waits neither for data nor for other nodes, and the minimum leaves out the time for
-connecting and most of that in queues. The clients for Go and JavaScript follow the same rules.
+A ping waits neither for data nor for other nodes, and taking the minimum excludes connection setup
+and most queuing delay. The Go and JavaScript clients follow the same rules.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from typing import Iterable, List
 
 PINGS_PER_ROUND = 3
 PINGS_KEPT = 12
-PING_INTERVAL = 5.0  # between the rounds of a node
+PING_INTERVAL = 5.0  # the time between two rounds of pings to a node
 PING_WARMUP = 0.25  # replaces PING_INTERVAL until PINGS_KEPT pings are known
 NEAR_MARGIN = 0.005
-UNANSWERED = float("inf")  # the duration of a ping that has failed
+UNANSWERED = float("inf")  # the duration recorded for a failed ping
 
 
 class Distance:
-    """The measurements of an endpoint, in seconds."""
+    """The latency measurements of an endpoint, in seconds."""
 
     def __init__(self) -> None:
         self.latency = UNANSWERED
@@ -37,11 +37,12 @@ class Distance:
         self.ping_at = now + (PING_WARMUP if len(self._pings) < PINGS_KEPT else PING_INTERVAL)
 
     def travel_time(self, distances: Iterable[Distance]) -> float:
-        """Return how much of a probe the network may account for.
+        """Estimate the network delay of a readiness probe.
 
-        That is three round trips to connect and to ask, and those in which the node consults its
-        peers. The last probe shows the latter. It may also have waited for an election, so it
-        counts only as far as the most distant node explains it.
+        The delay is three round trips to connect and send the request, plus the time that the node
+        needs to consult its peers. The second part is estimated from the last probe. That probe may
+        also have waited for an election, so the estimate is capped at four round trips to the most
+        distant node.
         """
         farthest = max(d._known() for d in distances)
         return 3 * self._known() + min(2 * self.probe_took, 4 * farthest)
@@ -51,9 +52,9 @@ class Distance:
 
 
 def near_limit(distances: Iterable[Distance]) -> float:
-    """Return the highest latency of a near node, or UNANSWERED if no node is measured.
+    """Return the highest latency that counts as near, or UNANSWERED if nothing is measured.
 
-    The medians rise when the client or all nodes are busy, so that one lucky ping excludes no
-    other node.
+    The limit is based on medians, which rise when the client or all nodes are busy. So one
+    unusually fast ping does not make the other nodes look distant.
     """
     return 1.5 * min(d.median for d in distances) + NEAR_MARGIN

@@ -17,10 +17,11 @@ from .request import Request, document_key, path, read_request, write_request
 from .stream import selection
 from .watch import Watch
 
-LOCKS = "locks"  # the collection
+LOCKS = "locks"  # the collection with the holders and waiters of all locks
 MIN_TTL = 0.1
-RENEWALS = 3  # per TTL
-TRUSTED = 0.9  # the share of the TTL that is certain, since the store's clock may run 10 % fast
+RENEWALS = 3  # how often a lease is renewed within one TTL
+# The fraction of a TTL that a holder can rely on, because the store's clock may run 10% fast.
+TRUSTED = 0.9
 
 
 class Lease:
@@ -29,18 +30,18 @@ class Lease:
     def __init__(self, core: Core, options: Options, name: str, ttl: float) -> None:
         self._core, self._options, self._name, self._ttl = core, options, name, ttl
         self.id, self.revision, self.token = "", 0, 0
-        self.refusal: Optional[Error] = None  #: why the lease fails, if a new one would too
+        self.refusal: Optional[Error] = None  #: a permanent error, which a new lease would get too
         self._renewed = 0.0  # when the last successful write was sent
         self._over = False
-        self._ended = core.signal()  # set with _over
-        self._wake = core.signal()  # set with _over, and when the waiter's view changes
+        self._ended = core.signal()  # set when the lease ends
+        self._wake = core.signal()  # set when the lease ends or the line of waiters changes
 
     @property
     def key(self) -> str:
         return document_key(LOCKS, self.id)
 
     def remaining(self) -> float:
-        """Return how long the document is certain to exist. Once it is 0, it stays so."""
+        """Return how many more seconds the lease is certainly valid. A result of 0 is final."""
         left = self._renewed + TRUSTED * self._ttl - time.monotonic()
         if left <= 0 or self._core.closed:
             self._end()
@@ -62,7 +63,8 @@ class Lease:
         call, self._renewed = Call(self._core, self._options, request), time.monotonic()
         created = json.loads(await call.read())
         self.id, self.revision, self.token = created["id"], created["revision"], call.offset
-        self._options = replace(self._options, consistency="session")  # reads must find it
+        # Later reads must see the new document, even if the client uses local reads.
+        self._options = replace(self._options, consistency="session")
         if "doc" in created:
             self._core.net.spawn(self._renew())
         else:
@@ -85,7 +87,7 @@ class Lease:
                 self.refusal = error if lasting else None
 
     async def wait_ended(self, deadline: float) -> bool:
-        """Wait until the lease is lost or released, and report whether that was by the deadline."""
+        """Wait until the lease is lost or released. Return False if `deadline` comes first."""
         while self.remaining():
             if time.monotonic() >= deadline:
                 return False
@@ -93,7 +95,7 @@ class Lease:
         return True
 
     async def wait_first(self, deadline: float) -> bool:
-        """Wait until this is the oldest lease of the lock. False = it has ended, or time is up."""
+        """Wait until this lease is first in line. Return False if it ends or time runs out."""
         mine = {"name": self._name}
         request = read_request(path("doc", LOCKS, "find"), encode({"filter": mine, "limit": 1}))
         found = (await self._send(request, self._options.timeout))["documents"]
@@ -137,7 +139,7 @@ class Lease:
 
 
 class Holder(Protocol):
-    """A lock of either client."""
+    """A lock of the blocking client or the asyncio client."""
 
     @property
     def lease(self) -> Lease:

@@ -40,7 +40,7 @@ class Item:
     key: str
     value: Any
     revision: int  #: 1 after the first write of the key; it never repeats
-    expires: Optional[datetime] = None  #: None = never
+    expires: Optional[datetime] = None  #: the expiry time, or None if it does not expire
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ class Document:
     id: str
     doc: Any  #: None in the result of a write if the token may not read the document
     revision: int
-    expires: Optional[datetime] = None  #: None = never
+    expires: Optional[datetime] = None  #: the expiry time, or None if it does not expire
 
 
 @dataclass(frozen=True)
@@ -71,8 +71,8 @@ class Point:
     id: str
     vector: Iterable[float]
     meta: Any = None
-    ttl: Optional[TTL] = None  #: for a write
-    expires: Optional[datetime] = None  #: set when read; None = never
+    ttl: Optional[TTL] = None  #: the time to live to set when the point is written
+    expires: Optional[datetime] = None  #: the expiry time of a point that was read, if any
 
 
 @dataclass(frozen=True)
@@ -103,7 +103,7 @@ class Collection:
 
 
 class Rows(List[Dict[str, Any]]):
-    """The rows of a query, as dicts by column name. Of columns with one name, the last wins."""
+    """The rows of a query, as dicts by column name. If columns share a name, the last wins."""
 
     def __init__(self, rows: Iterable[Dict[str, Any]] = (), columns: Iterable[str] = ()) -> None:
         super().__init__(rows)
@@ -116,7 +116,7 @@ class Result:
 
     rows_affected: int
     last_insert_id: int
-    rows: Rows  #: of its RETURNING clause
+    rows: Rows  #: the rows of the RETURNING clause
 
 
 @dataclass(frozen=True)
@@ -125,15 +125,15 @@ class Member:
 
     id: str
     url: str = ""
-    address: str = ""  #: for the other nodes
+    address: str = ""  #: the address that other nodes connect to
     voter: bool = False
     role: str = ""
     reachable: bool = False
     applied_offset: int = 0
     lag: int = 0  #: offsets behind the leader
     version: str = ""
-    warnings: List[Dict[str, str]] = field(default_factory=list)  #: for the operator
-    memory_parts: Dict[str, int] = field(default_factory=dict)  #: bytes by purpose
+    warnings: List[Dict[str, str]] = field(default_factory=list)  #: conditions that need attention
+    memory_parts: Dict[str, int] = field(default_factory=dict)  #: bytes used for each purpose
 
 
 @dataclass(frozen=True)
@@ -142,7 +142,7 @@ class Cluster:
 
     id: str
     node: str  #: id of the node that responded
-    leader: Optional[str]  #: member id; None = unknown
+    leader: Optional[str]  #: the leader's member id, or None if unknown
     term: int
     members: List[Member]
 
@@ -159,9 +159,10 @@ class Event:
     type: str
     offset: int  #: position in the stream; pass it as `after` to resume
     data: Dict[str, Any]
-    time: Optional[datetime] = None  #: by the store's clock
+    time: Optional[datetime] = None  #: the time of the change, by the store's clock
     tx: Optional[Tuple[int, int]] = None  #: first and last offset of its transaction
-    cluster: str = field(default="", compare=False)  #: pass it as `cluster` to resume
+    #: The id of the cluster that `offset` belongs to. Pass it as `cluster` to resume.
+    cluster: str = field(default="", compare=False)
 
     @property
     def key(self) -> str:
@@ -189,14 +190,15 @@ class View:
     """The state of the selected items at one offset."""
 
     offset: int
-    items: Dict[str, Event]  #: keys and documents, by key; in order with `sort` or `limit`
-    vectors: Dict[Tuple[str, str], Event]  #: by collection and id
+    #: The latest event of each key and document. They are ordered if `sort` or `limit` is set.
+    items: Dict[str, Event]
+    vectors: Dict[Tuple[str, str], Event]  #: the latest event of each (collection, id)
     change: Event  #: the latest change; of type snapshot after a reload
-    changes: List[Event] = field(default_factory=list)  #: all since the previous iteration
+    changes: List[Event] = field(default_factory=list)  #: all changes since the previous iteration
 
 
 class _StoreTime(Dict[str, int]):
-    """The result of `store_time`, as opposed to data that looks like it."""
+    """The type that `store_time` returns, which tells it from user data with a "$now" key."""
 
 
 def store_time(offset: TTL = 0) -> Dict[str, int]:
@@ -208,7 +210,7 @@ def store_time(offset: TTL = 0) -> Dict[str, int]:
 
 
 def allow_store_time(value: Any) -> Any:
-    """Return a copy of the members of an update, in which `encode` accepts `store_time`."""
+    """Copy `value`, turning each `store_time` into a plain dict so that `encode` accepts it."""
     if isinstance(value, dict):
         return {k: v if k == "$literal" else allow_store_time(v) for k, v in value.items()}
     if isinstance(value, (list, tuple)):
@@ -229,7 +231,7 @@ def literal(value: Any) -> Dict[str, Any]:
 
 def encode(value: Any) -> bytes:
     """Return a value as JSON, in which a Decimal is a number with all its digits."""
-    decimals: Dict[str, str] = {}  # by placeholder
+    decimals: Dict[str, str] = {}  # maps each placeholder to the digits that replace it
 
     def default(other: Any) -> str:
         if not isinstance(other, Decimal):
@@ -251,12 +253,12 @@ def encode(value: Any) -> bytes:
 
 def _decimal(value: Decimal) -> str:
     if not value.is_finite():
-        raise ValueError(f"{value} is no finite number")
+        raise ValueError(f"{value} is not a finite number")
     return str(value)
 
 
 def exact_fraction(text: str) -> Union[float, Decimal]:
-    """Return a JSON number as a float, or as a Decimal beyond the precision or range of one."""
+    """Parse a JSON number as a float, or as a Decimal if it exceeds a float's limits."""
     too_long = re.search(r"[1-9]\d{16,}[1-9]", text.replace(".", ""))
     return Decimal(text) if too_long or math.isinf(float(text)) else float(text)
 
@@ -322,7 +324,7 @@ def point_update(
 
 def statement(sql: str, params: Params, expect_rows: Optional[int] = None) -> Dict[str, Any]:
     if isinstance(params, (str, bytes)):
-        raise TypeError("params is a sequence or a mapping, such as [value]")
+        raise TypeError("params must be a sequence or a mapping, such as [value]")
     values: Params
     if isinstance(params, Mapping):
         values = {name: param(value) for name, value in params.items()}
@@ -335,7 +337,7 @@ def param(value: Any) -> Any:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": b64encode(value).decode()}
     if isinstance(value, datetime):
-        return value.isoformat(" ")  # which sorts with CURRENT_TIMESTAMP
+        return value.isoformat(" ")  # This format sorts correctly against CURRENT_TIMESTAMP.
     if isinstance(value, (date, time)):
         return value.isoformat()
     if isinstance(value, Decimal):
@@ -382,7 +384,7 @@ def read_hits(data: Dict[str, Any]) -> List[Hit]:
 
 
 def read_collection(data: Dict[str, Any]) -> Collection:
-    """Decode the description of a collection or an element of the list, whose names differ."""
+    """Decode a collection from a describe or list response, whose field names differ."""
     return Collection(
         name=data["collection"],
         dim=data["dim"],

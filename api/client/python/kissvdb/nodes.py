@@ -10,16 +10,17 @@ from urllib.parse import urlsplit
 from .latency import UNANSWERED, Distance, near_limit
 from .process import ForkSafe
 
-NEAR_ATTEMPTS = 2  # after which a call no longer prefers near nodes, which may all be overloaded
+# After this many failures, a call no longer prefers near nodes, which may all be overloaded.
+NEAR_ATTEMPTS = 2
 
 
 class Destination(Enum):
     """Which of the healthy nodes a request prefers."""
 
-    NEAR = auto()  #: the near nodes in turn
-    LEADER = auto()  #: the leader; NEAR if that is unknown
-    #: For SQL transactions, whose drafts stay on one node. That is the leader if it is near, and
-    #: otherwise the first near node.
+    NEAR = auto()  #: Rotate among the nodes with the lowest latency.
+    LEADER = auto()  #: Prefer the leader, or act like NEAR if the leader is unknown.
+    #: Always prefer the same node: the leader if it is near, and otherwise the first near node. SQL
+    #: transactions use this, because their unreplicated statements exist on only one node.
     HOME = auto()
 
 
@@ -34,16 +35,17 @@ class Endpoint:
             parts, port = urlsplit(""), None
         unwanted = parts.username or parts.query or parts.fragment
         if parts.scheme not in ("http", "https") or not parts.hostname or unwanted:
-            raise ValueError(f"endpoint {url!r} is no URL such as http://10.0.0.1:9917")
+            raise ValueError(f"endpoint {url!r} is not a URL such as http://10.0.0.1:9917")
         self.url = url.strip().rstrip("/")
         self.encrypted = parts.scheme == "https"
         self.host, self.port = parts.hostname, port or (443 if self.encrypted else 80)
         self.authority, self.path = parts.netloc, parts.path.rstrip("/")
 
-        self.member = member  #: member id; empty = no response yet
-        self.configured = not member  #: by the user; a discovered one must prove its identity
-        self.down = not self.configured  #: failed, or not yet probed
-        self.ready_at = 0.0  #: time of the last successful probe; 0 = never
+        self.member = member  #: the member id, or empty if it is not known yet
+        #: Whether the user gave the URL. A discovered endpoint must prove its identity first.
+        self.configured = not member
+        self.down = not self.configured  #: whether it has failed or awaits its first probe
+        self.ready_at = 0.0  #: the time of the last successful probe, or 0 if there was none
         self.distance = Distance()
 
 
@@ -60,10 +62,10 @@ class Nodes(ForkSafe):
             raise ValueError("there are no endpoints")
 
     def pick(self, to: Destination, failures: int = 0) -> Tuple[Endpoint, bool]:
-        """Return the endpoint for a call that has failed so many times, and whether it is healthy.
+        """Return the endpoint to try after `failures` failures, and whether it is healthy.
 
-        This is a preferred endpoint, or else the next healthy one. If none is healthy, it is one
-        that is configured or has passed a probe.
+        The endpoint suits the destination `to`, or else is the next healthy endpoint. If none is
+        healthy, the result is an endpoint that is configured or has passed a probe.
         """
         with self._lock:
             healthy = [e for e in self._all if not e.down]
@@ -81,7 +83,7 @@ class Nodes(ForkSafe):
     def start_rounds(self, now: float, lease: float) -> List[Endpoint]:
         """Return the healthy endpoints that the caller must ping within `lease` seconds.
 
-        A single endpoint leaves no choice, and is not measured.
+        If there is only one endpoint, its latency does not matter and is not measured.
         """
         with self._lock:
             if len(self._all) == 1:
@@ -92,7 +94,7 @@ class Nodes(ForkSafe):
             return due
 
     def travel_time(self, e: Endpoint) -> float:
-        """Return how much of a probe of an endpoint the network may account for."""
+        """Estimate the network delay of a readiness probe."""
         with self._lock:
             return e.distance.travel_time(other.distance for other in self._all)
 
@@ -125,7 +127,7 @@ class Nodes(ForkSafe):
             return [e for e in unknown if e.configured or not self._redundant(e)]
 
     def others(self, excluded: Endpoint) -> List[Endpoint]:
-        """Return all endpoints except one, the healthy ones first."""
+        """Return all endpoints other than `excluded`, with healthy endpoints first."""
         with self._lock:
             return sorted((e for e in self._all if e is not excluded), key=lambda e: e.down)
 
@@ -159,7 +161,7 @@ class Nodes(ForkSafe):
 
 
 def nearest(endpoints: List[Endpoint]) -> List[Endpoint]:
-    """Return the near endpoints. Until one is measured, those are the configured ones."""
+    """Return the near endpoints, or the configured endpoints if nothing is measured yet."""
     limit = near_limit(e.distance for e in endpoints)
     if limit == UNANSWERED:
         return [e for e in endpoints if e.configured]
@@ -167,5 +169,5 @@ def nearest(endpoints: List[Endpoint]) -> List[Endpoint]:
 
 
 def has_url(addresses: Optional[Set[str]], url: str) -> bool:
-    """Report whether a member may still be at a URL. One that is down may report no URLs."""
+    """Report whether a member may still be at `url`. A member that is down may report no URLs."""
     return addresses is not None and (not addresses or url in addresses)

@@ -11,33 +11,35 @@ from urllib.parse import quote
 from .errors import Error, InvalidRequest
 
 MAX_STATEMENT_TIMEOUT = 7 * 24 * 3600.0
-TRANSACTION_LIFETIME = 300.0  # unless its begin has a statement timeout
+# How long the nodes let a transaction last, unless it was begun with a statement timeout.
+TRANSACTION_LIFETIME = 300.0
 _RUNS_SQL = {"/v1/sql/exec", "/v1/sql/query", "/v1/sql/commit", "/v1/sql/redo"}
 
 
 class Kind(Enum):
     """How a request that got no response may be retried."""
 
-    READ = 1  # on any node
-    WRITE = 2  # with the same idempotency key
-    MANAGE = 3  # only if it certainly had no effect
+    READ = 1  # Retry on any node.
+    WRITE = 2  # Retry with the same idempotency key.
+    MANAGE = 3  # Retry only if the request certainly had no effect.
 
 
 @dataclass
 class SQLCall:
-    """What the attempts of an SQL request differ in."""
+    """The SQL-specific state that a request keeps across its attempts."""
 
     busy_timeout: Optional[float] = None  #: how many seconds it waits for the write lock
-    after: str = ""  #: the position that it follows in its transaction
+    after: str = ""  #: the position of the transaction's previous statement
     may_draft: bool = False
-    redo: Optional[Callable[[], Awaitable[None]]] = None  #: sends the drafts again
+    redo: Optional[Callable[[], Awaitable[None]]] = None  #: resends unreplicated statements
     answer: Mapping[str, str] = field(default_factory=dict)  #: the headers of the last response
     began: float = field(default_factory=time.monotonic)
 
     def headers(self, attempt: int) -> Dict[str, str]:
         """Return the headers of an attempt.
 
-        Only the first may be a draft: the log must decide between it and a later one.
+        Only the first attempt may be answered as a draft, before replication. A retry must go
+        through the Raft log, which decides which attempt counts.
         """
         headers = {"Kiss-Step": self.after} if self.after else {}
         if self.after and self.may_draft and attempt == 1:
@@ -48,7 +50,7 @@ class SQLCall:
         return headers
 
     def waited_enough(self, error: Error) -> bool:
-        """Report whether a refusal ends the busy timeout. The store's clock may run fast."""
+        """Report whether `error` means the busy timeout has elapsed, allowing for clock drift."""
         if self.busy_timeout is None or error.sqlite_code != "SQLITE_BUSY":
             return False
         return time.monotonic() - self.began >= self.busy_timeout * 7 / 8
@@ -59,20 +61,22 @@ class Request:
     """An operation in HTTP form. It is the same for all attempts."""
 
     method: str
-    path: str  #: escaped
+    path: str  #: the URL-escaped path
     body: Optional[bytes] = None
     query: Mapping[str, str] = field(default_factory=dict)
     kind: Kind = Kind.READ
     headers: Mapping[str, str] = field(default_factory=dict)
-    strict: bool = True  #: the node refuses unknown parameters and members
-    tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
-    credential: str = field(default="", repr=False)  #: is set for each attempt
+    strict: bool = True  #: whether the node should refuse unknown parameters and fields
+    #: Disables retries after `overloaded`, because the caller has a fallback.
+    tentative: bool = False
+    credential: str = field(default="", repr=False)  #: the API key or token of one attempt
     sql: Optional[SQLCall] = None
-    #: lets it share a request: the key that it reads, or its operation without the body
+    #: If set, the call may be combined with other calls. The value is the key of a read, or the
+    #: transaction operation of a write without its body.
     shares: Union[str, Mapping[str, Any], None] = None
 
     def statement_timeout(self, wanted: float) -> float:
-        """Return the timeout to send, or 0. A begin gets none that shortens its transaction."""
+        """Return the timeout to send, or 0. It never shortens a transaction's lifetime."""
         extends = self.path == "/v1/sql/begin" and wanted > TRANSACTION_LIFETIME
         return wanted if extends or self.path in _RUNS_SQL else 0
 
@@ -88,16 +92,17 @@ def write_request(method: str, at: str, body: Optional[bytes] = None, **query: A
 
 
 def get_request(at: str, key: Optional[str]) -> Request:
-    """Return the read of an item. With its key, it may share a request."""
+    """Return a request that reads an item. It may be combined if `key` is given."""
     return Request("GET", at, shares=key)
 
 
 def item_request(
     method: str, at: str, body: Optional[bytes], query: Mapping[str, Any], **operation: Any
 ) -> Request:
-    """Return a put or a delete, which may share a request as that operation.
+    """Return a put or delete request. If it is combined, it is sent as `operation`.
 
-    A refused operation fails its whole transaction, so a write with a precondition goes alone.
+    A write with a precondition is never combined, because its refusal would fail the whole
+    transaction.
     """
     shares = None if query.get("if_revision") is not None else {**operation, **query}
     return Request(method, at, body, query_values(query), Kind.WRITE, shares=shares)

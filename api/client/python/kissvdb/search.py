@@ -12,7 +12,7 @@ class Fragment(NamedTuple):
     """A part of a string. It is plain text: escape it before use in HTML."""
 
     text: str
-    match: bool  #: it is highlighted
+    match: bool  #: whether the fragment is highlighted
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class DocumentHit(Document):
     """A document that matches a search."""
 
     score: float = 0
-    #: with `highlight`: the slice bounds of the matching words, by field
+    #: The slice bounds of the matching words in each field, if `highlight` was requested.
     highlights: Dict[str, List[Tuple[int, int]]] = field(default_factory=dict)
 
     def fragments(self, field: str) -> List[Fragment]:
@@ -48,9 +48,9 @@ class DocumentHit(Document):
 class SearchResult:
     """One page of the matches of a search."""
 
-    hits: List[DocumentHit]  #: best first
-    count: int  #: of all matches
-    facets: Dict[str, List[FacetValue]]  #: by field: up to 100 values, most frequent first
+    hits: List[DocumentHit]  #: the hits, best first unless `sort` is given
+    count: int  #: the total number of matches
+    facets: Dict[str, List[FacetValue]]  #: up to 100 values for each field, most frequent first
 
 
 def _string_at(value: Any, path: List[str]) -> str:

@@ -15,10 +15,12 @@ from .models import TTL, encode, milliseconds, omit_none
 from .process import CannotStart
 from .request import TRANSACTION_LIFETIME, Request, SQLCall, read_request, write_request
 
-ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
-MIN_ROLLBACK_TIMEOUT = 1.0  # however short that of the client is
-BEGIN_GRACE = 5.0  # after which a begin without a caller is withdrawn from the queue of the lock
-STREAM_ATTEMPTS = 3  # of a query that nodes break off, for example to shut down
+ROLLBACK_TIMEOUT = 5.0  # If a rollback takes longer, the transaction is left to time out.
+MIN_ROLLBACK_TIMEOUT = 1.0  # A rollback gets this long even if the client's timeout is shorter.
+# How long an abandoned begin request may keep waiting for the write lock before it is withdrawn.
+BEGIN_GRACE = 5.0
+# How often a query is attempted if nodes interrupt its response, for example to shut down.
+STREAM_ATTEMPTS = 3
 
 
 class Statements:
@@ -27,7 +29,7 @@ class Statements:
     def __init__(self, core: Core, options: Options, **members: str) -> None:
         self.busy_timeout: Optional[float] = None  #: how many seconds to wait for the write lock
         self._core, self._options = core, options
-        self._members = {"rows": "arrays", **members}  # of each statement
+        self._members = {"rows": "arrays", **members}  # the fields added to every statement
 
     def lock_wait(self) -> float:
         """Return how many seconds a write waits for the lock at most."""
@@ -52,7 +54,7 @@ class Statements:
         return await self._write("exec", {**body, **self._members}, self._options)
 
     async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
-        """Begin a transaction. If the caller leaves before it has begun, it is rolled back."""
+        """Begin a transaction. If the call is canceled, the transaction is rolled back."""
         self._options.refuse_key("a transaction")
         body = encode(omit_none(mode=mode, timeout_ms=milliseconds(timeout)))
         sql = SQLCall(self.busy_timeout)
@@ -84,7 +86,7 @@ class TransactionStatements(Statements):
         self._id = members["transaction"]
         self._mode = "immediate"
         self._commit_key = ""
-        self._unanswered = 0  # writes that may or may not have run
+        self._unanswered = 0  # the number of writes whose outcome is unknown
         self._journal = Journal(core, options, self._id)
         self._turn = core.net.mutex()
 
@@ -101,21 +103,24 @@ class TransactionStatements(Statements):
         """Restart the timeout. It may overlap with other calls, and does not fail."""
         body = {"sql": "SELECT 1", "transaction": self._id}
         request = read_request("/v1/sql/query", encode(body))
-        if self._mode == "deferred":  # a query would fix its snapshot; this is refused
+        # A query would pin the snapshot of a deferred transaction, so send a statement that fails
+        # without effect instead.
+        if self._mode == "deferred":
             request = _write_request("exec", {**body, "sql": 'RELEASE "keep alive"'})
-        # A ping must neither time out behind a statement nor extend the lifetime.
+        # A ping must not time out while it waits behind a long statement, nor extend the
+        # transaction's lifetime.
         with suppress(Error):
             await Call(self._core, replace(self._options, statement_timeout=0), request).read()
 
     def lifetime(self) -> float:
-        """Return for how many seconds after its begin the transaction is worth keeping alive."""
+        """Return for how many seconds the transaction should be kept alive at most."""
         return TRANSACTION_LIFETIME + self._options.statement_timeout
 
     async def execute(self, body: Mapping[str, Any]) -> Any:
         self._unanswered += 1
         try:
             response = await super().execute(body)
-        except (Error, TypeError, ValueError) as error:  # refused, or not sent
+        except (Error, TypeError, ValueError) as error:  # The write failed or was never sent.
             self._unanswered -= not isinstance(error, UnknownOutcome)
             raise
         self._unanswered -= 1
@@ -130,13 +135,14 @@ class TransactionStatements(Statements):
             self._unanswered -= 1
 
     async def commit(self) -> None:
-        """Commit, unless the effect of a statement is unknown. A repeat has the same outcome."""
+        """Commit, unless the outcome of a statement is unknown. It is safe to call again."""
         if self._unanswered:
             await self.rollback()
-            raise new_error("transaction_ended", "rolled back after a statement that did not end")
+            raise new_error("transaction_ended", "rolled back: a statement's outcome is unknown")
         self._commit_key = self._commit_key or new_key(self._core.skew)
         options = replace(self._options, key=self._commit_key)
-        # The mark would refuse a transaction that has not written, and so has no position.
+        # Remove DRAFTS_MARK from the id. With the prefix, a node refuses a commit that names no
+        # statement position, and a transaction that has not written has none.
         await self._write("commit", {"transaction": self._id.removeprefix(DRAFTS_MARK)}, options)
 
     async def rollback(self) -> None:
@@ -153,7 +159,7 @@ def _write_request(route: str, body: Mapping[str, Any]) -> Request:
 
 
 async def _begin(call: Call) -> str:
-    """Send a begin, and return the id of its transaction."""
+    """Send a begin request, and return the id of the new transaction."""
     try:
         return str(json.loads(await call.read())["transaction"])
     except UnknownOutcome as error:  # A transaction whose id is lost writes nothing.
@@ -169,7 +175,8 @@ async def _begin(call: Call) -> str:
 def _abandon(begin: Call) -> None:
     """Roll back, in the background, the transaction that an unanswered begin may have opened.
 
-    Only the response has the id by which the write lock can be released, so the begin is repeated.
+    Releasing the write lock requires the transaction id, so the begin request is repeated with the
+    same idempotency key to obtain it.
     """
     call = begin.repetition(BEGIN_GRACE)
 

@@ -18,7 +18,7 @@ from . import dbapi
 from .sync.client import Client
 
 DEFAULT_PORT = 9917
-RESERVED_TABLE = "_kissvdb"  # nodes of 0.3 list it
+RESERVED_TABLE = "_kissvdb"  # an internal table that nodes of version 0.3 do not hide
 
 _USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917"
 
@@ -33,7 +33,7 @@ _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
     "check_same_thread": util.asbool,
 }
 
-# The values of Connection.autocommit.
+# Maps each isolation level to its value of Connection.autocommit.
 _LEVELS = {
     "READ COMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
     "READ UNCOMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
@@ -43,7 +43,7 @@ _LEVELS = {
 
 
 class Compiler(SQLiteCompiler):
-    """Marks the statements that announce a write."""
+    """Marks the statements that need the write lock: SELECT FOR UPDATE and SAVEPOINT."""
 
     locks = False
 
@@ -52,12 +52,12 @@ class Compiler(SQLiteCompiler):
         return ""
 
     def visit_savepoint(self, savepoint: Any, **options: Any) -> Any:
-        self.locks = True  # outside a transaction, its release would commit
+        self.locks = True  # Outside a transaction, releasing the savepoint would commit.
         return super().visit_savepoint(savepoint, **options)
 
 
 class ExecutionContext(SQLiteExecutionContext):
-    """Begins the transaction before a statement that announces a write."""
+    """Begins a transaction before a statement that needs the write lock."""
 
     def pre_exec(self) -> None:
         connection = self.cursor.connection
@@ -86,7 +86,7 @@ class Dialect(SQLiteDialect):
     def import_dbapi(cls) -> ModuleType:
         return dbapi
 
-    dbapi = import_dbapi  # its name before SQLAlchemy 2
+    dbapi = import_dbapi  # the name of this method before SQLAlchemy 2
 
     def create_connect_args(self, url: Any) -> Tuple[List[Any], Dict[str, Any]]:
         query = dict(url.query)
@@ -106,7 +106,7 @@ class Dialect(SQLiteDialect):
         return [[f"{scheme}://{host}" for host in hosts]], options
 
     def connect(self, endpoints: List[str], api_key: Any, tls: Any, **options: Any) -> Any:
-        """Return a connection. Those of an engine share a client, which knows all nodes."""
+        """Return a connection. An engine's connections share a client, which knows all nodes."""
         key = (*endpoints, api_key, tls)
         if key not in self._clients:
             client = self._clients.setdefault(key, Client(endpoints, api_key, tls=tls))
@@ -118,7 +118,7 @@ class Dialect(SQLiteDialect):
         return tuple(map(int, version.split(".")))
 
     def do_ping(self, connection: Any) -> bool:
-        return True  # a connection is bound to no socket and no node
+        return True  # A connection is not tied to a socket or node, so it cannot go stale.
 
     def is_disconnect(self, error: Exception, connection: Any, cursor: Any) -> bool:
         return isinstance(error, dbapi.ProgrammingError) and "closed database" in str(error)
@@ -127,7 +127,7 @@ class Dialect(SQLiteDialect):
         try:
             connection.commit()
         finally:
-            connection.rollback()  # SQLAlchemy takes a failed commit for the end
+            connection.rollback()  # SQLAlchemy assumes that a failed commit ends the transaction.
 
     def get_isolation_level_values(self, connection: Any) -> List[str]:
         return list(_LEVELS)

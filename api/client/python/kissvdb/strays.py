@@ -1,4 +1,4 @@
-"""Writes whose calls have returned while their groups may still apply them."""
+"""A stray is a canceled write that may still take effect as part of a shared request."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .transport import Net, Signal
 
 class Stray(NamedTuple):
     key: str
-    settled: Signal  #: is set when the group has ended, or goes on without the write
+    settled: Signal  #: set when the shared request ends or will be retried without the write
     context: object  #: the process or event loop in which the group runs
 
 
@@ -29,9 +29,10 @@ class Target(NamedTuple):
 
 
 class Strays:
-    """Holds the strays of a client and of those derived from it. Several threads may use it.
+    """Tracks the canceled writes that may still take effect. It is thread-safe.
 
-    A later write to the key of a stray waits, because the group could otherwise overwrite it.
+    A client shares it with all clients derived from it. A later write to the same key must wait, or
+    the canceled write could overwrite it.
     """
 
     def __init__(self, net: Net) -> None:
@@ -39,12 +40,12 @@ class Strays:
         self._all: Set[Stray] = set()
 
     def add(self, request: Request, settled: Signal) -> None:
-        """Record the write that a request would have made alone. Reads are ignored."""
+        """Record a canceled write, given its standalone request. Reads are ignored."""
         if request.kind is Kind.WRITE:
             self._all.add(Stray(_targets(request)[0].key, settled, self._net.context()))
 
     def before(self, request: Request) -> List[Stray]:
-        """Return the unsettled strays of the keys that a request may write."""
+        """Return the canceled writes still in flight for keys that `request` may write."""
         if not self._all or request.kind is not Kind.WRITE:
             return []
         for stray in self._all.copy():
@@ -54,14 +55,14 @@ class Strays:
         return [stray for stray in self._all.copy() if any(t.covers(stray.key) for t in targets)]
 
     async def wait(self, request: Request, deadline: float) -> None:
-        """Wait until the strays before a request are settled, or raise Unavailable."""
+        """Wait for canceled writes to the keys of `request`. Raise Unavailable at `deadline`."""
         for stray in self.before(request):
             if not await stray.settled.wait(deadline - time.monotonic()):
                 raise Unavailable("timeout", f"an earlier write to {stray.key!r} has not ended")
 
 
 def _targets(request: Request) -> List[Target]:
-    """Return the targets of a write. They come from the request, to cover `Client.call` too."""
+    """Return the keys that `request` may write. Parsing the request covers `Client.call` too."""
     path = request.path.partition("?")[0]
     posts = request.method == "POST"
     if posts and path in ("/v1/tx", "/v1/state/batch_put"):
@@ -82,5 +83,5 @@ def _target_of(operation: Mapping[str, Any]) -> Target:
 
 
 def _document(collection: str, id: str) -> Target:
-    """Return the target of a document, or that of the whole collection if `id` is empty."""
+    """Return a target that covers one document, or the whole collection if `id` is empty."""
     return Target(document_key(collection, id), is_prefix=not id)

@@ -90,7 +90,8 @@ async def stream(
     cursor, stop = Cursor(after, snapshot, cluster), stop or Stop()
     request = Request("GET", "/v1/stream")
     call = Call(core, replace(options, timeout=FOREVER), request)
-    open_by = time.monotonic() + options.timeout  # under the rate of the token
+    # If the token's rate limit keeps the stream from opening, give up at this time.
+    open_by = time.monotonic() + options.timeout
     while not stop.requested:
         e, healthy = call.pick(Destination.NEAR)
         opened_at, start = time.monotonic(), cursor.at
@@ -108,7 +109,8 @@ async def stream(
                 open_by = FOREVER
                 cursor.opened(call.offset, response.headers.get("kiss-cluster", ""), credential)
                 if options.required_offset() < min_offset:
-                    raise Reopen  # the node would wait for an offset of another cluster
+                    # min_offset belongs to another cluster, so the node must not wait for it.
+                    raise Reopen
                 async for kind, id, data in frames(split(response.parts())):
                     if kind == "expired" and callable(options.api_key):
                         raise Reopen
@@ -116,9 +118,9 @@ async def stream(
                     if event is None:
                         continue
                     options.session.observe(event.cluster, event.offset)
-                    # A view waits for the end of a transaction. If the last event of that is not
-                    # selected, nodes of version 0.2 report the position only after 15 s, but at
-                    # once on a new connection.
+                    # Use a short timeout while a view waits for the end of a transaction. If the
+                    # transaction's last event is not selected, nodes of version 0.2 report progress
+                    # only after 15 s, but they report it at once on a new connection.
                     waits = snapshot and event.tx and event.offset < event.tx[1]
                     if progress or cursor.complete or event.type != "progress":
                         yield event
@@ -135,7 +137,7 @@ async def stream(
             if getattr(error, "code", "") == "rate_limited" and time.monotonic() > open_by:
                 raise
             if cursor.at != start or time.monotonic() - opened_at > MAX_BACKOFF:
-                call.attempts = 1  # the connection worked: reset the backoff
+                call.attempts = 1  # The connection worked, so reset the backoff.
             delay = call.retry_delay(e, healthy, error)
         await core.net.sleep(delay)
 
@@ -144,37 +146,40 @@ class Cursor:
     """The position of a stream, across reconnects."""
 
     def __init__(self, after: Offset, snapshot: bool, cluster: str) -> None:
-        self.at = after  #: offset of the last event; 0 = a snapshot is due, if requested
+        #: The offset of the last event. If `snapshot` is set, 0 means that a snapshot is needed.
+        self.at = after
         self.snapshot = snapshot
-        self.complete = False  #: the last event ended a snapshot
-        self._cluster = cluster  # the cluster that `at` belongs to; empty = unknown
-        self._gap_due = False  # `at` was of an unrelated cluster, and the consumer does not know
+        self.complete = False  #: whether the last event ended a snapshot
+        self._cluster = cluster  # the cluster that `at` belongs to, or empty if unknown
+        # Whether the position belonged to an unrelated cluster, and the gap event for that has not
+        # been yielded yet.
+        self._gap_due = False
         self._responder = ""  # the cluster that the last connection named in its header
-        self._grants: Any = None  # what the credential of the last connection allowed
+        self._grants: Any = None  # The permissions of the credential that the last connection used.
 
     def query(self, min_offset: int) -> Dict[str, str]:
         """Return the parameters that resume the stream here."""
         if self.snapshot:
             resume = {"lastEventId": str(self.at)} if self.at else {}
             return {"snapshot": "1", "min_offset": str(min_offset), **resume}
-        if self.at == "now":  # which must not precede what this client has seen
+        if self.at == "now":  # "Now" must not precede what this client has already seen.
             return {"since": "now", "min_offset": str(min_offset)}
         return {"since": str(self.at)}
 
     def opened(self, offset: int, cluster: str, credential: str) -> None:
         """Record the offset, the cluster and the credential of a new connection."""
         if self.at == "now":
-            self.at, self._cluster = offset, cluster  # a reconnect resumes here
+            self.at, self._cluster = offset, cluster  # A reconnect resumes from this offset.
         self._responder = cluster
         before, self._grants = self._grants, grants(credential)
         if self.snapshot and self.at and before not in (None, self._grants):
-            self.at = 0  # the last snapshot was taken with other grants
+            self.at = 0  # The permissions have changed, so request a new snapshot.
             raise Reopen
 
-    def _greeted(self, hello: Dict[str, Any]) -> Optional[Event]:
-        """Check the cluster of a connection, and return the gap that is due, if any.
+    def _handle_hello(self, hello: Dict[str, Any]) -> Optional[Event]:
+        """Check the cluster id of a new connection, and return a gap event if it has changed.
 
-        The client compares the clusters itself, because older nodes ignore the request header.
+        The client compares the ids itself, because older nodes ignore the header Kiss-Cluster.
         """
         cluster = self._responder or hello["cluster"]
         if not cluster:
@@ -192,7 +197,7 @@ class Cursor:
         return Event("gap", to, gap, cluster=cluster)
 
     def _resumes_in(self, cluster: str) -> bool:
-        """Report whether `at` is valid in a cluster. A restored successor reports its own gap."""
+        """Report whether `at` is valid in `cluster`. A restored cluster reports gaps itself."""
         if not self._cluster or self._cluster == cluster:
             return True
         if self.snapshot:
@@ -203,7 +208,7 @@ class Cursor:
         """Advance past a frame and return its event, or None if it is to be skipped."""
         self.complete = False
         if kind == "hello":
-            return self._greeted(data)
+            return self._handle_hello(data)
         if kind == "expired":
             raise AccessDenied("unauthorized", "the token has expired")
         if kind == "snapshot":
@@ -215,14 +220,14 @@ class Cursor:
             return Event("progress", offset, data, cluster=self._cluster)
         if kind == "gap":
             if id == self.at:
-                return None  # the gap of `_greeted` has covered it
+                return None  # This gap was already reported after the hello frame.
             self.at = offset = data["to_offset"]
             return Event(kind, offset, data, cluster=self._cluster)
         if id is None and not (self.snapshot and "type" in data):
-            return None  # a control frame of a newer server
+            return None  # Ignore an unknown control frame from a newer server.
         if id is not None:
             if isinstance(self.at, int) and id <= self.at:
-                return None  # already yielded
+                return None  # The event has already been yielded.
             self.at = id
         tx = (data["tx"][0], data["tx"][1]) if "tx" in data else None
         when = from_unix_ms(data["ts_ms"])
@@ -230,7 +235,7 @@ class Cursor:
 
 
 def restored_from(cluster: str, parent: str) -> bool:
-    """Report whether a cluster was restored from a parent, whose first digits its id then has."""
+    """Report whether `cluster` was restored from `parent`, and so embeds part of its id."""
     return len(cluster) == 32 and parent.startswith(cluster[10:18])
 
 
@@ -292,7 +297,7 @@ async def view(
                     yield state
                 continue
             if event.type != "progress":
-                # The last event of a transaction may not be selected.
+                # First finish an earlier transaction, whose last event may have been filtered out.
                 if commit(state, pending, event.offset - 1):
                     yield state
                 pending.append(event)
@@ -303,7 +308,7 @@ async def view(
 
 
 def commit(state: View, pending: List[Event], offset: int) -> bool:
-    """Apply the pending events if their transaction has ended at or before an offset."""
+    """Apply the pending events if their transaction has ended at or before `offset`."""
     if not pending:
         return False
     last = pending[-1]
@@ -318,7 +323,7 @@ def commit(state: View, pending: List[Event], offset: int) -> bool:
 
 
 def commit_group(state: View, group: List[Event], offset: int) -> None:
-    """Apply a group of changes to an ordered view. Its updates ascend by their final position."""
+    """Apply a group of changes to a sorted view. Updates arrive in order of final position."""
     for event in group:
         state.items.pop(event.key, None)
     ordered = list(state.items.values())

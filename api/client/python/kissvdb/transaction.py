@@ -61,7 +61,7 @@ class Transaction:
     def __init__(self) -> None:
         self.operations: List[Dict[str, Any]] = []
         self._readers: List[Callable[[Dict[str, Any]], None]] = []
-        self._acks: Dict[int, Claim] = {}  # by the index of their operation
+        self._acks: Dict[int, Claim] = {}  # maps the index of each ack operation to its claim
 
     def _add(self, op: str, read: Callable[[Dict[str, Any]], T], **members: Any) -> Outcome[T]:
         outcome: Outcome[T] = Outcome()
@@ -111,7 +111,7 @@ class Transaction:
         return self._add("state.delete", _deleted, key=key, **omit_none(if_revision=if_revision))
 
     def check(self, key: str, revision: int) -> None:
-        """Fail the transaction unless the key is at this revision; 0 = it must not exist."""
+        """Fail the transaction unless `key` is at `revision`, or absent if `revision` is 0."""
         self._add("state.check", lambda r: None, key=key, if_revision=revision)
 
     def put_document(
@@ -190,7 +190,8 @@ class Transaction:
     def ack(self, job: Claimed) -> None:
         """Acknowledge a job. The transaction fails if the claim on it is lost.
 
-        With an idempotency key, it also does if the job has changed since its last extension.
+        With an idempotency key, it also fails if the job's document has changed since the claim was
+        last extended.
         """
         claim = self._acks[len(self.operations)] = job.claim
         members = {"collection": claim.jobs.name, "id": claim.id, "if_revision": claim.revision}
@@ -208,8 +209,8 @@ class Transaction:
         """Write up to 10,000 vectors as one operation. A refused point fails the transaction."""
         items = [point(p) for p in points]
         if not items:
-            # Nodes refuse an empty batch. No id is empty, so this operation has no effect, and
-            # later operations keep their indexes.
+            # Nodes refuse an empty batch. Send a delete that matches nothing instead, so that later
+            # operations keep their indexes.
             self.delete_vectors(collection, {"$id": ""})
             return
         self._add("vector.upsert_batch", lambda r: None, collection=collection, items=items)
@@ -243,30 +244,34 @@ class Transaction:
         return self._add("sql.exec", read_result, **members, rows="arrays")
 
     async def _commit(self, core: Core, options: Options) -> None:
-        """Send the operations, again if a job was changed under the claim that acknowledges it."""
+        """Send the operations. Retry if an ack failed only because its job was modified."""
         body: Dict[str, Any] = {"operations": self.operations}
         if any("expect_rows" in operation for operation in self.operations):
-            body["rows"] = "arrays"  # a node that would ignore the condition refuses this member
+            # An old node would silently ignore expect_rows. This field makes it refuse the request
+            # instead.
+            body["rows"] = "arrays"
         while True:
             request = write_request("POST", "/v1/tx", encode(body))
             try:
                 response = await Call(core, options, request).read()
                 break
             except Conflict as refusal:
-                # The caller's key is bound to the refused request.
+                # The caller's idempotency key cannot be reused for a changed request.
                 if options.key or not await self._refresh_ack(refusal):
                     raise
         self.committed(json.loads(response)["results"])
 
     async def _refresh_ack(self, refusal: Conflict) -> bool:
-        """Give a refused ack the current revision, and report whether it may succeed with that."""
+        """Set the current revision in a refused ack, and report whether to retry the commit."""
         if refusal.code != "revision_mismatch" or refusal.operation not in self._acks:
             return False
         claim, ack = self._acks[refusal.operation], self.operations[refusal.operation]
         if not await claim.update({"add": {"attempts": 0}}):
             return False
         refused, ack["if_revision"] = ack["if_revision"], claim.revision
-        return bool(claim.revision > refused + 1)  # or else this transaction changes the job
+        # The update above added one revision. If that is the only difference, the mismatch was
+        # caused by the transaction itself changing the job.
+        return bool(claim.revision > refused + 1)
 
 
 def _deleted(result: Dict[str, Any]) -> Any:

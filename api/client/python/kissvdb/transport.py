@@ -77,7 +77,7 @@ class Signal(Protocol):
         ...
 
     async def wait(self, seconds: float) -> bool:
-        """Wait until the signal is set, for at most that long, and report whether it is."""
+        """Wait at most `seconds` for the signal to be set, and report whether it is set."""
 
 
 class Job(Protocol[R]):
@@ -121,7 +121,7 @@ class Net(Protocol):
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a coroutine over a BlockingNet."""
+    """Run a coroutine that does its I/O through a BlockingNet, and return its result."""
     try:
         coroutine.send(None)
     except StopIteration as end:
@@ -130,7 +130,7 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 def iterate(items: AsyncGenerator[T, None]) -> Iterator[T]:
-    """Return the items of a generator over a BlockingNet."""
+    """Iterate over an async generator that does its I/O through a BlockingNet."""
     try:
         while True:
             try:
@@ -163,7 +163,7 @@ class BlockingTransport:
 
     def usable(self) -> bool:
         if self._pid != os.getpid():
-            return False  # inherited from the parent process
+            return False  # The socket was inherited from the parent process.
         try:
             self._sock.settimeout(0)
             self._sock.recv(1)
@@ -175,7 +175,7 @@ class BlockingTransport:
 
     def interrupt(self) -> None:
         if self._pid == os.getpid():
-            with suppress(OSError):  # it was closed already
+            with suppress(OSError):  # The socket may already be closed.
                 self._sock.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
@@ -267,7 +267,7 @@ class BlockingNet:
         return os.getpid()
 
     def close(self) -> None:
-        pass  # its jobs end by themselves
+        pass  # The background threads end by themselves.
 
 
 async def with_timeout(
@@ -330,11 +330,12 @@ class AsyncTransport:
 
     def close(self) -> None:
         if not self._loop.is_closed():
-            self._writer.transport.abort()  # close would keep sending an abandoned request
+            self._writer.transport.abort()  # close() would keep sending an abandoned request.
 
 
 class AsyncSignal:
-    # Not asyncio.wait_for, which before Python 3.12 can swallow the cancellation of its caller.
+    # This class avoids asyncio.wait_for, which before Python 3.12 can swallow the cancellation of
+    # its caller.
 
     def __init__(self) -> None:
         self._set = False

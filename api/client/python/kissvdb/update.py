@@ -70,6 +70,7 @@ async def _keep_expiry(
     except Error as error:
         if error.code not in ("invalid_argument", "overloaded"):
             raise
-    now = time.time() + min(max(0, core.skew), core.skew + 1)  # skew is truncated to seconds
+    # Prefer the node's clock. The skew comes from the Date header, which is truncated to seconds.
+    now = time.time() + min(max(0, core.skew), core.skew + 1)
     left = milliseconds(old["expires_at_ms"] / 1000 - now)
     return await Call(core, options, write(value, if_revision=old["revision"], ttl_ms=left)).read()

@@ -14,8 +14,8 @@ from .stream import Stop, view
 class Watch:
     """Follows a view in a thread or task, until it is stopped.
 
-    `changed` is called there with each state of the view, and with None if the view has failed. A
-    last call may come after `stop`.
+    That thread or task calls `changed` with each state of the view, and with None if the view has
+    failed. One last call may come after `stop`.
     """
 
     def __init__(
@@ -34,7 +34,7 @@ class Watch:
         try:
             async for state in view(self._core, options, wanted, self._stop):
                 self._changed(self, state)
-        except Exception as error:  # `check` raises it where it can be handled
+        except Exception as error:  # `check` raises the error in the caller's thread or task.
             self._error = error
             self._changed(self, None)
 

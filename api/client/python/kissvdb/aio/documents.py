@@ -36,8 +36,9 @@ from ..request import (
 from ..search import SearchResult, read_search_result
 from ..update import update
 
-# A document is read as a key only if its names are valid by the nodes' default limits, because a
-# read of a key does not check them.
+# Matches document paths that are within the nodes' default limits. A shared request reads a
+# document as a plain key, which skips the validation of its collection name and id, so only these
+# reads are combined.
 USUAL_DOCUMENT = re.compile(r"/v1/doc/[\w-][\w.-]{0,63}/.{1,128}", re.ASCII)
 
 
@@ -53,7 +54,7 @@ class AsyncDocuments(AsyncCaller):
         at = path("doc", self._name, id)
         key = document_key(self._name, id) if USUAL_DOCUMENT.fullmatch(at) else None
         found = await self._do(get_request(at, key))
-        if "value" in found:  # it was read as a key
+        if "value" in found:  # A shared request has read the document as a plain key.
             found.update(id=id, doc=found["value"])
         return read_document(found)
 
@@ -68,7 +69,7 @@ class AsyncDocuments(AsyncCaller):
     ) -> Document:
         """Create or replace a document, which can be anything that the json module accepts.
 
-        The options are those of `Client.put`.
+        The options are the same as for `Client.put`.
         """
         at, options = path("doc", self._name, id), put_options(ttl, if_revision, keep_ttl)
         request = item_request(
@@ -101,8 +102,8 @@ class AsyncDocuments(AsyncCaller):
         def write(doc: Any, **query: Any) -> Request:
             return write_request("PUT", at, encode(doc), **query)
 
-        # Nodes of version 0.2 report the expiry of a document only for its key, which may be
-        # longer than MAX_KEY_LEN.
+        # Nodes of version 0.2 report a document's expiry only if the document is read as a key. The
+        # second path is a fallback for keys that exceed MAX_KEY_LEN.
         paths = [path("state", document_key(self._name, id)), at]
         work = update(self._core, self._options, paths, change, default, ttl, write)
         response, _ = await self._run(work)
@@ -210,12 +211,12 @@ class AsyncDocuments(AsyncCaller):
         upsert: bool = False,
         expect_documents: Optional[int] = None,
     ) -> List[Document]:
-        """Atomically change the first `limit` documents that match, and return them as they become.
+        """Atomically change the first `limit` matching documents, and return the new versions.
 
-        `set` and `add` map dotted paths to values, `unset` lists paths. The filter and `set` may
-        contain `store_time()`; wrap data of others in `literal()`. With `upsert`, the filter
-        {"$id": id} creates the document if it is absent. With `expect_documents`, it writes nothing
-        and raises Conflict unless it changes that many.
+        `set` and `add` map dotted paths to values, and `unset` lists paths. The filter and `set`
+        may contain `store_time()`; wrap untrusted data in `literal()`. With `upsert`, the filter
+        {"$id": id} creates the document if it is absent. If `expect_documents` differs from the
+        number of documents changed, the call writes nothing and raises Conflict.
         """
         members = update_members(
             filter,

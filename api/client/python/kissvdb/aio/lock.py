@@ -16,7 +16,7 @@ from ..models import TTL, seconds
 class AsyncLock(AsyncCaller):
     """One acquisition of a lock, for one `with` block. See `Client.lock`.
 
-    If the lock was lost during the block, its end raises Conflict with the code `lock_lost`.
+    If the lock was lost meanwhile, leaving the block raises Conflict with the code `lock_lost`.
     """
 
     def __init__(
@@ -25,9 +25,9 @@ class AsyncLock(AsyncCaller):
         super().__init__(core, options)
         options.refuse_key("a lock")
         if not isinstance(name, str) or not name:
-            raise InvalidRequest("invalid_argument", "the name of a lock is a non-empty string")
+            raise InvalidRequest("invalid_argument", "a lock name must be a non-empty string")
         if not seconds(ttl) >= MIN_TTL:
-            raise InvalidRequest("invalid_argument", f"the ttl of a lock is at least {MIN_TTL} s")
+            raise InvalidRequest("invalid_argument", f"a lock's ttl must be at least {MIN_TTL} s")
         self.name = name
         self._ttl, self._timeout = seconds(ttl), timeout
         self._entered = False
@@ -35,7 +35,7 @@ class AsyncLock(AsyncCaller):
 
     @property
     def lease(self) -> Lease:
-        """The document that stands for this holder."""
+        """The lease on the document that represents this holder."""
         if self._lease is None:
             raise RuntimeError("the lock is not acquired: use it in a with statement")
         return self._lease
@@ -47,7 +47,7 @@ class AsyncLock(AsyncCaller):
 
     @property
     def lost(self) -> bool:
-        """Whether another may hold the lock by now."""
+        """Whether the lock may have passed to another holder."""
         return not self.lease.remaining()
 
     async def wait_lost(self, timeout: Optional[TTL] = None) -> bool:
@@ -64,7 +64,7 @@ class AsyncLock(AsyncCaller):
         return self
 
     async def _acquire(self, deadline: float) -> bool:
-        """Queue for the lock once. False = the place was lost, or the deadline has passed."""
+        """Wait in line once. Return False if the place in line is lost or the deadline passes."""
         lease = Lease(self._core, self._options, self.name, self._ttl)
         await self._shielded(
             lambda: self._run(lease.create()), lambda _: self._run(lease.release())

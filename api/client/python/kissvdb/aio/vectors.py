@@ -70,7 +70,7 @@ class AsyncVectors(AsyncCaller):
         await self._do(write_request("DELETE", path("vector", self._name)))
 
     async def vacuum(self) -> int:
-        """Reclaim the space of deleted vectors on all nodes, and return the bytes freed on one."""
+        """Reclaim the space of deleted vectors on all nodes. Return the bytes one node freed."""
         response = await self._write("vacuum")
         return int(response["reclaimed_bytes"])
 

@@ -54,13 +54,13 @@ class Connection:
     ) -> None:
         """Create a connection. It does not contact a node until the first statement.
 
-        `endpoints`, `api_key`, `tls` and `timeout` are those of `Client`. Several connections may
-        share a client, which takes the place of `endpoints` and `tls`; an `api_key` then replaces
+        `endpoints`, `api_key`, `tls`, `timeout` and `drafts` work as in `Client`. To share a client
+        among connections, pass it as `endpoints`; `tls` is then ignored, and an `api_key` replaces
         the client's key for this connection. `transaction_timeout` is the `timeout` of
         `Client.sql_transaction`. `busy_timeout` limits the wait for the write lock, in
-        milliseconds. `consistency` is that of `Client.using`; by default a query sees the commits
-        of all connections. `drafts=False` is that of `Client`, for this connection. The rest are
-        those of sqlite3; the last two have no effect.
+        milliseconds. `consistency` works as in `Client.using`; by default a query sees the commits
+        of all connections. The other arguments work as in sqlite3, except that `check_same_thread`
+        and `cached_statements` have no effect.
 
         `statement_timeout` works as in `Client.using`, but is in milliseconds.
         """
@@ -110,7 +110,7 @@ class Connection:
 
     @property
     def isolation_level(self) -> Optional[str]:
-        """The mode of implicit transactions; None = there are none."""
+        """The mode of implicit transactions, or None if they are disabled."""
         return self._session.isolation_level
 
     @isolation_level.setter
@@ -125,7 +125,7 @@ class Connection:
 
     @property
     def autocommit(self) -> int:
-        """False = every statement is part of a transaction; True = none is, without BEGIN.
+        """If False, every statement runs in a transaction. If True, none begins implicitly.
 
         With LEGACY_TRANSACTION_CONTROL, INSERT, UPDATE, DELETE and REPLACE begin a transaction.
         """

@@ -10,14 +10,15 @@ from .parse import Statement, unquote
 
 _KEYWORDS = ("BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE")
 
-# Matches a word but TO, or a quoted token. A quotation mark that is not closed is a token alone.
+# Matches any word except TO, or a quoted name. It does not match an unclosed quotation mark, which
+# is a token of one character.
 _NAME = r"""(?!TO$)[0-9A-Z_\x80-\U0010ffff].*|["'`\[].+"""
 
 
 class Control(NamedTuple):
     verb: str  #: begin, commit, rollback, savepoint, release or rollback_to
-    mode: str = ""  #: of begin: deferred or immediate
-    name: str = ""  #: of the savepoint, without quotes and with ASCII letters in lower case
+    mode: str = ""  #: deferred or immediate, if the verb is begin
+    name: str = ""  #: the savepoint name, without quotes and with ASCII letters in lower case
 
 
 def parse_control(statement: Statement) -> Optional[Control]:
@@ -36,7 +37,7 @@ def parse_control(statement: Statement) -> Optional[Control]:
         immediate = not accept("DEFERRED") and accept("IMMEDIATE|EXCLUSIVE")
         mode = "immediate" if immediate else "deferred"
     if verb in ("begin", "commit", "rollback") and accept("TRANSACTION"):
-        accept(_NAME)  # SQLite ignores it
+        accept(_NAME)  # SQLite ignores the name of a transaction.
     if verb == "rollback" and accept("TO"):
         verb = "rollback_to"
     if verb in ("release", "rollback_to"):

@@ -26,8 +26,8 @@ from .values import bind, column_name, convert, converter
 if TYPE_CHECKING:
     from .connection import Connection
 
-BATCH_STATEMENTS = 1024  # the limit of a request
-BATCH_BYTES = 1 << 19  # unless it has a single statement
+BATCH_STATEMENTS = 1024  # the most statements that a node accepts in one request
+BATCH_BYTES = 1 << 19  # the size limit of a batch, unless it has only one statement
 
 Column = Tuple[str, None, None, None, None, None, None]
 RowFactory = Callable[[Any, Tuple[Any, ...]], Any]
@@ -62,7 +62,7 @@ class Row(Sequence[Any]):
 
 
 class _Batch:
-    """Collects writes and sends them in few requests, the last at the end of the block."""
+    """Collects writes and sends them in batches. Leaving the `with` block sends the rest."""
 
     def __init__(self, session: Session) -> None:
         self.changes = 0
@@ -154,7 +154,7 @@ class Cursor:
         return self
 
     def executescript(self, script: str) -> Cursor:
-        """Commit, and run statements up to the first that fails. No transaction is implied."""
+        """Commit, then run statements until one fails, without an implicit transaction."""
         with self._start() as session, _Batch(session) as batch:
             if session.autocommit == LEGACY_TRANSACTION_CONTROL:
                 session.commit()
@@ -176,7 +176,7 @@ class Cursor:
     def __next__(self) -> Any:
         self._check()
         row, factory = next(self._rows), self.row_factory
-        if factory is sqlite3.Row:  # which takes only the cursors of its module
+        if factory is sqlite3.Row:  # sqlite3.Row accepts only sqlite3's own cursors.
             factory = Row
         return factory(self, row) if factory else row
 

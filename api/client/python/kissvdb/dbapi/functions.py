@@ -7,14 +7,15 @@ from typing import Set
 
 from .parse import Statement, all_tokens, unquote
 
-_OPERATORS = {"GLOB", "LIKE", "MATCH", "REGEXP"}  # they call the function of their name
+# Each of these operators calls the function with the same name.
+_OPERATORS = {"GLOB", "LIKE", "MATCH", "REGEXP"}
 
-# After these, a name before a parenthesis is that of a table.
+# After these tokens, a name followed by a parenthesis is a table, not a function call.
 _BEFORE_TABLE = {".", "EXISTS", "INTO", "REFERENCES", "TABLE", "VIEW"}
 
 
 class Functions:
-    """Refuses the statements that use them, even if SQLite has a function of the same name."""
+    """Refuses statements that use a registered name, even if SQLite has such a function too."""
 
     def __init__(self) -> None:
         self._functions: Set[str] = set()
@@ -29,7 +30,7 @@ class Functions:
             names.add(name.upper())
 
     def check(self, statement: Statement) -> None:
-        """Raise NotSupportedError if a statement uses one of them."""
+        """Raise NotSupportedError if `statement` uses a registered function or collation."""
         text = statement.sql.upper()
         if not any(name in text for name in self._functions | self._collations):
             return
@@ -48,4 +49,4 @@ def _refusal(name: str) -> sqlite3.Error:
 
 
 class _Refusal(sqlite3.NotSupportedError, sqlite3.OperationalError):
-    """sqlite3 raises the latter for a function that fails or is missing."""
+    """Also an OperationalError, which sqlite3 raises for a function that fails or is missing."""

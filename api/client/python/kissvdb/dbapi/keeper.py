@@ -12,7 +12,7 @@ from ..process import CannotStart, start_thread
 from ..sql import TransactionStatements
 from ..transport import run
 
-DEFAULT_TIMEOUT = 5.0  # of a transaction, on the nodes
+DEFAULT_TIMEOUT = 5.0  # the nodes' default idle timeout of a transaction
 PINGS_PER_TIMEOUT = 8
 
 
@@ -28,6 +28,6 @@ def keep_alive(
             if busy():
                 run(transaction.ping())
 
-    with suppress(CannotStart):  # Each statement still restarts the timeout.
+    with suppress(CannotStart):  # Even without pings, each statement restarts the timeout.
         start_thread(keep)
     return ended

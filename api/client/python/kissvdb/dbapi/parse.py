@@ -18,7 +18,8 @@ _TOKEN = re.compile(
 )
 _TRIGGER = re.compile(r"(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER\b")
 
-HEAD_TOKENS = 8  # enough for pragmas and for statements about transactions
+# The number of leading tokens to keep, which is enough to parse pragmas and transaction control.
+HEAD_TOKENS = 8
 MAX_CACHED_LENGTH = 1 << 14
 MAX_PARAMETERS = 32766
 
@@ -28,8 +29,8 @@ class Statement:
     """A statement, which need not be valid."""
 
     sql: str
-    tokens: Tuple[str, ...]  #: only the first ones
-    parameters: Tuple[Optional[str], ...]  #: their names by position; None for ?
+    tokens: Tuple[str, ...]  #: the first HEAD_TOKENS tokens
+    parameters: Tuple[Optional[str], ...]  #: the parameter names in order, with None for a plain ?
 
     @property
     def head(self) -> Tuple[str, ...]:

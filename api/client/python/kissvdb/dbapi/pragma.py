@@ -1,4 +1,4 @@
-"""The pragmas on which no result depends. api/client/testdata/pragmas.json has the cases."""
+"""Pragmas that cannot change a result. See api/client/testdata/pragmas.json for examples."""
 
 _MAINTENANCE = {"INCREMENTAL_VACUUM", "OPTIMIZE", "SHRINK_MEMORY", "WAL_CHECKPOINT"}
 
@@ -11,7 +11,7 @@ _ALWAYS_OFF = """CASE_SENSITIVE_LIKE IGNORE_CHECK_CONSTRAINTS LEGACY_ALTER_TABLE
 
 
 def is_ignored(name: str, value: str) -> bool:
-    """Report whether a pragma tunes or maintains a file, or sets what always holds."""
+    """Report whether a pragma only tunes or maintains the file, or sets a value already fixed."""
     if name in _TUNING:
         return bool(value)
     if name in _ALWAYS_OFF:

@@ -1,4 +1,4 @@
-"""The state that SQLite keeps in a connection, and nodes do not: its transaction and pragmas."""
+"""The transaction and pragmas of a connection, which the nodes do not track for it."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from .keeper import keep_alive
 from .parse import Statement, all_tokens
 from .pragma import is_ignored
 
-Body = Dict[str, Any]  # of a request or a response
+Body = Dict[str, Any]  # the JSON body of a request or response
 
 LEGACY_TRANSACTION_CONTROL = -1
 
-# Pragmas that are part of the data.
+# The pragmas whose values are stored in the database.
 _STORED = {"USER_VERSION", "APPLICATION_ID"}
 
 
 class Session:
-    """Runs statements as a connection of SQLite would. It raises the errors of the client."""
+    """Runs statements as an SQLite connection would. It does not translate client errors."""
 
     def __init__(self, statements: Statements, transaction_timeout: Optional[TTL]) -> None:
         self.isolation_level: Optional[str] = ""
@@ -34,13 +34,14 @@ class Session:
         self.transaction: Optional[TransactionStatements] = None
         self.last_rowid = 0
         self.total_changes = 0
-        self.calls = 0  #: of the connection that are running
+        self.calls = 0  #: the number of calls in progress on the connection
         self._stop_pings = threading.Event()
         self._statements, self._timeout = statements, transaction_timeout
-        self._savepoints: List[str] = []  # only if the first of them has begun the transaction
-        self._foreign_keys: Optional[bool] = None  # None = the program has not chosen
+        # The stack of savepoints. It is tracked only if a SAVEPOINT began the transaction.
+        self._savepoints: List[str] = []
+        self._foreign_keys: Optional[bool] = None  # None until the program sets the pragma
         self._defer_foreign_keys = False
-        self._pragmas: Dict[str, bool] = {}  # as they were sent in this transaction
+        self._pragmas: Dict[str, bool] = {}  # the pragma values in effect in this transaction
 
     # Transactions
 
@@ -65,7 +66,7 @@ class Session:
             self.begin("immediate" if immediate else "deferred")
 
     def commit(self) -> None:
-        """Commit. If that fails, the transaction remains, so that no later part of it commits."""
+        """Commit. After a failure, keep the transaction, so later statements do not commit."""
         if self.transaction:
             run(self.transaction.commit())
             self._ended()
@@ -121,7 +122,8 @@ class Session:
             self._control(control)
         elif verb == "PRAGMA":
             return self._pragma(statement, body)
-        elif verb == "VACUUM" and "INTO" not in statement.head:  # each node looks after its file
+        # VACUUM is skipped, because each node maintains its own file.
+        elif verb == "VACUUM" and "INTO" not in statement.head:
             if self.transaction:
                 raise sqlite3.OperationalError("cannot VACUUM from within a transaction")
         elif verb:
@@ -137,13 +139,13 @@ class Session:
     def execute_batch(self, bodies: List[Body]) -> int:
         """Run writes in one request, and return the number of rows changed.
 
-        If one is refused, those before it take effect, as if they had been sent one by one.
+        If a write is refused, the earlier writes take effect, as if they had been sent one by one.
         """
         try:
             results = self._write({"statements": bodies})["results"]
         except InvalidRequest as error:
             if error.operation:
-                with suppress(Conflict):  # the refusal has ended the transaction
+                with suppress(Conflict):  # The refusal may have ended the transaction.
                     self.execute_batch(bodies[: error.operation])
             raise
         changes: int = sum(result["rows_affected"] for result in results)
@@ -163,7 +165,8 @@ class Session:
         result = self._write(body, drops=statement.head[:2] == ("DROP", "TABLE"))
         self.total_changes += result["rows_affected"]
         inserted = statement.verb in ("INSERT", "REPLACE") and result["rows_affected"]
-        if result["last_insert_id"] or inserted and not _is_upsert(statement):  # a row id may be 0
+        # A last_insert_id of 0 usually means that no row was inserted, but 0 is also a valid rowid.
+        if result["last_insert_id"] or inserted and not _is_upsert(statement):
             self.last_rowid = result["last_insert_id"]
         return result
 
@@ -208,7 +211,7 @@ class Session:
         if name == "BUSY_TIMEOUT":
             return self._busy_timeout(value)
         if name == "FOREIGN_KEYS":
-            if not self.transaction:  # within one, SQLite ignores it
+            if not self.transaction:  # SQLite ignores this pragma within a transaction.
                 self._foreign_keys = on
         elif name == "DEFER_FOREIGN_KEYS":
             self._defer_foreign_keys = on
@@ -222,7 +225,7 @@ class Session:
         return {}
 
     def _busy_timeout(self, value: str) -> Body:
-        if value:  # as in SQLite, anything but a positive number is 0
+        if value:  # As in SQLite, anything but a positive number means 0.
             for statements in filter(None, (self._statements, self.transaction)):
                 statements.busy_timeout = int(value) / 1000 if value.isdecimal() else 0
         timeout = round(self._statements.lock_wait() * 1000)

@@ -16,9 +16,9 @@ from .parse import Statement
 
 Converter = Callable[[bytes], Any]
 
-_INFINITY = Decimal("9e999")  # SQLite's notation, since JSON has none
+_INFINITY = Decimal("9e999")  # JSON has no infinity, so use SQLite's notation.
 
-# By SQLite's primary result code. The others are operational errors.
+# The exception class for each primary result code of SQLite. The default is OperationalError.
 _CLASSES: Dict[str, Type[sqlite3.Error]] = {
     "CONSTRAINT": sqlite3.IntegrityError,
     "MISMATCH": sqlite3.IntegrityError,
@@ -107,6 +107,6 @@ def translate(error: Error) -> sqlite3.Error:
         message += "; call rollback(). transaction_timeout sets how long one may be idle"
     name = name or "SQLITE_ERROR"
     translated = _CLASSES.get(name.split("_")[1], sqlite3.OperationalError)(message)
-    # The module has the numbers from Python 3.11 on.
+    # The sqlite3 module defines the numeric codes only in Python 3.11 and later.
     vars(translated).update(sqlite_errorname=name, sqlite_errorcode=getattr(sqlite3, name, None))
     return translated

@@ -77,16 +77,18 @@ from .queue import Queue
 from .sql import SQLTransaction
 from .vectors import Vectors
 
-_SAME_KEY: Any = object()  # Not None, so that a missing token never selects the client's own key.
+# The default for `api_key` in `using`. It is not None, so that passing a missing token by mistake
+# never selects the client's own key.
+_SAME_KEY: Any = object()
 
 
 class Client(Caller):
     """A client of a cluster.
 
     One endpoint is enough: the client discovers the other nodes from it. It sends writes to the
-    leader, spreads reads over all nodes, and fails over when a node is lost, so a node failure
-    causes a slow call rather than an error. It reads its own writes, and its reads are monotonic. A
-    write that is retried after a lost response takes effect once.
+    leader, spreads reads over the nearest nodes, and fails over when a node is lost, so a node
+    failure causes a slow call rather than an error. It reads its own writes, and its reads are
+    monotonic. A write that is retried after a lost response takes effect once.
 
     A failed call raises a subclass of `Error`. `using` returns a client with different options.
     """
@@ -115,7 +117,7 @@ class Client(Caller):
         `wait_for_nodes` to keep retrying, for a cluster that is still starting.
 
         Concurrent gets, puts and deletes share requests, unless `combine` is false. If `drafts` is
-        false, each statement of an SQL transaction goes through the log before it is answered.
+        false, each statement of an SQL transaction is replicated before it is answered.
         """
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(BlockingNet(), urls, api_key, tls, wait_for_nodes)
@@ -167,10 +169,10 @@ class Client(Caller):
 
         `api_key` replaces the API key, token or token function. An empty string means none.
 
-        `statement_timeout` is how many seconds each SQL request may run, in place of the nodes'
-        limits on steps, growth and time; 0 restores those. Above five minutes, it is also the
-        lifetime of an SQL transaction. `timeout` then limits only the retries, and starts again
-        when a node is lost during the statement.
+        `statement_timeout` is how many seconds each SQL request may run. It replaces the nodes'
+        limits on execution steps, database growth and time; 0 restores these limits. Above five
+        minutes, it is also the lifetime of an SQL transaction. With a statement timeout, `timeout`
+        limits only the retries, and starts again when a node fails during the statement.
         """
         if consistency not in (None, "session", "linearizable", "local"):
             raise ValueError(f"consistency is session, linearizable or local, not {consistency!r}")
@@ -188,7 +190,7 @@ class Client(Caller):
         if isinstance(api_key, str) or callable(api_key):
             changes["api_key"] = api_key
         elif api_key is not _SAME_KEY:
-            raise TypeError(f"api_key is a string or a function, not {type(api_key).__name__}")
+            raise TypeError(f"api_key must be a string or a function, not {type(api_key).__name__}")
         return self._with(replace(self._options, **changes) if changes else self._options)
 
     def session(self, offset: int = 0) -> Client:
@@ -222,8 +224,8 @@ class Client(Caller):
         """Store a value, which can be anything that the json module accepts.
 
         The key expires after `ttl` seconds. With neither `ttl` nor `keep_ttl`, its expiry is
-        cleared. With `if_revision`, the write raises Conflict unless the key is at that revision; 0
-        = it must not exist.
+        cleared. With `if_revision`, the write raises Conflict unless the key is at that revision.
+        Revision 0 means that the key must not exist.
         """
         body, options = encode({"value": value}), put_options(ttl, if_revision, keep_ttl)
         request = item_request("PUT", path("state", key), body, options, op="state.put", key=key)
@@ -277,8 +279,8 @@ class Client(Caller):
     ) -> Item:
         """Atomically add to a 64-bit integer, and return the sum. An absent key counts as 0.
 
-        It raises Conflict if the sum would pass `min` or `max`, or if the value is no integer.
-        `ttl` applies only if the key is created.
+        It raises Conflict if the sum would be below `min` or above `max`, or if the value is not an
+        integer. `ttl` applies only if the key is created.
         """
         body = encode({"by": by, **omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))})
         return read_item(self._do(write_request("POST", path("state", key, "add"), body)))
@@ -286,7 +288,7 @@ class Client(Caller):
     def touch(self, key: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
         """Let a key expire `ttl` seconds from now, or raise NotFound.
 
-        Its value and revision stay. The result has no value.
+        The key's value and revision do not change. The returned item has no value.
         """
         body = encode(put_options(ttl, if_revision))
         return read_item(self._do(write_request("POST", path("state", key, "touch"), body)))
@@ -336,9 +338,9 @@ class Client(Caller):
     def lock(self, name: str, ttl: TTL, *, timeout: Optional[TTL] = None) -> Lock:
         """Return a lock, which a `with` block acquires and releases.
 
-        Waiters get it in the order of their arrival. After `timeout` seconds of waiting, the block
-        raises Conflict; with 0 it does not wait. The client renews the lock in the background. If
-        the holder dies or is cut off, it passes on after `ttl` seconds.
+        Waiters get the lock in the order of their arrival. After `timeout` seconds of waiting, the
+        block raises Conflict; with 0 it does not wait. The client renews the lock in the
+        background. If the holder dies or is cut off, the lock expires after `ttl` seconds.
         """
         return Lock(self._core, self._options, name, ttl, timeout)
 
@@ -398,11 +400,10 @@ class Client(Caller):
         return int(response["rows_affected"])
 
     def abort_sql(self) -> bool:
-        """End the statement or the transaction that holds the SQL write lock, without an effect.
+        """Roll back the statement or transaction that holds the SQL write lock.
 
-        Return whether there was one. It needs the API key or a token that may write "*".
-        It is not repeated after a lost
-        response, because it could then end the next statement.
+        Return whether the lock was held. The call needs the API key or a token that may write "*".
+        It is not retried after a lost response, because the retry could abort the next statement.
         """
         response = self._do(Request("POST", "/v1/sql/abort", kind=Kind.MANAGE))
         return bool(response["aborted"])
@@ -413,7 +414,7 @@ class Client(Caller):
     def sql_transaction(
         self, mode: str = "immediate", *, timeout: Optional[TTL] = None
     ) -> Iterator[SQLTransaction]:
-        """Begin an SQL transaction. The block commits it, or rolls it back by an exception.
+        """Run the block in an SQL transaction. Commit at its end, or roll back if it raises.
 
         `mode` is "immediate", which waits to be the only SQL writer; "deferred", whose first write
         raises Conflict if what it has read is outdated; or "read". The transaction survives the
@@ -461,11 +462,11 @@ class Client(Caller):
     ) -> Iterator[Event]:
         """Yield the changes of the store in order, until the client is closed.
 
-        The stream starts `after` an offset; store that of the last event processed to resume there.
-        "now" starts with the next change, "oldest" with the oldest one retained. If a node fails,
-        the stream resumes on another without losing or repeating an event. Events that are no
-        longer retained are reported as a `gap` event. So is a position from another cluster: store
-        the event's `cluster` with its offset, and pass both.
+        The stream starts after the offset `after`; to resume, pass the offset of the last event
+        processed. "now" starts with the next change, and "oldest" with the oldest retained change.
+        If a node fails, the stream resumes on another without losing or repeating an event. Events
+        that are no longer retained are reported as a `gap` event. An offset from another cluster
+        causes a `gap` too, so store the event's `cluster` with its offset, and pass both.
 
         With `snapshot`, the stream starts with the current state of the selected items. With
         `progress`, it also yields `progress` events, which report its position.
@@ -517,7 +518,7 @@ class Client(Caller):
         self._manage("DELETE", path("cluster", "members", id))
 
     def rebuild_member(self, id: str) -> None:
-        """Make a node that has halted set its data aside and copy the data of the others."""
+        """Make a halted node set its data aside and copy the data from the other nodes."""
         self._manage("POST", path("cluster", "members", id, "rebuild"))
 
     def move_leader(self, id: Optional[str] = None) -> None:

@@ -10,7 +10,7 @@ from typing import Any, Callable, Optional
 
 from ..call import Options, deadline_after, log
 from ..caller import Caller
-from ..claim import DUE, UNCLAIMABLE, Claim, Jobs, claiming, due_after
+from ..claim import DUE, UNCLAIMABLE, Claim, Jobs, claim_update, due_after
 from ..core import Core
 from ..errors import Conflict, Error, InvalidRequest
 from ..jobs import Waiters, new_job, new_job_id
@@ -19,7 +19,8 @@ from ..models import TTL, Document, milliseconds, seconds
 from ..transaction import Transaction
 from .documents import Documents
 
-MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 300  # of `work`; doubled for each attempt
+# The delay in seconds after which `work` retries a job doubles with each attempt.
+MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 300
 
 
 class Queue(Caller):
@@ -30,7 +31,7 @@ class Queue(Caller):
     ) -> None:
         super().__init__(core, options)
         if max_attempts is not None and max_attempts < 1:
-            raise InvalidRequest("invalid_argument", "max_attempts is at least 1")
+            raise InvalidRequest("invalid_argument", "max_attempts must be at least 1")
         self.name, self.max_attempts = name, max_attempts
         self._documents = Documents(core, options, name)
         self._jobs = Jobs(core, options, name, max_attempts)
@@ -48,7 +49,7 @@ class Queue(Caller):
     def claim(self, timeout: TTL) -> Job:
         """Wait for a job, and hide it from other workers for `timeout` seconds.
 
-        Unless it is settled by then, it is due again.
+        Unless the job is acknowledged, retried or extended by then, it is due again.
         """
         job = self.try_claim(timeout, wait=None)
         assert job is not None
@@ -67,7 +68,7 @@ class Queue(Caller):
         return job
 
     def _take(self, claim: Callable[[], Optional[Document]]) -> Optional[Job]:
-        """Return the job of a claim. If the caller is cancelled, give it back."""
+        """Call `claim` and return its job. If the caller is canceled, release the job."""
         claimed = self._shielded(claim, self._give_back)
         return Job(self, claimed) if claimed else None
 
@@ -93,7 +94,7 @@ class Queue(Caller):
         a dead worker is delayed. `job.lost` tells if the claim is lost anyway.
         """
         if not seconds(timeout) >= MIN_TTL:
-            message = f"the timeout of a worker is at least {MIN_TTL} s"
+            message = f"the timeout of a worker must be at least {MIN_TTL} s"
             raise InvalidRequest("invalid_argument", message)
         job = self.try_claim(timeout, wait=wait)
         while job:
@@ -121,7 +122,7 @@ class Queue(Caller):
                 doublings = min(max(job.attempts - 1, 0), 10)
                 job.retry(min(MIN_RETRY_DELAY << doublings, MAX_RETRY_DELAY))
         except BaseException:
-            with suppress(Error):  # the job is due again after its timeout
+            with suppress(Error):  # If this fails, the job is due again after its timeout.
                 self._run(job.claim.revoke(due_after(0)))
             raise
         finally:
@@ -132,7 +133,7 @@ class Queue(Caller):
         """Acknowledge a job, and claim the next in the same request if there is one."""
         tx = Transaction()
         tx.ack(job)
-        claimed = tx.update_documents(self.name, DUE, **claiming(timeout))
+        claimed = tx.update_documents(self.name, DUE, **claim_update(timeout))
         try:
             job._commit(tx)
         except Error as error:
@@ -146,10 +147,10 @@ class Queue(Caller):
 class Job(Caller):
     """A claimed job. `ack` or `retry` settles it.
 
-    Its methods raise Conflict with the code `claim_lost` if it is settled already, or has been
-    claimed or pushed again since. The worker may change its document, except for `due`, `attempts`
-    and `_claim`. As a context manager, it settles itself unless the block does: by `ack`, or by
-    `retry` after an exception.
+    Its methods raise Conflict with the code `claim_lost` if the job is already settled, or has been
+    claimed or pushed again. The worker may change the job's document, except for `due`, `attempts`
+    and `_claim`. Used as a context manager, the job calls `ack` at the end of the block, or `retry`
+    after an exception, unless the block has already settled it.
     """
 
     def __init__(self, queue: Queue, document: Document) -> None:
@@ -158,7 +159,7 @@ class Job(Caller):
         self.queue = queue.name
         self.id = document.id
         self.payload: Any = document.doc.get("payload")
-        self.attempts = self.claim.attempts  #: including this one
+        self.attempts = self.claim.attempts  #: the number of claims, including this claim
 
     @property
     def revision(self) -> int:
@@ -172,7 +173,7 @@ class Job(Caller):
 
     @property
     def lost(self) -> bool:
-        """Whether an extension has found the claim lost."""
+        """Whether an attempt to extend the claim has found that it is no longer valid."""
         return self.claim.lost and not self.settled
 
     def ack(self) -> None:
@@ -210,10 +211,10 @@ class Job(Caller):
         if error is None:
             self.ack()
         else:
-            with suppress(Error):  # the job is due again after its timeout
+            with suppress(Error):  # If this fails, the job is due again after its timeout.
                 self.retry()
 
 
 def _check_timeout(timeout: TTL) -> None:
     if not milliseconds(timeout):
-        raise InvalidRequest("invalid_argument", "the timeout of a claim is at least 1 ms")
+        raise InvalidRequest("invalid_argument", "the timeout of a claim must be at least 1 ms")

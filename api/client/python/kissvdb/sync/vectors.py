@@ -71,7 +71,7 @@ class Vectors(Caller):
         self._do(write_request("DELETE", path("vector", self._name)))
 
     def vacuum(self) -> int:
-        """Reclaim the space of deleted vectors on all nodes, and return the bytes freed on one."""
+        """Reclaim the space of deleted vectors on all nodes. Return the bytes one node freed."""
         response = self._write("vacuum")
         return int(response["reclaimed_bytes"])
 
