@@ -16,32 +16,36 @@ import (
 )
 
 const (
-	minBackoff = 10 * time.Millisecond // doubled for each further attempt
+	// The delay between attempts starts at minBackoff and doubles up to maxBackoff.
+	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
-	// staleWait is how long a node may take to catch up before the read moves to another.
+	// staleWait is how long a read waits for a lagging node to catch up before it tries another node.
 	staleWait = time.Second
 	// diskFullAttempts limits the attempts of a write that meets a full disk. It is retried
 	// at all because the leader may hand over to a node with more space.
 	diskFullAttempts = 4
-	// minContactAttempts is the minimum number of attempts of a client that has never
-	// reached a node, unless connecting times out.
+	// minContactAttempts is how many attempts a call makes at least before it gives up, if the client has
+	// never reached a node. The minimum does not apply after a dial timeout.
 	minContactAttempts = 3
 )
 
 // A call is a request and the state of its retries.
 type call struct {
 	*Client
-	request      *request
-	key          string
-	credential   string // sent with the last attempt
-	attempts     int
-	unknown      bool        // an attempt may have taken effect
-	rekeyed      bool        // the idempotency key has been replaced
-	unresponsive []*endpoint // endpoints that failed before any node was reached, one per attempt
+	request *request
+	key     string
+	// credential is the API key or token that the last attempt sent.
+	credential string
+	attempts   int
+	// unknown is set once an attempt has failed in a way that leaves the outcome of the write unknown.
+	unknown bool
+	// rekeyed is set once the idempotency key has been replaced.
+	rekeyed bool
+	// unresponsive lists the endpoint of each attempt that failed before the client had reached any node.
+	unresponsive []*endpoint
 }
 
-// do sends a request, with retries, and decodes the response into into unless that is
-// nil.
+// do sends r, with retries. If into is not nil, do unmarshals the response body into it.
 func (c *Client) do(ctx context.Context, r *request, into any) error {
 	res, err := c.send(ctx, r)
 	if err != nil || into == nil {
@@ -50,7 +54,7 @@ func (c *Client) do(ctx context.Context, r *request, into any) error {
 	return res.decode(r, into)
 }
 
-// post is like do for a POST request with a body, at the path of segments.
+// post is like do, but builds a POST request from body and the path segments.
 func (c *Client) post(ctx context.Context, k kind, body, into any, segments ...string) error {
 	route, err := path(segments...)
 	if err != nil {
@@ -69,7 +73,7 @@ func (res *response) decode(r *request, into any) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("client: the answer of %s to %s %s: %w", res.node, r.method, r.path, err)
+	err = fmt.Errorf("client: cannot decode the response of %s to %s %s: %w", res.node, r.method, r.path, err)
 	if r.kind != read {
 		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
@@ -150,8 +154,8 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 	}
 }
 
-// destination returns where the request is answered soonest. Writes and linearizable reads pass through the
-// leader in any case.
+// destination returns which kind of node can answer the request soonest. Writes and linearizable reads go
+// to the leader, because any other node would have to contact the leader too.
 func (k *call) destination() destination {
 	switch {
 	case k.tx != nil || k.request.sql != nil && k.request.sql.announcesDrafts:
@@ -252,8 +256,8 @@ func (k *call) header() http.Header {
 			header["Kiss-Min-Offset"] = []string{strconv.FormatUint(offset, 10)}
 		}
 	case write:
-		// Under the canonical name, http.Transport would retry the request by itself and hide
-		// that the first attempt may have taken effect.
+		// The header name is in lower case on purpose. If http.Transport saw the canonical name, it would
+		// retry the request by itself and hide that the first attempt may have taken effect.
 		header["idempotency-key"] = []string{k.key}
 	}
 	return header
@@ -263,9 +267,9 @@ func (k *call) header() http.Header {
 type nextStep int
 
 const (
-	giveUp    nextStep = iota // the error is final
-	tryAgain                  // with any node
-	otherNode                 // this node will never succeed; retry only if there is another
+	giveUp    nextStep = iota // Do not retry.
+	tryAgain                  // Retry on any node.
+	otherNode                 // Retry only if another node is healthy.
 )
 
 // next decides what to do after an attempt at e has failed.
@@ -306,8 +310,8 @@ func (k *call) unreachable(e *endpoint) bool {
 	return k.untried() == nil && !k.core.reached.Load()
 }
 
-// untried returns an endpoint that must still fail before the call gives up on reaching
-// any node, or nil.
+// untried returns an endpoint that the call has not tried yet, or nil. It returns nil unless the call has
+// failed and the client has never reached a node; such a call tries every endpoint before it gives up.
 func (k *call) untried() *endpoint {
 	if k.unresponsive == nil || k.only != nil || k.core.reached.Load() {
 		return nil
@@ -381,8 +385,8 @@ func (k *call) markDown(e *endpoint, err error) {
 	k.core.discoverNow()
 }
 
-// backoff returns the delay before the next attempt. The first failure of a healthy node
-// is retried at once, unless the token has exceeded its rate.
+// backoff returns the delay before the next attempt. If the first attempt went to a healthy node, it is
+// retried at once, unless the token has exceeded its rate limit.
 func (k *call) backoff(err error, healthy bool) time.Duration {
 	if k.attempts == 1 && healthy && !errors.Is(err, ErrRateLimited) {
 		return 0
@@ -396,14 +400,14 @@ func (k *call) backoff(err error, healthy bool) time.Duration {
 	return wait
 }
 
-// finalError returns the error of the call, given that of its last attempt.
+// finalError wraps err, the error of the last attempt, in the error that the call returns.
 func (k *call) finalError(ctx context.Context, err error) error {
 	if cause := ctx.Err(); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
 	}
 	var certificate *tls.CertificateVerificationError
 	if errors.As(err, &certificate) && k.core.cfg.HTTP == nil {
-		err = fmt.Errorf("%w: Config.TLS says whom to trust", err)
+		err = fmt.Errorf("%w: set the trusted certificate authorities in Config.TLS", err)
 	}
 	var refused *Error
 	if k.unresponsive != nil && !k.core.reached.Load() && k.core.cfg.RetryFor > 0 {
@@ -428,7 +432,8 @@ func (k *call) definitive(err error) bool {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
 		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
 		return false
-	case ErrPayloadTooLarge, ErrNotEnabled, ErrIdempotencyMismatch: // These depend on the settings of a node.
+	// These errors depend on a node's settings, so another node may have accepted the write.
+	case ErrPayloadTooLarge, ErrNotEnabled, ErrIdempotencyMismatch:
 		return false
 	}
 	return true

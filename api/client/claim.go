@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// claimField holds the id of a job's latest claim.
+	// claimField is the field of a job's document that holds the id of the latest claim.
 	claimField = "_claim"
-	// maxExactInteger is the largest number of attempts that all clients can count.
+	// maxExactInteger is the largest attempt count that the clients in all languages can represent exactly.
 	maxExactInteger = 1<<53 - 1
 )
 
@@ -23,14 +23,15 @@ var errNoneDue = errors.New("no job is due")
 // newClaimID returns 64 random bits. It is short because a full store accepts only small updates.
 func newClaimID() string {
 	var id [8]byte
-	rand.Read(id[:]) // never fails
+	rand.Read(id[:]) // Read never fails.
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
 func dueJobs() Filter { return Filter{"due": Filter{"$lte": StoreTime(0)}} }
 
-// claiming returns the update that claims the first job that matches. id may be empty.
-func claiming(jobs Filter, timeout time.Duration, id string) Update {
+// claimUpdate returns an update that claims, for the duration timeout, the earliest due job that matches
+// the filter jobs. id identifies the claim and may be empty.
+func claimUpdate(jobs Filter, timeout time.Duration, id string) Update {
 	u := dueAfter(timeout)
 	u.Filter, u.Sort, u.Add = jobs, []string{"due"}, map[string]any{"attempts": 1}
 	if id != "" {
@@ -44,20 +45,21 @@ func isUnclaimable(err error) bool {
 	return errors.Is(err, ErrWrongType) || errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrPayloadTooLarge)
 }
 
-// claimFirst claims the job that has been due the longest, or fails with errNoneDue. It returns nil
-// if that job was set aside, or taken by another worker.
+// claimFirst claims the job that has been due the longest, or fails with errNoneDue. It returns a nil job
+// if that job became a dead letter or was taken by another worker.
 func (q *Queue) claimFirst(ctx context.Context, timeout time.Duration) (*Job, error) {
-	first, err := q.updateOne(ctx, claiming(dueJobs(), timeout, newClaimID()))
+	first, err := q.updateOne(ctx, claimUpdate(dueJobs(), timeout, newClaimID()))
 	if err == nil {
 		return q.admit(ctx, first)
 	}
 	if !isUnclaimable(err) {
 		return nil, err
 	}
-	// The refusal does not name the job. This update selects the same one, and does not enlarge it.
+	// The error does not say which job could not be claimed. Find its id with an update that selects the
+	// same job but does not make its document larger.
 	first, err = q.updateOne(ctx, Update{Filter: dueJobs(), Sort: []string{"due"}, Unset: []string{claimField}})
 	if err != nil {
-		return nil, fmt.Errorf("client: the first job of %s by due: %w", q.name, err)
+		return nil, fmt.Errorf("client: cannot find the next due job in %s: %w", q.name, err)
 	}
 	job, err := q.claimOrSetAside(ctx, first.ID, timeout)
 	if errors.Is(err, errNoneDue) {
@@ -66,14 +68,14 @@ func (q *Queue) claimFirst(ctx context.Context, timeout time.Duration) (*Job, er
 	return job, err
 }
 
-// claimOrSetAside claims one job, without an id for the claim if it has no room for one. If that is
-// refused too, it turns the job into a dead letter and returns nil.
+// claimOrSetAside claims the job with the given id. If the document has no room for a claim id, it tries
+// again without one. If the job cannot be claimed, it turns the job into a dead letter and returns nil.
 func (q *Queue) claimOrSetAside(ctx context.Context, id string, timeout time.Duration) (*Job, error) {
 	job := dueJobs()
 	job["$id"] = id
-	claimed, refusal := q.updateOne(ctx, claiming(job, timeout, newClaimID()))
+	claimed, refusal := q.updateOne(ctx, claimUpdate(job, timeout, newClaimID()))
 	if errors.Is(refusal, ErrPayloadTooLarge) {
-		claimed, refusal = q.updateOne(ctx, claiming(job, timeout, ""))
+		claimed, refusal = q.updateOne(ctx, claimUpdate(job, timeout, ""))
 	}
 	if refusal == nil {
 		return q.admit(ctx, claimed)
@@ -88,7 +90,7 @@ func (q *Queue) claimOrSetAside(ctx context.Context, id string, timeout time.Dur
 	})
 }
 
-// updateOne returns the job that u has changed, or errNoneDue.
+// updateOne applies u and returns the changed job, or errNoneDue if no job matched.
 func (q *Queue) updateOne(ctx context.Context, u Update) (Document, error) {
 	updated, err := q.jobs().UpdateMatching(ctx, u)
 	if err != nil {
@@ -100,19 +102,20 @@ func (q *Queue) updateOne(ctx context.Context, u Update) (Document, error) {
 	return updated[0], nil
 }
 
-// admit returns the job of a claimed document. If that must not run, admit turns it into a dead
-// letter and returns nil.
+// admit returns the Job for a document that has just been claimed. If the attempt count is invalid or over
+// the limit, admit turns the job into a dead letter and returns nil.
 func (q *Queue) admit(ctx context.Context, doc Document) (*Job, error) {
 	job := &Job{ID: doc.ID, queue: q}
 	fields := job.observe(doc)
 	if fields == nil {
 		return nil, newError(ErrForbidden, "the token may not read job %s of %s", doc.ID, q.name)
 	}
-	attempts, _ := strconv.ParseFloat(string(fields["attempts"]), 64) // the claim has added to it
+	// The field is a number, because the claim has just incremented it.
+	attempts, _ := strconv.ParseFloat(string(fields["attempts"]), 64)
 	var reason error
 	switch {
 	case attempts != math.Trunc(attempts) || math.Abs(attempts) > maxExactInteger:
-		reason = errors.New("its attempts are not a whole number below 2^53")
+		reason = errors.New("its attempt count is not a whole number below 2^53")
 	case q.maxAttempts > 0 && attempts > float64(q.maxAttempts):
 		reason = errors.New("it has no attempts left")
 	default:
@@ -125,7 +128,7 @@ func (q *Queue) admit(ctx context.Context, doc Document) (*Job, error) {
 	return nil, nil
 }
 
-// setAside is bury with a warning.
+// setAside turns a job into a dead letter and reports reason as a warning.
 func (q *Queue) setAside(
 	ctx context.Context, id string, reason error, apply func(context.Context, Update) error,
 ) error {

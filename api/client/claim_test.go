@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// TestClaimIsSmall: a node that is full accepts a claim, so that its queue can be drained.
+// TestClaimIsSmall checks that a claim is small enough for a full node to accept, so that its queues can
+// still be drained.
 func TestClaimIsSmall(t *testing.T) {
-	const smallUpdate = 64 // bytes of set and add
-	claim := claiming(dueJobs(), 100*24*time.Hour, newClaimID())
+	const smallUpdate = 64 // the most bytes of "set" and "add" that a full node accepts
+	claim := claimUpdate(dueJobs(), 100*24*time.Hour, newClaimID())
 	var changes []byte
 	for _, member := range []any{claim.Set, claim.Add} {
 		encoded, err := encode(withStoreTime{member})

@@ -23,7 +23,7 @@
 // operations of all kinds. A value can be anything that encoding/json supports, and is
 // returned as it was written.
 //
-// [Client.Lock] and [Client.Queue] coordinate programs, also those in other languages.
+// [Client.Lock] and [Client.Queue] coordinate programs, even if they use clients in other languages.
 //
 // # Consistency
 //
@@ -71,15 +71,16 @@ const (
 	defaultPageSize = 100
 	maxPageSize     = 1000 // the largest page that nodes return
 	dialTimeout     = 5 * time.Second
-	maxIdleConns    = 256              // per node
+	maxIdleConns    = 256              // the limit for each node
 	idleConnTimeout = 90 * time.Second // shorter than the nodes' idle timeout
 )
 
 // Config holds the settings of a client. Only Endpoints is required.
 type Config struct {
-	Endpoints []string    // URLs of nodes, for example http://10.0.0.1:9917
-	APIKey    string      // the API key, or a token
-	TLS       *tls.Config // for https; nil = the system's certificate authorities
+	Endpoints []string // URLs of nodes, for example http://10.0.0.1:9917
+	APIKey    string   // the API key or a token
+	// TLS configures https connections. If it is nil, the system's certificate authorities are trusted.
+	TLS *tls.Config
 
 	// Token, if set, is used instead of APIKey and returns the current token. It is called
 	// for each request, possibly concurrently. When a token expires, streams reconnect with
@@ -101,15 +102,17 @@ type Config struct {
 	// Zero means 100. The nodes also limit a page of Find to MAX_DOC_FIND.
 	PageSize int
 
-	// NoCombining sends each call in a request of its own. By default, concurrent gets, puts
-	// and deletes share requests, whose contexts have none of the callers' values.
+	// NoCombining sends each call in its own request. By default, concurrent gets, puts and deletes are
+	// combined into shared requests, which do not carry the values of the callers' contexts.
 	NoCombining bool
 
-	// NoDrafts sends each statement of an SQL transaction through the log. By default, a node
-	// answers the holder of the write lock at once, and the statements reach the log with the commit.
+	// NoDrafts replicates each statement of an SQL transaction before it is answered. By default, a
+	// transaction that holds the write lock gets its answers at once from one node, and its statements
+	// ("drafts") reach the Raft log with the commit.
 	NoDrafts bool
 
-	Logger *slog.Logger // logs node failures; nil = no logging
+	// Logger receives reports of node failures. Nil disables logging.
+	Logger *slog.Logger
 }
 
 // A Client is a connection to a cluster. It is safe for concurrent use. Session,
@@ -118,40 +121,53 @@ type Config struct {
 type Client struct {
 	core    *core
 	session *session
-	only    *endpoint // the only endpoint to use; nil = any
-	key     string    // idempotency key of writes; empty = generate one for each
-	tx      *SQLTx    // the transaction that SQL belongs to; nil = none
+	// only, if not nil, is the endpoint that receives all requests.
+	only *endpoint
+	// key is the idempotency key for writes. If it is empty, each write generates its own.
+	key string
+	// tx, if not nil, is the transaction in which SQL statements run.
+	tx *SQLTx
 
-	linearizable     bool
-	local            bool
-	minOffset        uint64
-	arrays           bool           // SQL rows are arrays
-	busyTimeout      *time.Duration // nil = none
-	statementTimeout time.Duration  // 0 = none
-	alone            bool           // calls share no requests
-	tentative        bool           // the caller has a fallback, so ErrOverloaded is final
+	linearizable bool
+	local        bool
+	minOffset    uint64
+	// arrays requests SQL rows as arrays instead of objects.
+	arrays bool
+	// busyTimeout, if not nil, limits the wait for the SQL write lock.
+	busyTimeout *time.Duration
+	// statementTimeout limits the run time of an SQL request. Zero means the nodes' usual limits.
+	statementTimeout time.Duration
+	// alone disables combining calls into shared requests.
+	alone bool
+	// tentative disables retries after ErrOverloaded, because the caller has a fallback.
+	tentative bool
 }
 
-// core is the state shared by a client and those derived from it.
+// core is the state shared by a client and all clients derived from it.
 type core struct {
-	lazyCursors atomic.Int64 // see maxLazyCursors
+	// lazyCursors counts the open cursors that have not prefetched their whole result.
+	lazyCursors atomic.Int64
 
 	cfg   Config
 	http  *http.Client
 	log   *slog.Logger
 	nodes *nodes
 	heads headWatches
-	skew  atomic.Int64 // how far the nodes' clock is ahead of the local one
+	// skew is how far the nodes' clock is ahead of the local clock, in nanoseconds.
+	skew atomic.Int64
 
 	orphans orphans
 	strays  strays
-	reached atomic.Bool // an endpoint has responded
+	// reached is set once any endpoint has responded.
+	reached atomic.Bool
 
 	firstDiscovery sync.Once
-	discoveryDue   chan struct{} // wakes the discovery loop
-	used           chan struct{} // wakes the loop that measures latencies
-	cancel         context.CancelFunc
-	loops          sync.WaitGroup
+	// discoveryDue wakes the discovery loop.
+	discoveryDue chan struct{}
+	// used wakes the loop that measures latencies whenever the client sends a request.
+	used   chan struct{}
+	cancel context.CancelFunc
+	loops  sync.WaitGroup
 }
 
 // Open returns a client for the cluster at cfg.Endpoints. It does not connect, so it
@@ -204,14 +220,14 @@ func parseEndpoint(text string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
 		u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("client: endpoint %q is no URL such as http://10.0.0.1:9917", text)
+		return "", fmt.Errorf("client: endpoint %q is not a URL such as http://10.0.0.1:9917", text)
 	}
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
-// Close stops node discovery and closes idle connections. It does not interrupt calls and
-// streams in progress, which end with their contexts, nor does it release locks. It
-// waits a moment for the response to a Begin whose context has ended, to roll that back.
+// Close stops node discovery and closes idle connections. It does not interrupt calls and streams in
+// progress, which end with their contexts, nor does it release locks. If a canceled Begin still has a
+// request in flight, Close waits briefly for the response so that it can roll the transaction back.
 func (c *Client) Close() {
 	c.core.orphans.close()
 	c.core.cancel()
@@ -250,8 +266,8 @@ func (c *Client) MinOffset(offset uint64) *Client {
 	return &s
 }
 
-// Local returns a client whose reads return whatever the node has applied, without
-// waiting. The result may be older than that of an earlier read.
+// Local returns a client whose reads return whatever the node has applied, without waiting. A read may
+// return older data than an earlier read did.
 func (c *Client) Local() *Client {
 	s := *c
 	s.local, s.linearizable = true, false

@@ -10,7 +10,7 @@ import (
 type Cluster struct {
 	ID      string   `json:"cluster"`
 	Node    string   `json:"node"`   // the node that responded
-	Leader  string   `json:"leader"` // member id; empty = unknown
+	Leader  string   `json:"leader"` // the leader's member id, or empty if unknown
 	Term    uint64   `json:"term"`
 	Members []Member `json:"members"`
 }
@@ -19,19 +19,20 @@ type Cluster struct {
 // reachable.
 type Member struct {
 	ID            string `json:"id"`
-	URL           string `json:"url"`     // for clients
-	Address       string `json:"address"` // for the other nodes
+	URL           string `json:"url"`     // the URL that clients connect to
+	Address       string `json:"address"` // the address that other nodes connect to
 	Voter         bool   `json:"voter"`
 	Role          string `json:"role"`
 	Reachable     bool   `json:"reachable"`
 	AppliedOffset uint64 `json:"applied_offset"`
-	Lag           uint64 `json:"lag"` // offsets behind the leader
+	Lag           uint64 `json:"lag"` // the number of offsets by which it trails the leader
 	Version       string `json:"version"`
-	DiskFree      uint64 `json:"disk_free"` // bytes; 0 = unknown
+	DiskFree      uint64 `json:"disk_free"` // free disk space in bytes, or zero if unknown
 
-	Checksum Checksum `json:"checksum"` // the latest; zero = none yet
+	Checksum Checksum `json:"checksum"` // the latest checksum, or zero if there is none yet
 
-	lists *memberLists // a pointer keeps Member comparable; nil = all lists are empty
+	// lists is a pointer so that Member stays comparable. It is nil if all lists are empty.
+	lists *memberLists
 }
 
 // memberLists holds the slices and maps of a Member.
@@ -75,8 +76,8 @@ func (m *Member) URLs() []string {
 	return m.lists.URLs
 }
 
-// MemoryParts returns the bytes of memory that the member uses, by the name of their
-// purpose, or nil if it does not report them.
+// MemoryParts returns the member's memory use in bytes, broken down by purpose, or nil if the member does
+// not report it.
 func (m *Member) MemoryParts() map[string]int64 {
 	if m.lists == nil {
 		return nil
@@ -123,8 +124,8 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.manage(ctx, http.MethodDelete, route, nil, nil)
 }
 
-// RebuildMember makes a node that has halted set its data aside and copy the data of the others. It returns
-// when the rebuild has begun.
+// RebuildMember makes the halted node with the given id set its data aside and copy the data from the other
+// nodes. It returns when the rebuild has begun.
 func (c *Client) RebuildMember(ctx context.Context, id string) error {
 	route, err := path("cluster", "members", id, "rebuild")
 	if err != nil {

@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	// maxElement is the size above which a call goes alone. A full group then has at most 1 MiB.
+	// maxElement is the size in bytes above which a call is sent in its own request. It keeps the shared
+	// request of a full group below 1 MiB.
 	maxElement = 8000
-	// refusalPause is how long calls go alone after a node has refused a shared request as such.
+	// refusalPause is how long combining is suspended after a node has refused a shared request as a whole,
+	// rather than one of its operations.
 	refusalPause = time.Second
 )
 
-// errSendAlone is the outcome of the calls of a refused group, none of which has taken effect.
+// errSendAlone tells a call that its shared request failed without effect, and that the call must be sent
+// again in its own request.
 var errSendAlone = errors.New("the shared request was refused")
 
 // combiners has a combiner for each kind of call that can share a request.
@@ -33,25 +36,31 @@ func newCombiners() combiners {
 	}
 }
 
-// A combinable is a call that may share a request with others: a read as a key of batch_get, and a
-// write as an operation of a transaction. See docs/CLIENTS.md.
+// A combinable is a call that may share a request with other calls. A read becomes one key of a batch_get
+// request, and a write becomes one operation of a transaction. See docs/CLIENTS.md.
 type combinable struct {
-	alone    *request
-	key      string   // of a read
-	notFound string   // the message if that key does not exist
-	write    *txState // Value and Doc are not set
-	member   string   // the name of value in the operation of a put
-	value    []byte
+	alone *request
+	// key is the key to read. It is empty for a write.
+	key string
+	// notFound is the error message to use if key does not exist.
+	notFound string
+	// write is the transaction operation for a write, without its Value and Doc.
+	write *txState
+	// member is the name of the JSON field under which a put sends value.
+	member string
+	value  []byte
 }
 
-// A reply is the result of a combinable. One type serves all, so that a group's are decoded in one pass.
+// A reply is the result of a combinable call. All kinds of calls use this one type, so that the results of
+// a shared request can be decoded in one pass.
 type reply struct {
 	itemWire
 	Doc     json.RawMessage `json:"doc"`
 	Deleted bool            `json:"deleted"`
 }
 
-// document returns the reply for a document. A group reads that as a key.
+// document converts r to the Document with the given id. A shared request reads documents as keys, so the
+// content may be in Value instead of Doc.
 func (r *reply) document(id string) Document {
 	w := documentWire{Document{ID: id, Doc: r.Doc, Revision: r.Revision}, r.ExpiresAt}
 	if r.Value != nil {
@@ -60,7 +69,7 @@ func (r *reply) document(id string) Document {
 	return w.document()
 }
 
-// withMember adds a member, whose value is JSON, to the text of an object.
+// withMember appends a field with the given name and JSON-encoded value to an encoded JSON object.
 func withMember(object []byte, name string, value []byte) []byte {
 	object = slices.Grow(object[:len(object)-1], len(`,"":}`)+len(name)+len(value))
 	if len(object) > 1 {
@@ -71,11 +80,12 @@ func withMember(object []byte, name string, value []byte) []byte {
 	return append(object, '}')
 }
 
-// element returns the part of a shared request for a call, or nil if it must go alone.
+// element encodes the call as an element of a shared request. It returns nil if the call needs its own
+// request.
 func (m *combinable) element() []byte {
 	var element []byte
 	if w := m.write; w == nil {
-		if utf8.ValidString(m.key) { // JSON would change it otherwise
+		if utf8.ValidString(m.key) { // JSON encoding would alter invalid UTF-8.
 			element, _ = marshal(m.key)
 		}
 	} else if len(m.value) <= maxElement && utf8.ValidString(w.Key+"/"+w.Collection+"/"+w.ID) {
@@ -90,8 +100,8 @@ func (m *combinable) element() []byte {
 	return element
 }
 
-// combinerFor returns the combiner of a call, or nil if it goes alone. A write with a precondition does,
-// because its refusal would fail the whole transaction.
+// combinerFor returns the combiner for m, or nil if m needs its own request. A write with a precondition is
+// never combined, because its refusal would fail the whole transaction.
 func (c *Client) combinerFor(m *combinable) *combiner {
 	all := &c.session.combiners
 	switch {
@@ -109,7 +119,7 @@ func (c *Client) combinerFor(m *combinable) *combiner {
 	return &all.reads
 }
 
-// combine is do for a call that may share a request.
+// combine is like do, but may send m in a request that it shares with concurrent calls.
 func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	k := c.combinerFor(&m)
 	if k == nil {
@@ -155,17 +165,20 @@ type groupCall struct {
 	call
 	combiner *combiner
 	group    *group
-	calls    []*sharedCall // that the request has
-	fixed    bool          // an attempt may have taken effect, so the request must be repeated unchanged
+	// calls lists the calls that the current request contains.
+	calls []*sharedCall
+	// fixed is set once an attempt may have taken effect. Retries must then repeat the request unchanged.
+	fixed bool
 }
 
-// attempt sends the group to e once. Until the request is fixed, it has only the calls whose callers wait.
+// attempt sends the group's request to e once. Unless k.fixed is set, it first removes canceled calls from
+// the request.
 func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error) {
 	if k.fixed {
 		return k.call.attempt(ctx, e)
 	}
 	calls := k.combiner.offer(k.group)
-	if err := ctx.Err(); err != nil { // All callers have left.
+	if err := ctx.Err(); err != nil { // All calls have been canceled.
 		return nil, err
 	}
 	if len(calls) != len(k.calls) {
@@ -202,7 +215,7 @@ func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, g *group
 		err = fmt.Errorf("%w: %d calls have %d results", ErrUnknownOutcome, len(calls), len(out.Results))
 	}
 	if refused := shared.refusal(err); refused != nil {
-		if refused.Operation < 0 { // for example by an older node
+		if refused.Operation < 0 { // The request was refused as a whole, for example by an older node.
 			k.pause(refusalPause)
 		}
 		err = errSendAlone
@@ -230,15 +243,16 @@ func groupRequest(kind kind, calls []*sharedCall) *request {
 	return r
 }
 
-// refusal returns the response in err if the request certainly had no effect, and its calls
-// may fare better alone. Otherwise it returns nil.
+// refusal returns the *Error in err if the shared request certainly had no effect and its calls may succeed
+// when sent separately. Otherwise it returns nil.
 func (k *groupCall) refusal(err error) *Error {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok {
 		return nil
 	}
 	if errors.Is(err, ErrUnknownOutcome) {
-		// All attempts had the same bearer, so that operation was refused in every attempt.
+		// All attempts were made with the same permissions, so the operation was forbidden every time and
+		// nothing was written.
 		if refused.Code == ErrForbidden && refused.Operation >= 0 {
 			return refused
 		}
@@ -246,7 +260,7 @@ func (k *groupCall) refusal(err error) *Error {
 	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrTimeout, ErrRateLimited:
-		return nil // it was retried in vain
+		return nil // These errors have already been retried.
 	}
 	return refused
 }

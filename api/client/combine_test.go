@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 )
 
-// endGroup ends the attempts of a held group, and returns the error of a call in it. It repeats the last ending.
-// A call that goes alone succeeds.
+// endGroup answers the attempts of g with endings, repeating the last ending as needed, and returns the
+// error of one of the group's calls. A call that is resent in its own request succeeds.
 func endGroup(g *heldGroup, endings ...ending) error {
 	for attempt := 0; ; attempt++ {
 		select {

@@ -9,14 +9,17 @@ import (
 )
 
 const (
-	// maxReads and maxWrites are the numbers of requests in flight at which further calls wait, and form
-	// a group. A write that waits loses a round of the log, which pays only with many callers.
+	// maxReads and maxWrites limit the requests in flight. Further calls wait, and are combined into a
+	// group. The limit for writes is higher because a waiting write misses a round of replication, which
+	// pays off only with many callers.
 	maxReads, maxWrites = 4, 16
-	// With crowd calls in flight, maxCrowded takes the place of both, and no call goes alone.
-	crowd, maxCrowded = 32, 2
+	// When at least crowdedCalls calls are in flight, the limit on requests in flight drops to maxCrowded,
+	// and every call joins a group.
+	crowdedCalls, maxCrowded = 32, 2
 	// maxGroup is the number of calls at which a group is sent without waiting.
 	maxGroup = 128
-	// stallTime is the longest wait of a group. After it, the requests in flight no longer count.
+	// stallTime is the longest time that a group waits to be sent. After that, the requests in flight are
+	// considered stalled and no longer count toward the limit.
 	stallTime = 5 * time.Millisecond
 )
 
@@ -24,36 +27,46 @@ const (
 type combiner struct {
 	maxInFlight int
 
-	mu          sync.Mutex
-	inFlight    int
-	epoch       int    // of the requests that inFlight counts
-	calls       int    // in the requests of all epochs
-	crowded     bool   // when the last group was sent
-	open        *group // that calls can join; nil = none
+	mu       sync.Mutex
+	inFlight int
+	// epoch is incremented whenever requests stall. inFlight counts only the requests of the current epoch.
+	epoch int
+	// calls is the number of calls in flight, including the calls in stalled requests.
+	calls int
+	// crowded records whether at least crowdedCalls calls were in flight when the last group was sent.
+	crowded bool
+	// open is the unsent group that new calls join, or nil.
+	open        *group
 	pausedUntil time.Time
 }
 
-// A group is the calls that share a request. The mutex of its combiner guards it.
+// A group is a set of calls that share one request. It is guarded by its combiner's mutex.
 type group struct {
-	send   func(context.Context, *group) // makes the request, and sets the outcome of each call
-	calls  []*sharedCall                 // whose callers have not left
-	stall  *time.Timer
-	cancel context.CancelFunc // of the request
-	done   chan struct{}      // closed when send has returned
+	// send makes the request and sets the outcome of each call.
+	send func(context.Context, *group)
+	// calls lists the calls that have not been canceled.
+	calls []*sharedCall
+	stall *time.Timer
+	// cancel cancels the group's request.
+	cancel context.CancelFunc
+	// done is closed when send has returned.
+	done chan struct{}
 
-	// offer is set while attempts may apply the calls. It is closed when they are refused or send has returned.
+	// offer is not nil while a request has been sent that may still take effect. It is closed when that
+	// request has failed without effect, or when send has returned.
 	offer chan struct{}
 }
 
 // A sharedCall is a call in a group.
 type sharedCall struct {
-	element []byte // its part of the request
-	result  *reply // nil for a key that does not exist
+	element []byte // the call's encoded part of the shared request
+	result  *reply // the result, or nil if the key does not exist
 	from    *response
 	err     error
 }
 
-// enter reports whether a call is to be sent alone. If so, exit must follow.
+// enter reports whether a new call should be sent in its own request. If so, the caller must call exit with
+// the returned epoch when the request ends.
 func (k *combiner) enter() (epoch int, alone bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -65,12 +78,12 @@ func (k *combiner) enter() (epoch int, alone bool) {
 	return k.epoch, true
 }
 
-// busy reports whether calls wait for a request to end. k.mu must be held.
+// busy reports whether the limit on requests in flight has been reached. k.mu must be held.
 func (k *combiner) busy() bool {
 	return k.inFlight >= k.maxInFlight || k.crowded && k.inFlight >= maxCrowded
 }
 
-// exit records the end of a request with some calls.
+// exit records the end of a request that started in epoch and contained the given number of calls.
 func (k *combiner) exit(epoch, calls int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -81,7 +94,7 @@ func (k *combiner) exit(epoch, calls int) {
 	k.sendIfDue()
 }
 
-// pause lets all calls go alone for a while.
+// pause suspends combining for the duration d.
 func (k *combiner) pause(d time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -108,7 +121,7 @@ func (k *combiner) join(call *sharedCall, send func(context.Context, *group)) *g
 	return g
 }
 
-// gather sends the open group after other goroutines had a turn to join it.
+// gather yields the processor so that other goroutines can join the open group, and then sends the group.
 func (k *combiner) gather() {
 	runtime.Gosched()
 	k.mu.Lock()
@@ -116,8 +129,9 @@ func (k *combiner) gather() {
 	k.sendIfDue()
 }
 
-// leave withdraws a call from all later offers. If the current one has it, leave returns a channel that is
-// closed when that offer ends, and otherwise nil. A request is cancelled when its last caller leaves.
+// leave removes a canceled call from g, so that a rebuilt request omits it. If a request with the call may
+// still take effect, leave returns the channel g.offer; otherwise it returns nil. The request is canceled
+// when its last call is removed.
 func (k *combiner) leave(g *group, call *sharedCall) (offer <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -141,7 +155,7 @@ func (k *combiner) offer(g *group) []*sharedCall {
 	return slices.Clone(g.calls)
 }
 
-// retract ends an offer that has certainly had no effect.
+// retract records that the last attempt of g certainly had no effect, so its calls count as unsent again.
 func (k *combiner) retract(g *group) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -149,7 +163,7 @@ func (k *combiner) retract(g *group) {
 	g.offer = nil
 }
 
-// stalled sends g if it still waits.
+// stalled is called when g has waited for stallTime. It sends g unless g has already been sent.
 func (k *combiner) stalled(g *group) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -170,17 +184,17 @@ func (k *combiner) sendIfDue() {
 	k.open = nil
 	k.inFlight++
 	k.calls += len(g.calls)
-	k.crowded = k.calls >= crowd
+	k.crowded = k.calls >= crowdedCalls
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
 	go func(epoch, calls int) {
 		defer cancel()
 		g.send(ctx, g)
-		if g.offer != nil { // Only this goroutine changes it.
+		if g.offer != nil { // No lock is needed: only this goroutine changes g.offer.
 			close(g.offer)
 		}
 		close(g.done)
-		runtime.Gosched() // the next calls of its callers join the open group
+		runtime.Gosched() // Yield, so that the callers just woken can add their next calls to the open group.
 		k.exit(epoch, calls)
 	}(k.epoch, len(g.calls))
 }

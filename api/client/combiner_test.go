@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// heldRequests is a transport that hands each write to the test, and responds when that says so.
+// heldRequests is a transport that hands each write to the test and blocks until the test supplies the
+// response.
 type heldRequests chan heldRequest
 
 type heldRequest struct {
@@ -77,7 +78,8 @@ func TestCallersLeaveAGroup(t *testing.T) {
 			t.Errorf("a call that was sent: %v", err)
 		}
 
-		// The requests in flight stall. The next group does not wait for them, and ends with its caller.
+		// The requests in flight stall. The next group is sent anyway, and its request is canceled when its
+		// only call is canceled.
 		last, _ := put("last")
 		abandoned := <-requests
 		if time.Since(began) != stallTime || !errors.Is(last(), ErrUnknownOutcome) {
@@ -92,10 +94,11 @@ func TestCallersLeaveAGroup(t *testing.T) {
 	})
 }
 
-// TestCrowdHasFewRequests: many callers wait for each other, and a later lone one waits for nobody.
+// TestCrowdHasFewRequests checks that many concurrent calls are combined into few requests, and that a
+// single call afterwards is sent without delay.
 func TestCrowdHasFewRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		requests := make(heldRequests, 2*crowd)
+		requests := make(heldRequests, 2*crowdedCalls)
 		c, err := Open(Config{Endpoints: []string{"http://node"}, HTTP: &http.Client{Transport: requests}})
 		if err != nil {
 			t.Fatal(err)
@@ -121,7 +124,7 @@ func TestCrowdHasFewRequests(t *testing.T) {
 				t.Fatalf("%d requests are in flight, want %d", len(requests), want)
 			}
 		}
-		put(maxWrites + crowd)
+		put(maxWrites + crowdedCalls)
 		respond(maxWrites)
 		expect(1)
 		put(5)

@@ -11,7 +11,7 @@ type Counter struct {
 	Key      string
 	Value    int64
 	Revision uint64
-	Expires  time.Time // zero = never
+	Expires  time.Time // the expiry time, or zero if the key does not expire
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -21,7 +21,7 @@ func (c *Counter) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	*c = Counter{Key: item.Key, Revision: item.Revision, Expires: item.Expires}
-	if item.Value == nil { // the token may not read it
+	if item.Value == nil { // The token is not allowed to read the value.
 		return nil
 	}
 	return json.Unmarshal(item.Value, &c.Value)

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// cursorPrefetch is how much of a result QueryCursor reads before it returns.
+	// cursorPrefetch is how many bytes of a result QueryCursor reads before it returns.
 	cursorPrefetch = 1 << 20
-	// maxLazyCursors is how many cursors of a client leave rows on the nodes, each of which keeps 16.
+	// maxLazyCursors limits how many of a client's cursors may leave unread rows on the nodes. Further
+	// cursors prefetch their whole result, because a node streams only 16 large results at a time.
 	maxLazyCursors = 8
 )
 
@@ -27,14 +28,14 @@ type Cursor struct {
 	res      *http.Response
 	lines    *bufio.Reader
 	cancel   context.CancelFunc
-	complete bool   // all rows have arrived
-	release  func() // unless nil, called by Close
+	complete bool   // whether the whole result has been prefetched
+	release  func() // an optional callback that Close calls
 }
 
-// QueryCursor is like [Client.QueryRows], but describes the columns even if there is no
-// row, and returns infinity as 9e999 instead of null. It reads the first MiB of the result
-// before it returns, so the loss of a node fails only a larger one. While eight larger ones
-// are open, it reads all of it.
+// QueryCursor is like [Client.QueryRows], but describes the columns even if there are no rows, and returns
+// infinity as 9e999 instead of null. It prefetches the first MiB of the result, so a node failure can
+// interrupt only larger results. If the client already has eight cursors open on larger results,
+// QueryCursor prefetches the whole result.
 func (c *Client) QueryCursor(ctx context.Context, sql string, params ...any) (*Cursor, error) {
 	body := statementBody(sql, params)
 	body.Infinity = "numbers"
@@ -52,22 +53,24 @@ func (c *Client) QueryCursor(ctx context.Context, sql string, params ...any) (*C
 	return cursor, err
 }
 
-// openCursor retries a query until its columns and prefetch bytes have arrived.
+// openCursor runs a query, with retries, until the column names and the first prefetch bytes of the result
+// have arrived.
 func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (cursor *Cursor, err error) {
 	body.Rows = "arrays"
 	r, err := c.sqlRequest(read, body)
 	if err != nil {
 		return nil, err
 	}
-	r.lenient = body.Infinity != "" && c.tx == nil // older nodes do not know it
-	if c.tx != nil {                               // the node has the whole result in memory too
+	// Older nodes do not know the field "infinity", so let them ignore it.
+	r.lenient = body.Infinity != "" && c.tx == nil
+	if c.tx != nil { // In a transaction, the node buffers the whole result too.
 		prefetch = maxResponse
 	}
 	k := &call{Client: c, request: r}
 	attempt := func(e *endpoint) (err error) {
 		watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 		defer stop()
-		open, cancel := context.WithCancel(ctx) // outlives the watchdog
+		open, cancel := context.WithCancel(ctx) // The body is still read after the watchdog stops.
 		unwatch := context.AfterFunc(watched, cancel)
 		header := http.Header{"Accept": {"application/x-ndjson"}}
 		res, err := k.openAt(open, e, header) //nolint:bodyclose // by Close or cancel
@@ -79,7 +82,7 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 			err = fmt.Errorf("%s: %w", e.url, context.Cause(watched))
 		}
 		if err != nil {
-			cancel() // which closes the body
+			cancel() // Canceling also closes the response body.
 		}
 		return err
 	}
@@ -101,12 +104,13 @@ func (c *Cursor) start(prefetch int64) error {
 		return errRowsCut(err)
 	}
 	if err := json.Unmarshal(line, c); err != nil {
-		return fmt.Errorf("client: the columns of the rows: %w", err)
+		return fmt.Errorf("client: cannot decode the column names: %w", err)
 	}
 	return nil
 }
 
-// errRowsCut never wraps io.EOF, which would pass for the end of the rows.
+// errRowsCut returns the error for a truncated result. It never wraps io.EOF, which callers would mistake
+// for the end of the rows.
 func errRowsCut(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -122,7 +126,7 @@ func (c *Cursor) Next() (Row, error) {
 		return Row{}, io.EOF
 	case err != nil:
 		return Row{}, errRowsCut(err)
-	case line[0] == '{': // an error in mid-stream
+	case line[0] == '{': // An object instead of a row reports an error.
 		failure, err := newResponse(c.res)
 		if err != nil {
 			return Row{}, err
@@ -132,7 +136,8 @@ func (c *Cursor) Next() (Row, error) {
 	}
 	row := Row{Columns: c.Columns}
 	if err := json.Unmarshal(line, &row.Values); err != nil || len(row.Values) != len(row.Columns) {
-		return Row{}, fmt.Errorf("client: a row of %d columns: %w", len(row.Columns), errors.Join(err, errFrame))
+		return Row{}, fmt.Errorf("client: cannot decode a row of %d columns: %w",
+			len(row.Columns), errors.Join(err, errFrame))
 	}
 	return row, nil
 }

@@ -10,20 +10,28 @@ import (
 )
 
 const (
-	discoveryInterval   = 30 * time.Second       // while all nodes are healthy
-	discoveryMinBackoff = 100 * time.Millisecond // after a node has failed, or without a leader
+	// discoveryInterval is the time between rounds of discovery while all nodes are healthy.
+	discoveryInterval = 30 * time.Second
+	// While a node is down or there is no leader, the time between rounds doubles from discoveryMinBackoff
+	// to discoveryMaxBackoff.
+	discoveryMinBackoff = 100 * time.Millisecond
 	discoveryMaxBackoff = 5 * time.Second
-	discoveryMinGap     = 50 * time.Millisecond  // between two rounds, however often they are requested
-	discoveryTimeout    = 5 * time.Second        // the node queries its peers before it responds
-	probeTimeout        = 3 * time.Second        // covers connecting to a distant node, which then consults its peers
-	probeTTL            = 250 * time.Millisecond // how long a successful probe is reused
+	// discoveryMinGap is the minimum time between two rounds, however often they are requested.
+	discoveryMinGap = 50 * time.Millisecond
+	// discoveryTimeout limits a request for the membership. The node queries its peers before it responds.
+	discoveryTimeout = 5 * time.Second
+	// probeTimeout limits a readiness probe. It allows for connecting to a distant node, which then
+	// consults its peers.
+	probeTimeout = 3 * time.Second
+	// probeTTL is how long the result of a successful probe is reused.
+	probeTTL = 250 * time.Millisecond
 )
 
 // discover keeps the endpoints up to date: which have recovered, which node leads, and
 // which members are new. It idles until the first request, and returns when ctx is done.
 func (c *core) discover(ctx context.Context) {
 	timer := time.NewTimer(discoveryInterval)
-	timer.Stop() // an unused client sends no requests
+	timer.Stop() // An unused client sends no requests.
 	defer timer.Stop()
 	for delay := discoveryMinBackoff; ; delay = min(2*delay, discoveryMaxBackoff) {
 		select {
@@ -48,7 +56,7 @@ func (c *core) discover(ctx context.Context) {
 func (c *core) discoverNow() {
 	select {
 	case c.discoveryDue <- struct{}{}:
-	default: // already requested
+	default: // A round has already been requested.
 	}
 }
 
@@ -84,7 +92,7 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 		return responseError(res)
 	}
 	if !c.nodes.markUp(e, res.node, res.header.Get("Kiss-Cluster")) {
-		return fmt.Errorf("%s is not the node that the cluster knows there", e.url)
+		return fmt.Errorf("the server at %s is not the expected cluster member", e.url)
 	}
 	e.readyAt = time.Now()
 	c.nodes.noteProbe(e, e.readyAt.Sub(start))
@@ -95,7 +103,8 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 // a leader. It also returns true if the token may not read the membership, since retrying
 // would not help.
 func (c *core) refreshMembers(ctx context.Context) bool {
-	e, healthy := c.nodes.pick(toNear, nearAttempts) // Any node will do, since no call waits.
+	// Any healthy node will do, even a distant one, because no call waits for this request.
+	e, healthy := c.nodes.pick(toNear, nearAttempts)
 	if !healthy {
 		return false
 	}

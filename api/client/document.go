@@ -23,10 +23,12 @@ func (c *Client) Documents(name string) Documents { return Documents{c, name} }
 
 // A Document is a JSON value with its id and revision.
 type Document struct {
-	ID       string          `json:"id"`
-	Revision uint64          `json:"revision"`
-	Doc      json.RawMessage `json:"doc"` // as it was written; nil if the token may write but not read it
-	Expires  time.Time       `json:"-"`   // zero = never
+	ID       string `json:"id"`
+	Revision uint64 `json:"revision"`
+	// Doc is the document as it was written. It is nil if the token may write the document but not read it.
+	Doc json.RawMessage `json:"doc"`
+	// Expires is the expiry time, or zero if the document does not expire.
+	Expires time.Time `json:"-"`
 }
 
 // documentWire is the JSON form of a Document. Document has no UnmarshalJSON method,
@@ -60,8 +62,9 @@ func (d *Document) Decode(into any) error {
 // documentKey returns the key under which a document is stored.
 func documentKey(collection, id string) string { return "doc:" + collection + ":" + id }
 
-// A document is read as a key only if its names are valid by the nodes' default limits, because a read
-// of a key does not check them.
+// usualIDLength and usualCollection are the nodes' default limits for ids and collection names. A shared
+// request reads a document as a plain key, which skips the validation of these names, so Get combines only
+// reads within the limits.
 const usualIDLength = 128
 
 var usualCollection = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)
@@ -121,7 +124,7 @@ func (d Documents) Insert(ctx context.Context, doc any, options ...PutOption) (D
 	return d.client.document(ctx, r)
 }
 
-// docRequest returns the request that writes doc at the path of segments below /v1/doc.
+// docRequest returns a request that writes doc. Its path is /v1/doc followed by segments.
 func docRequest(method string, doc any, options []PutOption, segments ...string) (*request, error) {
 	route, err := path(append([]string{"doc"}, segments...)...)
 	if err != nil {

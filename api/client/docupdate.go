@@ -7,9 +7,12 @@ import (
 // An Update changes the first documents that match a filter. Fields are named by paths
 // such as "address.city".
 type Update struct {
-	Filter Filter   `json:"filter"`          // must not be empty
-	Sort   []string `json:"sort,omitempty"`  // as for [SortBy], without $score; nil = by id
-	Limit  int      `json:"limit,omitempty"` // at most 1000; 0 = 1
+	// Filter selects the documents. It must not be empty.
+	Filter Filter `json:"filter"`
+	// Sort orders the matches as [SortBy] does, except that $score is not allowed. Nil sorts by id.
+	Sort []string `json:"sort,omitempty"`
+	// Limit is the maximum number of documents to change, at most 1000. Zero means 1.
+	Limit int `json:"limit,omitempty"`
 
 	Set   map[string]any `json:"set,omitempty"`   // new values of fields
 	Unset []string       `json:"unset,omitempty"` // fields to remove
@@ -18,14 +21,14 @@ type Update struct {
 	// Upsert creates the document if it does not exist. Filter must be {"$id": id}.
 	Upsert bool `json:"upsert,omitempty"`
 
-	// ExpectDocuments, unless nil, is the number of documents that the update must change.
-	// Otherwise the error is [ErrDocumentsMismatch], and nothing of the call is written.
+	// ExpectDocuments, if not nil, is the number of documents that the update must change. If the number
+	// differs, the call fails with [ErrDocumentsMismatch] and writes nothing.
 	ExpectDocuments *int `json:"expect_documents,omitempty"`
 }
 
 // UpdatedDocuments is the result of [Tx.UpdateDocuments].
 type UpdatedDocuments struct {
-	Documents []Document // as they are after the update
+	Documents []Document // the changed documents, after the update
 }
 
 // updatedWire is the JSON form of UpdatedDocuments.

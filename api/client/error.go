@@ -18,41 +18,45 @@ type Code string
 
 // Error codes that nodes return.
 const (
-	ErrInvalidArgument      Code = "invalid_argument"       // a value is invalid
-	ErrDimMismatch          Code = "dim_mismatch"           // a vector has the wrong dimension
-	ErrSQLite               Code = "sqlite_error"           // SQLite refused the statement
-	ErrUnauthorized         Code = "unauthorized"           // the API key or token is missing, wrong or expired
-	ErrForbidden            Code = "forbidden"              // the token does not grant this access
-	ErrNotFound             Code = "not_found"              // the item or collection does not exist
-	ErrNotEnabled           Code = "not_enabled"            // the feature is disabled
-	ErrMethodNotAllowed     Code = "method_not_allowed"     // the server is older than this client
-	ErrRequestTimeout       Code = "request_timeout"        // the request took too long to arrive
-	ErrRevisionMismatch     Code = "revision_mismatch"      // IfRevision or IfAbsent did not hold
-	ErrAlreadyExists        Code = "already_exists"         // the name or id is in use
-	ErrRowsMismatch         Code = "rows_mismatch"          // ExpectRows did not hold
-	ErrDocumentsMismatch    Code = "documents_mismatch"     // ExpectDocuments did not hold
-	ErrOutOfRange           Code = "out_of_range"           // a sum would pass Min, Max or 64 bits
-	ErrWrongType            Code = "wrong_type"             // the value to add to is not a number of the right type
-	ErrTransactionEnded     Code = "transaction_ended"      // the SQL transaction is no longer open
-	ErrDraftsMissing        Code = "drafts_missing"         // an SQLTx sends its statements again by itself
+	ErrInvalidArgument   Code = "invalid_argument"   // a value is invalid
+	ErrDimMismatch       Code = "dim_mismatch"       // a vector has the wrong dimension
+	ErrSQLite            Code = "sqlite_error"       // SQLite refused the statement
+	ErrUnauthorized      Code = "unauthorized"       // the API key or token is missing, wrong or expired
+	ErrForbidden         Code = "forbidden"          // the token does not grant this access
+	ErrNotFound          Code = "not_found"          // the item or collection does not exist
+	ErrNotEnabled        Code = "not_enabled"        // the feature is disabled
+	ErrMethodNotAllowed  Code = "method_not_allowed" // the server is older than this client
+	ErrRequestTimeout    Code = "request_timeout"    // the request took too long to arrive
+	ErrRevisionMismatch  Code = "revision_mismatch"  // IfRevision or IfAbsent did not hold
+	ErrAlreadyExists     Code = "already_exists"     // the name or id is in use
+	ErrRowsMismatch      Code = "rows_mismatch"      // ExpectRows did not hold
+	ErrDocumentsMismatch Code = "documents_mismatch" // ExpectDocuments did not hold
+	ErrOutOfRange        Code = "out_of_range"       // a sum would violate Min or Max, or overflow
+	ErrWrongType         Code = "wrong_type"         // the value to add to is not a number of the right type
+	ErrTransactionEnded  Code = "transaction_ended"  // the SQL transaction is no longer open
+	// ErrDraftsMissing means that the cluster lacks earlier statements of an SQL transaction. An SQLTx
+	// resends them automatically.
+	ErrDraftsMissing        Code = "drafts_missing"
 	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
 	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
 	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the WithKey key was used for a different write
 	ErrIdempotencyExpired   Code = "idempotency_expired"    // the WithKey key may have been forgotten
-	ErrRateLimited          Code = "rate_limited"           // the token is over its rate or streams; no effect
-	ErrInternal             Code = "internal"               // a server error; see the node's log
-	ErrNoLeader             Code = "no_leader"              // no leader is reachable; nothing was written
-	ErrStaleRead            Code = "stale_read"             // no node has applied the required offset yet
-	ErrOverloaded           Code = "overloaded"             // too many requests are waiting; nothing was written
-	ErrTimeout              Code = "timeout"                // the node timed out; the outcome is unknown
-	ErrInsufficientStorage  Code = "insufficient_storage"   // the disks are full; nothing was written
+	// ErrRateLimited means that the token has exceeded its rate limit or its limit on open streams. The
+	// request had no effect.
+	ErrRateLimited         Code = "rate_limited"
+	ErrInternal            Code = "internal"             // a server error; see the node's log
+	ErrNoLeader            Code = "no_leader"            // no leader is reachable; nothing was written
+	ErrStaleRead           Code = "stale_read"           // no node has applied the required offset yet
+	ErrOverloaded          Code = "overloaded"           // too many requests are waiting; nothing was written
+	ErrTimeout             Code = "timeout"              // the node timed out; the outcome is unknown
+	ErrInsufficientStorage Code = "insufficient_storage" // the disks are full; nothing was written
 )
 
 // Error codes of locks and queues.
 const (
 	ErrLocked    Code = "locked"     // TryLock found the lock held
-	ErrLockLost  Code = "lock_lost"  // the lock has expired, or may have
+	ErrLockLost  Code = "lock_lost"  // the lock has expired or may have expired
 	ErrClaimLost Code = "claim_lost" // the job has been claimed again, deleted or settled
 )
 
@@ -74,11 +78,16 @@ type Error struct {
 	// SQLITE_CONSTRAINT_UNIQUE, if SQLite refused a statement.
 	SQLiteCode string
 
-	Offset    uint64 // the offset that the error reflects, if it depends on the data
-	Operation int    // index of the refused operation of a batch or transaction; -1 = none
-	Node      string // id of the node that responded; empty = a proxy
-	Leader    string // URL of the leader, if relevant and known
-	RequestID string // id of the request in the node's log
+	// Offset is the store's offset at the time of the error, if the error depends on the data.
+	Offset uint64
+	// Operation is the index of the refused operation in a batch or transaction, or -1.
+	Operation int
+	// Node is the id of the node that responded. It is empty if a proxy responded.
+	Node string
+	// Leader is the URL of the leader, if it is relevant and known.
+	Leader string
+	// RequestID identifies the request in the node's log.
+	RequestID string
 
 	retryAfter time.Duration
 	date       time.Time // the Date header of the response
@@ -90,7 +99,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Message)
 // Unwrap returns the code.
 func (e *Error) Unwrap() error { return e.Code }
 
-// fromProxy reports whether e is a response that no node has sent.
+// fromProxy reports whether e is a response from something other than a node, such as a proxy.
 func (e *Error) fromProxy() bool { return e.Status != 0 && e.Node == "" }
 
 // newError returns an error that the client has detected itself.
@@ -122,7 +131,7 @@ func responseError(res *response) *Error {
 	if seconds, err := strconv.ParseUint(res.header.Get("Retry-After"), 10, 16); err == nil {
 		e.retryAfter = time.Duration(seconds) * time.Second
 	}
-	e.date, _ = http.ParseTime(res.header.Get("Date")) // zero if the header is missing
+	e.date, _ = http.ParseTime(res.header.Get("Date")) // The date stays zero if the header is missing.
 	return e
 }
 
@@ -144,11 +153,12 @@ func proxyCode(status int) Code {
 // errNotNode is the code of a response that no KissVDB node would send.
 const errNotNode Code = "not_kissvdb"
 
-// statusClientClosed is the status with which some proxies give up a request that they have passed on.
+// statusClientClosed is the status that some proxies return when they abandon a request that they have
+// already forwarded.
 const statusClientClosed = 499
 
-// hadNoEffect reports whether an attempt that ended with err was unsent or definitely refused. A server error
-// or a timeout of a proxy is neither, because the proxy may have passed the request on.
+// hadNoEffect reports whether err proves that the request was never sent or was refused. A server error or
+// timeout from a proxy proves nothing, because the proxy may have forwarded the request.
 func hadNoEffect(err error) bool {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok {

@@ -11,9 +11,10 @@ import (
 // Event types. Documents are stored as keys, so their events are StateUpdated and
 // StateDeleted, with Collection and ID set.
 const (
-	StateUpdated      = "state_updated"
-	StateDeleted      = "state_deleted"
-	StateTouched      = "state_touched" // only the expiry has changed; omitted if Events.Snapshot is set
+	StateUpdated = "state_updated"
+	StateDeleted = "state_deleted"
+	// StateTouched reports that only the expiry has changed. It is not sent if Events.Snapshot is set.
+	StateTouched      = "state_touched"
 	CollectionCreated = "vector_collection_created"
 	CollectionDeleted = "vector_collection_deleted"
 	VectorAdded       = "vector_added"
@@ -43,32 +44,49 @@ const (
 
 // An Event is a change of the store, or a Gap, Progress or Snapshot marker.
 type Event struct {
-	Type   string
-	Offset uint64    // position in the stream; pass it as Events.After to resume
-	Time   time.Time // according to the store's clock
-	Tx     [2]uint64 // first and last offset of its transaction; zero = none
-	From   uint64    // of a Gap
+	Type string
+	// Offset is the event's position in the stream. Pass it as Events.After to resume.
+	Offset uint64
+	// Time is the time of the change, according to the store's clock.
+	Time time.Time
+	// Tx holds the first and last offset of the event's transaction. It is zero outside a transaction.
+	Tx [2]uint64
+	// From is the first missing offset in a Gap event.
+	From uint64
 
-	Key      string // of state events
+	// Key is the key that a state event refers to.
+	Key      string
 	Value    json.RawMessage
 	Revision uint64
-	Expires  time.Time // zero = never
-	Reason   string    // of StateDeleted: "explicit", "ttl", or "unmatched" if the item is no longer selected
-	Position int       // of StateUpdated with Events.Sort or Limit: the index of the document after the next Progress
+	// Expires is the item's expiry time, or zero if the item does not expire.
+	Expires time.Time
+	// Reason is the cause of a StateDeleted event: "explicit", "ttl", or "unmatched" if the item is no
+	// longer selected. See [Gap] for the reasons of a gap.
+	Reason string
+	// Position is the index that the document has in the sorted selection after the next Progress event. It
+	// is set in StateUpdated events if Events.Sort or Events.Limit is used.
+	Position int
 
-	Collection string // of documents and vectors
+	// Collection and ID identify the changed document or vector.
+	Collection string
 	ID         string
 	Meta       json.RawMessage
 
-	Rows     []RowChange // of SQLExecuted: the changed rows
-	MoreRows bool        // Rows is truncated to the first 1,000
-	Tables   []string    // all changed tables; nil = unknown, if a node of version 0.1 wrote the event
+	// Rows lists the changed rows in an SQLExecuted event.
+	Rows []RowChange
+	// MoreRows reports that Rows is truncated to the first 1,000 rows.
+	MoreRows bool
+	// Tables lists all changed tables. It is nil if a node of version 0.1 wrote the event.
+	Tables []string
 
-	Cluster string // the cluster that Offset belongs to; pass it as Events.Cluster to resume
+	// Cluster is the id of the cluster that Offset belongs to. Pass it as Events.Cluster to resume.
+	Cluster string
 
-	Raw json.RawMessage // the complete event as the node sent it; the same on every node
+	// Raw is the complete event as the node sent it. It is the same on every node.
+	Raw json.RawMessage
 
-	endsSnapshot bool // set on the Progress event that ends a snapshot
+	// endsSnapshot is set on the Progress event that ends a snapshot.
+	endsSnapshot bool
 }
 
 // A RowChange identifies a changed row of an SQL table.
@@ -77,8 +95,10 @@ type RowChange struct {
 	Op    string // insert, update or delete
 	RowID *int64 // nil for a table without rowids
 
-	Key    RowKey `json:",omitempty"`        // empty if a node of an older release wrote the event
-	OldKey RowKey `json:"old_key,omitempty"` // empty unless an update changed the key
+	// Key is the row's primary key. It is empty if a node of an older release wrote the event.
+	Key RowKey `json:",omitempty"`
+	// OldKey is the previous primary key if an update changed it, and empty otherwise.
+	OldKey RowKey `json:"old_key,omitempty"`
 }
 
 // A RowKey is the primary key of a row as a JSON object, such as {"id":7}. The key of a
@@ -165,8 +185,8 @@ func decodeGap(f *frame) (Event, error) {
 // decodeProgress decodes a progress, caught_up or snapshot frame.
 func decodeProgress(f *frame) (Event, error) {
 	var w struct {
-		Head   uint64 `json:"head"`   // of caught_up
-		Offset uint64 `json:"offset"` // of progress
+		Head   uint64 `json:"head"`   // the position in a caught_up frame
+		Offset uint64 `json:"offset"` // the position in a progress frame
 	}
 	if err := json.Unmarshal(f.data, &w); err != nil {
 		return Event{}, fmt.Errorf("%w: progress: %w", errFrame, err)

@@ -217,7 +217,7 @@ func ExampleClient_Commit() {
 	}
 	fmt.Println(order.ID, order.Revision)
 
-	err = c.Commit(ctx, &tx) // the account's revision has changed
+	err = c.Commit(ctx, &tx) // This fails, because the account's revision has changed.
 	var refused *client.Error
 	fmt.Println(errors.As(err, &refused), refused.Code, refused.Operation)
 	// Output:

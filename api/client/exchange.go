@@ -16,29 +16,35 @@ import (
 
 const (
 	maxResponse  = 1 << 30  // size limit of a buffered response
-	maxErrorBody = 64 << 10 // size limit of an error response in place of a stream
+	maxErrorBody = 64 << 10 // size limit of an error response to a streaming request
 )
 
 // A kind determines how a request that got no response may be retried.
 type kind int
 
 const (
-	read   kind = iota // on any node
-	write              // with the same idempotency key
-	manage             // has no key: only if it certainly had no effect
+	// A read can be retried on any node.
+	read kind = iota
+	// A write is retried with the same idempotency key.
+	write
+	// A management request has no idempotency key, so it is retried only if it certainly had no effect.
+	manage
 )
 
 // A request is an operation in HTTP form. It is the same for all attempts.
 type request struct {
-	kind       kind
-	method     string
-	path       string // escaped
-	query      url.Values
-	body       []byte   // JSON; nil = none
-	sql        *sqlCall // nil = it is not for /v1/sql
-	credential string   // empty = the current credential of the client
-	lenient    bool     // the node may ignore unknown members
-	anonymous  bool     // send no credential, because the recipient may not belong to the cluster
+	kind   kind
+	method string
+	path   string // the URL-escaped path
+	query  url.Values
+	body   []byte   // the JSON body, or nil
+	sql    *sqlCall // additional state of an SQL request, or nil
+	// credential, if not empty, is sent instead of the client's current API key or token.
+	credential string
+	// lenient allows the node to ignore JSON fields that it does not know.
+	lenient bool
+	// anonymous omits the credential, for example because the recipient may not belong to the cluster.
+	anonymous bool
 }
 
 // A response is an HTTP response with the node's headers parsed.
@@ -46,8 +52,8 @@ type response struct {
 	status int
 	header http.Header
 	body   []byte
-	offset uint64 // Kiss-Offset
-	node   string // Kiss-Node
+	offset uint64 // the value of the Kiss-Offset header
+	node   string // the value of the Kiss-Node header
 }
 
 // path returns the escaped path below /v1 with the given segments. An empty segment is an
@@ -60,7 +66,7 @@ func path(names ...string) (string, error) {
 			return "", newError(ErrInvalidArgument, "a key, an id or a collection is empty")
 		}
 		escaped := url.PathEscape(name)
-		if strings.Trim(escaped, ".") == "" { // dot segments have a special meaning
+		if strings.Trim(escaped, ".") == "" { // "." and ".." have a special meaning in a path.
 			escaped = strings.ReplaceAll(escaped, ".", "%2E")
 		}
 		b.WriteString("/" + escaped)
@@ -83,7 +89,7 @@ func marshal(v any) ([]byte, error) {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		if refused, ok := errors.AsType[*Error](err); ok { // of a nested encode
+		if refused, ok := errors.AsType[*Error](err); ok { // A MarshalJSON method has refused a value.
 			return nil, refused
 		}
 		return nil, fmt.Errorf("client: %w", err)
@@ -138,7 +144,7 @@ func (c *core) roundTrip(ctx context.Context, e *endpoint, r *request, header ht
 		return nil, err
 	}
 	c.reached.Store(true)
-	if res.Request == nil { // a custom transport need not set it
+	if res.Request == nil { // A custom transport may leave it unset.
 		res.Request = req
 	}
 	return res, nil
@@ -157,7 +163,7 @@ func (c *core) exchange(ctx context.Context, e *endpoint, r *request, header htt
 		return nil, err
 	}
 	if parsed.body, err = io.ReadAll(io.LimitReader(res.Body, maxResponse)); err != nil {
-		return nil, fmt.Errorf("the answer of %s was cut: %w", e.url, err)
+		return nil, fmt.Errorf("the response of %s was cut off: %w", e.url, err)
 	}
 	return parsed, nil
 }
@@ -182,7 +188,8 @@ func checkStreamed(res *http.Response) (*response, error) {
 		return nil, err
 	}
 	if parsed.status != http.StatusOK || parsed.node == "" {
-		parsed.body, _ = io.ReadAll(io.LimitReader(res.Body, maxErrorBody)) // the status suffices if this fails
+		// If the body cannot be read, the status code is enough to build the error.
+		parsed.body, _ = io.ReadAll(io.LimitReader(res.Body, maxErrorBody))
 		return nil, responseError(parsed)
 	}
 	return parsed, nil

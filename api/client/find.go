@@ -23,7 +23,8 @@ func Fields(fields ...string) FindOption {
 	return func(query map[string]any) { query["fields"] = fields }
 }
 
-// totalLimit marks the value of Limit in a query; a plain int there is the page size.
+// totalLimit is the type under which Limit stores its value in a query. It distinguishes that value from
+// the page size, which is a plain int.
 type totalLimit int
 
 // Limit makes Find return at most n documents or points.
@@ -84,12 +85,13 @@ func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, p
 	err := v.client.post(ctx, read, query, &page, "vector", v.name, "find")
 	// A node of version 0.4 answers not_found, which callers would take for a missing collection.
 	if refused, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(refused.Message, "no such route") {
-		refused.Code, refused.Message = ErrMethodNotAllowed, "the node cannot find or count vectors before an upgrade"
+		refused.Code = ErrMethodNotAllowed
+		refused.Message = "the node cannot find or count vectors until it is upgraded"
 	}
 	return page.Points, page.pageInfo, err
 }
 
-// pageInfo holds the members that pages of documents and of points have in common.
+// pageInfo holds the response fields that are common to pages of documents and pages of points.
 type pageInfo struct {
 	Next  string
 	Count int

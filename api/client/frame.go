@@ -17,7 +17,7 @@ var errFrame = errors.New("client: the response is not an event stream")
 // A frame is one server-sent event.
 type frame struct {
 	event string
-	data  []byte // not reused by the reader
+	data  []byte // the payload; the reader does not reuse this buffer
 	id    uint64
 	hasID bool
 }
@@ -48,7 +48,7 @@ func (f *frameReader) next() (*frame, error) {
 			if e.event != "" || e.data != nil {
 				return &e, nil
 			}
-			continue // after a comment
+			continue // The frame is empty, as it is after a comment line.
 		}
 		if err := e.set(line); err != nil {
 			return nil, err
@@ -92,7 +92,7 @@ func (e *frame) set(line []byte) error {
 		}
 		id, err := strconv.ParseUint(string(value), 10, 64)
 		if err != nil {
-			return fmt.Errorf("%w: an id is %.20q", errFrame, value)
+			return fmt.Errorf("%w: invalid event id %.20q", errFrame, value)
 		}
 		e.id, e.hasID = id, true
 	}

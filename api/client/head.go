@@ -9,46 +9,56 @@ import (
 	"time"
 )
 
-// headLinger is how long the view of a head stays open without waiters, so that one who
-// waits again soon needs no new stream.
+// headLinger is how long a headWatch stays open after its last waiter has left, so that a caller who waits
+// again soon does not need a new stream.
 const headLinger = 2 * time.Second
 
-// A head is the first document of a selection at one offset. It is immutable.
+// A head is the first document in line at one offset: the holder of a lock, or the next job of a queue. It
+// is immutable.
 type head struct {
-	Event              // ID is empty if the selection is empty
-	offset   uint64    // of the view; 0 while it is loading
-	received time.Time // when the view reached this offset
-	err      error     // why the view has ended; nil = it has not
+	// Event holds the document. Its ID is empty if there is no document.
+	Event
+	// offset is the offset of the live view, or zero while the view is loading.
+	offset uint64
+	// received is the local time at which the view reached offset.
+	received time.Time
+	// err is the error that ended the view, or nil while the view is running.
+	err error
 
-	outdated chan struct{} // closed when there is a newer head
+	// outdated is closed when a newer head replaces this one.
+	outdated chan struct{}
 }
 
-// A headKey identifies the waiters that can share a view.
+// A headKey identifies a lock or a queue. Waiters with the same key share one headWatch.
 type headKey struct {
 	only       *endpoint
 	collection string
 	lock       string // name of the lock; empty for a queue
 }
 
-// A headWatch follows the head of a lock's waiters, or of a queue, through a live view.
+// A headWatch uses a live view to track the holder of a lock or the next job of a queue.
 type headWatch struct {
 	current atomic.Pointer[head]
-	turn    chan struct{} // held by the one waiter of a queue that tries to claim
+	// turn is a semaphore that lets only one of a queue's waiters try to claim a job at a time.
+	turn    chan struct{}
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	waiters int         // guarded by headWatches.mu, like linger
-	linger  *time.Timer // ends the watch; nil while it has waiters
+	// waiters counts the callers that use the watch. It and linger are guarded by headWatches.mu.
+	waiters int
+	// linger ends the watch after headLinger without waiters. It is nil while there are waiters.
+	linger *time.Timer
 }
 
 // headWatches holds the open watches of a client.
 type headWatches struct {
-	mu     sync.Mutex
-	open   map[headKey]*headWatch
-	closed bool // watches do not linger
+	mu   sync.Mutex
+	open map[headKey]*headWatch
+	// closed is set when the client is closed. A watch then ends as soon as its last waiter leaves.
+	closed bool
 }
 
-// join returns the watch of key, and starts it with the selection want if necessary. The
+// join returns the watch for key. If none is running, it starts one on the documents that want selects. The
 // caller must call leave.
 func (s *headWatches) join(c *Client, key headKey, want Events) (_ *headWatch, leave func()) {
 	s.mu.Lock()
@@ -91,7 +101,7 @@ func (s *headWatches) leave(key headKey, w *headWatch) {
 	}
 }
 
-// close ends the watches without waiters. The others end with their last one.
+// close ends the watches that have no waiters. Every other watch ends when its last waiter leaves.
 func (s *headWatches) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,11 +140,12 @@ func (w *headWatch) run(ctx context.Context, c *Client, want Events) {
 	}
 }
 
-// writeGrace is how long a write of a lock or queue may go on after its caller has given up.
+// writeGrace is how long a write to a lock or queue may continue after its caller's context has ended.
 const writeGrace = 5 * time.Second
 
-// withGrace returns a context that ends writeGrace after ctx. It is for writes that take
-// something which others would have to wait for if the response were never read.
+// withGrace returns a context that ends writeGrace after ctx. It is meant for writes that take a lock or
+// claim a job: if their response were never read, other clients would have to wait for the lock or claim to
+// expire.
 func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	graced, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -147,8 +158,8 @@ func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// gracedError returns the error of a write that ran with withGrace(ctx), which also wraps
-// that of ctx.
+// gracedError returns err, the error of a write that ran under withGrace(ctx). If ctx has ended, the result
+// also wraps ctx.Err().
 func gracedError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err

@@ -9,12 +9,12 @@ import (
 )
 
 func TestUntilClaim(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // the clock stands still
+	synctest.Test(t, func(t *testing.T) { // The simulated clock stands still.
 		const minute = time.Minute
 		now := time.Now()
 		for _, c := range []struct {
 			name                    string
-			due, eventTime, backoff time.Duration // the first two from the local time
+			due, eventTime, backoff time.Duration // due and eventTime are relative to now.
 			want                    time.Duration
 		}{
 			{"due", -minute, 0, 0, 0},

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// newKey returns an idempotency key, a UUIDv7. The nodes compare its timestamp with that
-// of the keys they have evicted, so it must follow their clock, which is skew ahead of
-// the local one.
+// newKey returns a new idempotency key, a UUIDv7. The nodes compare its timestamp with the timestamps of
+// evicted keys, so it must follow the nodes' clock. skew is how far that clock is ahead of the local clock.
 func newKey(skew time.Duration) string { return uuid7(time.Now().Add(skew)) }
 
 // forPart returns the client for one request of a call that needs several. Part 0 uses the
@@ -22,10 +21,10 @@ func (c *Client) forPart(part int) *Client {
 	return c.WithKey(c.key + "/" + strconv.Itoa(part))
 }
 
-// uuid7 returns a UUIDv7 for the time t. Those of different microseconds sort by time.
+// uuid7 returns a UUIDv7 for the time t. The UUIDs sort by time, with microsecond precision.
 func uuid7(t time.Time) string {
 	var id [16]byte
-	rand.Read(id[8:]) // never fails
+	rand.Read(id[8:]) // Read never fails.
 	const version = 0x7000
 	binary.BigEndian.PutUint64(id[:], uint64(t.UnixMilli())<<16|version|uint64(t.UnixMicro()%1000*4096/1000))
 	id[8] = id[8]&0x3f | 0x80
@@ -36,5 +35,5 @@ func uuid7(t time.Time) string {
 	return string(text)
 }
 
-// newKey returns an idempotency key that follows the nodes' clock.
+// newKey returns an idempotency key whose timestamp is corrected for clock skew.
 func (c *core) newKey() string { return newKey(time.Duration(c.skew.Load())) }

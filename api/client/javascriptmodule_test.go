@@ -10,8 +10,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite js/kissvdb.js")
 
-// The forms in which the modules of js/src refer to each other. None may rename, and top-level names
-// must differ between modules. tsc finds a violation in the joined file.
+// These patterns match the import and export statements that the modules in js/src may use. Imports must
+// not rename, and top-level names must be unique across modules. tsc reports a violation when it checks the
+// joined file.
 var (
 	jsImport     = regexp.MustCompile(`(?m)^(?:import|export) \{([^}]*)\} from '\./(\w+\.js)';\n`)
 	jsTypeImport = regexp.MustCompile(`(?m)^/\*\* .*@typedef \{import\(.*\*/\n`)

@@ -19,20 +19,23 @@ type Job struct {
 
 	queue *Queue
 
-	mu       sync.Mutex // held during updates
-	held     Filter     // matches the document while this claim lasts
-	revision uint64     // of the last update
+	// mu is held while the job's document is being updated.
+	mu sync.Mutex
+	// held is a filter that matches the job's document only as long as this claim is valid.
+	held Filter
+	// revision is the document's revision after the claim or the last update through j.
+	revision uint64
 	settled  bool
 }
 
-// observe records the document that the claim, or an update under it, has left, and returns its
-// fields. The id of the claim does not suffice to recognize it: workers of version 0.3 leave that
-// as it is.
+// observe records doc, the job's document after a claim or an update, and returns its fields. The filter
+// j.held checks "attempts" and "due" as well as the claim id, because workers of version 0.3 claim a job
+// without changing the claim id.
 func (j *Job) observe(doc Document) map[string]json.RawMessage {
 	j.revision = doc.Revision
 	var fields map[string]json.RawMessage
 	if doc.Decode(&fields) != nil {
-		return nil // the token may not read it
+		return nil // The token is not allowed to read the document.
 	}
 	j.held = Filter{
 		"$id": j.ID, "attempts": fields["attempts"], "due": fields["due"], claimField: Filter{"$exists": false},
@@ -46,15 +49,15 @@ func (j *Job) observe(doc Document) map[string]json.RawMessage {
 // Decode unmarshals the job's Payload, as json.Unmarshal does.
 func (j *Job) Decode(into any) error { return json.Unmarshal(j.Payload, into) }
 
-// Ack deletes the job because it is done. Of all claims on a job, only one can succeed
-// in this.
+// Ack deletes the job because it is done. If a job has been claimed several times, at most one of the
+// claims can acknowledge it.
 func (j *Job) Ack(ctx context.Context) error {
 	var tx Tx
 	tx.Ack(j)
 	return j.commitAck(ctx, &tx)
 }
 
-// commitAck commits a transaction whose only precondition is that of [Tx.Ack].
+// commitAck commits tx, in which the acknowledgment of j must be the only operation with a precondition.
 func (j *Job) commitAck(ctx context.Context, tx *Tx) error {
 	if j.isSettled() {
 		return j.lost()
@@ -76,9 +79,9 @@ type txAck struct {
 	job *Job
 }
 
-// Ack acknowledges a job together with the other operations, so that they take effect once
-// per job. If the claim is lost, the transaction fails with [ErrRevisionMismatch]. With
-// [Client.WithKey], it also does if the job's document has changed since the last extension.
+// Ack acknowledges j atomically with the other operations, so that they take effect once per job. If the
+// claim is lost, the transaction fails with [ErrRevisionMismatch]. With [Client.WithKey], it also fails if
+// the job's document has changed since the claim was last extended.
 func (tx *Tx) Ack(j *Job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -86,7 +89,8 @@ func (tx *Tx) Ack(j *Job) {
 	tx.add(ack, ack)
 }
 
-// refusedAck returns the acknowledgment whose revision has caused err, or nil.
+// refusedAck returns the acknowledgment in tx whose revision check failed with err, or nil if err has
+// another cause.
 func (tx *Tx) refusedAck(err error) *txAck {
 	refused, ok := errors.AsType[*Error](err)
 	if !ok || refused.Code != ErrRevisionMismatch || refused.Operation < 0 || refused.Operation >= len(tx.operations) {
@@ -96,8 +100,8 @@ func (tx *Tx) refusedAck(err error) *txAck {
 	return ack
 }
 
-// refresh takes over the current revision if the job was changed under its claim, and reports
-// whether it was.
+// refresh sets a.IfRevision to the job's current revision, provided that the claim is still valid. It
+// reports whether the document had been modified, in which case the transaction should be retried.
 func (a *txAck) refresh(ctx context.Context) (changed bool, err error) {
 	revision, err := a.job.update(ctx, Update{Add: map[string]any{"attempts": 0}}, false)
 	if errors.Is(err, ErrClaimLost) {
@@ -105,7 +109,9 @@ func (a *txAck) refresh(ctx context.Context) (changed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
-	changed = revision > a.IfRevision+1 // otherwise the transaction itself changes the job
+	// The update above added one revision. If that is the only difference, the mismatch was caused by the
+	// transaction itself changing the job.
+	changed = revision > a.IfRevision+1
 	a.IfRevision = revision
 	return changed, nil
 }
@@ -139,8 +145,8 @@ func (j *Job) Extend(ctx context.Context, timeout time.Duration) error {
 
 func dueAfter(d time.Duration) Update { return Update{Set: map[string]any{"due": StoreTime(d)}} }
 
-// bury turns a job into a dead letter by calling apply. It leaves out as much of "failed_at" as
-// the document has no room for.
+// bury turns a job into a dead letter by passing an update to apply. If the document has no room for the
+// timestamp "failed_at", bury tries the shorter value 1, and then omits the field.
 func bury(ctx context.Context, apply func(context.Context, Update) error) (err error) {
 	for _, set := range []map[string]any{{"failed_at": StoreTime(0)}, {"failed_at": 1}, nil} {
 		if err = apply(ctx, Update{Set: set, Unset: []string{"due"}}); !errors.Is(err, ErrPayloadTooLarge) {
@@ -150,20 +156,21 @@ func bury(ctx context.Context, apply func(context.Context, Update) error) (err e
 	return err
 }
 
-// settle ends the claim with u.
+// settle applies u to the job and ends the claim.
 func (j *Job) settle(ctx context.Context, u Update) error {
 	u.Unset = append(u.Unset, claimField)
 	_, err := j.update(ctx, u, true)
 	return err
 }
 
-// revoke is settle, but does not count this claim as an attempt.
+// revoke is like settle, but does not count this claim as an attempt.
 func (j *Job) revoke(ctx context.Context, u Update) error {
 	u.Add = map[string]any{"attempts": -1}
 	return j.settle(ctx, u)
 }
 
-// update changes the job on condition that this claim lasts, and returns its revision.
+// update applies u to the job if this claim is still valid, and returns j.revision. If settles is set, the
+// update ends the claim.
 func (j *Job) update(ctx context.Context, u Update, settles bool) (revision uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -180,7 +187,7 @@ func (j *Job) update(ctx context.Context, u Update, settles bool) (revision uint
 		return 0, err
 	case len(updated) == 0:
 		return 0, j.lost()
-	case settles: // it keeps a revision that Tx.Ack cannot use
+	case settles: // Keep the old revision, so that a later Tx.Ack fails.
 		j.settled = true
 	default:
 		j.observe(updated[0])

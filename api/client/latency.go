@@ -9,25 +9,28 @@ import (
 	"time"
 )
 
-// The latency of a node is the shortest of its recent pings. A ping waits neither for data nor for other
-// nodes, and the minimum leaves out the time for connecting and most of that in queues. The clients for
-// JavaScript and Python follow the same rules.
+// The latency of a node is the duration of its fastest recent ping. A ping waits neither for data nor for
+// other nodes, and taking the minimum excludes connection setup and most queuing delay. The JavaScript and
+// Python clients follow the same rules.
 const (
 	pingsPerRound = 3
 	pingsKept     = 12
-	pingInterval  = 5 * time.Second        // between the rounds of a node
-	pingWarmup    = 250 * time.Millisecond // replaces pingInterval until pingsKept pings are known
-	// A node is near if its latency is at most one and a half times the lowest median, plus nearMargin.
-	// The medians rise when the client or all nodes are busy, so that one lucky ping excludes no other node.
+	// pingInterval is the time between two rounds of pings to a node.
+	pingInterval = 5 * time.Second
+	// pingWarmup is used instead of pingInterval until pingsKept pings have been recorded.
+	pingWarmup = 250 * time.Millisecond
+	// A node counts as near if its latency is at most 1.5 times the lowest median ping time of any node,
+	// plus nearMargin. Medians rise when the client or all nodes are busy, so one unusually fast ping does
+	// not make the other nodes look distant.
 	nearMargin = 5 * time.Millisecond
-	// unanswered is the duration of a ping that has failed.
+	// unanswered is the duration recorded for a failed ping.
 	unanswered time.Duration = math.MaxInt64
 )
 
-// A distance holds the measurements of an endpoint.
+// A distance holds the latency measurements of an endpoint.
 type distance struct {
-	pings     []time.Duration // oldest first
-	latency   time.Duration   // 0 = none of the pings was answered
+	pings     []time.Duration // the durations of recent pings, oldest first
+	latency   time.Duration   // the fastest ping, or zero if none was answered
 	median    time.Duration   // the median of the answered pings
 	pingAt    time.Time       // when the next round is due
 	probeTook time.Duration   // duration of the last successful probe
@@ -67,8 +70,8 @@ func (c *core) ping(ctx context.Context, e *endpoint) time.Duration {
 	return max(time.Since(start), 1)
 }
 
-// startRounds returns the healthy endpoints that the caller must ping now. A single endpoint leaves no
-// choice, and is not measured.
+// startRounds returns the healthy endpoints that are due for a round of pings, which the caller must send.
+// If there is only one endpoint, its latency does not matter and is not measured.
 func (n *nodes) startRounds() (due []*endpoint) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,7 +85,8 @@ func (n *nodes) startRounds() (due []*endpoint) {
 	return due
 }
 
-// notePing records the duration of a ping. The last one of a round schedules the next round.
+// notePing records the duration of a ping to e. If last is set, the round is over, and notePing schedules
+// the next round.
 func (n *nodes) notePing(e *endpoint, took time.Duration, last bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -109,8 +113,8 @@ func (n *nodes) noteProbe(e *endpoint, took time.Duration) {
 	e.probeTook = took
 }
 
-// nearLimit returns the highest latency of a near node, or 0 if no healthy node is measured. n.mu must be
-// held.
+// nearLimit returns the highest latency at which a node counts as near, or zero if no healthy node has been
+// measured. n.mu must be held.
 func (n *nodes) nearLimit() (limit time.Duration) {
 	for _, e := range n.all {
 		if own := e.median*3/2 + nearMargin; !e.down && e.latency > 0 && (limit == 0 || own < limit) {
@@ -120,7 +124,8 @@ func (n *nodes) nearLimit() (limit time.Duration) {
 	return limit
 }
 
-// isNear reports whether e is healthy and within limit. Without a limit, the configured endpoints are near.
+// isNear reports whether e is healthy and its latency is at most limit. A zero limit means that nothing has
+// been measured yet; the configured endpoints then count as near.
 func (e *endpoint) isNear(limit time.Duration) bool {
 	if limit == 0 {
 		return !e.down && e.configured
@@ -128,9 +133,10 @@ func (e *endpoint) isNear(limit time.Duration) bool {
 	return !e.down && e.latency > 0 && e.latency <= limit
 }
 
-// travelTime returns how much of a probe of e the network may account for: three round trips to connect and
-// to ask, and those in which e consults its peers. The last probe shows the latter. It may also have waited
-// for an election, so it counts only as far as the most distant node explains it.
+// travelTime estimates the network delay of a readiness probe of e: three round trips to connect and send
+// the request, plus the time that e needs to consult its peers. The second part is estimated from the last
+// probe. That probe may also have waited for an election, so the estimate is capped at four round trips to
+// the most distant node.
 func (n *nodes) travelTime(e *endpoint) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()

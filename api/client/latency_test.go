@@ -17,7 +17,7 @@ const (
 	distant = 350 * time.Millisecond
 )
 
-// regions imitates the nodes n1 and n2, which are near, and their distant leader n3.
+// regions is a transport that simulates two near nodes, n1 and n2, and their distant leader n3.
 type regions struct {
 	t *testing.T
 	c *Client
@@ -26,11 +26,11 @@ type regions struct {
 	latency  map[string]time.Duration
 	work     map[string]time.Duration // how long a node takes for a call
 	refusals map[string]Code
-	calls    map[string]int // that each node has received
+	calls    map[string]int // the number of calls that each node has received
 	pings    int
 }
 
-// inRegions runs a test in simulated time, with a client that is given n1.
+// inRegions runs test in simulated time, with a client whose only configured endpoint is n1.
 func inRegions(t *testing.T, test func(*regions)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &regions{t: t, latency: map[string]time.Duration{"n1": nearby, "n2": 3 * nearby, "n3": distant}}
@@ -60,7 +60,7 @@ func (r *regions) RoundTrip(req *http.Request) (*http.Response, error) {
 			r.t.Error("a ping counts toward the rate of the token")
 		}
 	case "/readyz":
-		delay = 2*delay + distant // for a new connection, and for the quorum
+		delay = 2*delay + distant // A probe opens a connection, and the node consults a quorum.
 	case "/v1/cluster":
 		fmt.Fprint(w, `{"cluster":"c","leader":"n3","members":[{"id":"n2","url":"http://n2"},{"id":"n3","url":"http://n3"}]}`)
 	default:

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// lockCollection has one document for each holder and each waiter. Of those with one
-	// name, the lowest id holds the lock. Clients in all languages share this layout.
+	// lockCollection is the collection with one document for each holder of a lock and each waiter. Among
+	// the documents with the same lock name, the document with the lowest id holds the lock. Clients in all
+	// languages share this layout.
 	lockCollection = "locks"
 	// minLease is the shortest TTL of a lock, and the shortest timeout of a worker's claim.
 	minLease = 100 * time.Millisecond
@@ -28,7 +29,7 @@ type Lock struct {
 	client   *Client
 	name     string
 	ttl      time.Duration
-	id       string // of its document
+	id       string // the id of the lock's document in lockCollection
 	revision uint64
 	token    uint64
 
@@ -55,7 +56,8 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*
 	return c.lock(ctx, name, ttl, (*Lock).checkFirst)
 }
 
-// lock enqueues a waiter and calls acquire, again if the waiter expires in the meantime.
+// lock enqueues a waiter and calls acquire. It starts over if the waiter's document expires in the
+// meantime.
 func (c *Client) lock(
 	ctx context.Context, name string, ttl time.Duration, acquire func(*Lock, context.Context) error,
 ) (*Lock, error) {
@@ -75,7 +77,7 @@ func (c *Client) lock(
 			}
 		}
 		graced, cancel := withGrace(ctx)
-		_ = l.Unlock(graced) // if this fails, the document expires
+		_ = l.Unlock(graced) // If this fails, the document expires by its TTL.
 		cancel()
 		if !errors.Is(err, ErrLockLost) {
 			return nil, err
@@ -117,7 +119,8 @@ func (l *Lock) enqueue(ctx context.Context) error {
 func (l *Lock) renew(renewed time.Time) {
 	defer close(l.renewal)
 	for l.ctx.Err() == nil {
-		// The store's clock may run a tenth faster than this one.
+		// Give the lock up an eighth of the TTL early, because the store's clock may run 10% faster than
+		// the local clock.
 		ctx, cancel := context.WithDeadline(l.ctx, renewed.Add(l.ttl-l.ttl/8))
 		var err error
 		for wait := time.Until(renewed.Add(l.ttl / 3)); sleep(ctx, wait); wait = l.ttl / 20 {
@@ -140,9 +143,9 @@ func (l *Lock) lost(why string) error {
 	return newError(ErrLockLost, "the lock %q is lost: %s", l.name, why)
 }
 
-// standing returns nil if l holds the lock, given the lowest id at an offset that is not
-// before its token.
-func (l *Lock) standing(first string) error {
+// checkHolder returns nil if l holds the lock, ErrLocked if l must wait, and ErrLockLost if its document is
+// gone. first is the lowest id among the lock's documents, read at offset l.token or later.
+func (l *Lock) checkHolder(first string) error {
 	switch {
 	case first == l.id:
 		return nil
@@ -152,7 +155,8 @@ func (l *Lock) standing(first string) error {
 	return newError(ErrLocked, "the lock %q is held", l.name)
 }
 
-// checkFirst reads the first document of the lock, and returns the standing of l.
+// checkFirst reads the lock's first document and returns nil if that shows l to be the holder. See
+// checkHolder for the errors.
 func (l *Lock) checkFirst(ctx context.Context) error {
 	reader := l.client.MinOffset(l.token)
 	reader.linearizable = false
@@ -160,12 +164,13 @@ func (l *Lock) checkFirst(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return l.standing(first.ID)
+		return l.checkHolder(first.ID)
 	}
-	return l.standing("")
+	return l.checkHolder("")
 }
 
-// await returns when l is first, or gone. An uncontended lock needs no stream.
+// await blocks until l holds the lock or its document is gone. It opens a stream only if the lock is
+// contended.
 func (l *Lock) await(ctx context.Context) error {
 	heads, key := &l.client.core.heads, headKey{l.client.only, lockCollection, l.name}
 	if !heads.has(key) {
@@ -181,8 +186,8 @@ func (l *Lock) await(ctx context.Context) error {
 			return first.err
 		}
 		if first.offset >= l.token {
-			l.client.session.observe("", first.offset) // reads must reflect the writes of the last holder
-			if err := l.standing(first.ID); !errors.Is(err, ErrLocked) {
+			l.client.session.observe("", first.offset) // Later reads must reflect the writes of the previous holder.
+			if err := l.checkHolder(first.ID); !errors.Is(err, ErrLocked) {
 				return err
 			}
 		}
@@ -199,7 +204,7 @@ func (l *Lock) await(ctx context.Context) error {
 // Name returns the name of the lock.
 func (l *Lock) Name() string { return l.name }
 
-// Token returns the fencing token. It is greater than that of every earlier holder.
+// Token returns the fencing token, which is greater than the token of every earlier holder.
 func (l *Lock) Token() uint64 { return l.token }
 
 // Context returns a context that is canceled when the lock is unlocked or lost. After a
@@ -215,7 +220,8 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	}
 	l.cancel(nil)
 	<-l.renewal
-	ctx, cancel := context.WithTimeout(ctx, max(l.ttl, writeGrace)) // by then it has expired
+	// There is no point in trying for longer, because the lock expires after its TTL.
+	ctx, cancel := context.WithTimeout(ctx, max(l.ttl, writeGrace))
 	defer cancel()
 	deleted, err := l.client.Documents(lockCollection).Delete(ctx, l.id)
 	if cause := context.Cause(l.ctx); errors.Is(cause, ErrLockLost) {
@@ -234,6 +240,6 @@ func (tx *Tx) CheckLock(l *Lock) {
 
 // processName identifies this process to people who inspect a lock.
 func processName() string {
-	host, _ := os.Hostname() // the pid alone will do
+	host, _ := os.Hostname() // Without a host name, the pid is enough.
 	return fmt.Sprintf("%s:%d", host, os.Getpid())
 }

@@ -52,7 +52,7 @@ func startNode() (url string, err error) {
 		return "", err
 	}
 	node := exec.Command(program, "serve", "--sqlite-enabled", "--port", strconv.Itoa(port))
-	node.Env = []string{"TMPDIR=" + dir} // no settings are inherited
+	node.Env = []string{"TMPDIR=" + dir} // The node inherits no settings.
 	if err := node.Start(); err != nil {
 		return "", err
 	}

@@ -9,16 +9,20 @@ import (
 
 // An endpoint is a URL at which a node may be reached.
 type endpoint struct {
-	url        string
-	configured bool // listed in Config; a discovered endpoint must prove its identity
+	url string
+	// configured is set if the URL was given by the user. A discovered endpoint must prove its identity
+	// first.
+	configured bool
 
-	probing chan struct{} // semaphore held during a probe
-	readyAt time.Time     // time of the last successful probe; guarded by probing
+	// probing is a semaphore that is held during a probe.
+	probing chan struct{}
+	// readyAt is the time of the last successful probe. It is guarded by probing.
+	readyAt time.Time
 
-	// Guarded by nodes.mu.
-	id       string // member id; empty = no response yet
-	down     bool   // failed, or not yet probed
-	verified bool   // configured, or has responded as the expected member
+	// The remaining fields are guarded by nodes.mu.
+	id       string // the member id, or empty if it is not known yet
+	down     bool   // whether the endpoint has failed or awaits its first probe
+	verified bool   // whether it is configured or has responded as the expected member
 	distance
 }
 
@@ -30,10 +34,10 @@ func newEndpoint(url string) *endpoint {
 type nodes struct {
 	mu       sync.Mutex
 	all      []*endpoint
-	cluster  string // cluster id; empty = unknown
-	leader   string // member id; empty = unknown
-	next     int    // round-robin position in all
-	nextNear int    // the same for calls that prefer near nodes
+	cluster  string // the cluster id, or empty if unknown
+	leader   string // the leader's member id, or empty if unknown
+	next     int    // the round-robin index into all
+	nextNear int    // the round-robin index for calls that prefer near nodes
 }
 
 func newNodes(urls []string) *nodes {
@@ -48,10 +52,12 @@ func newNodes(urls []string) *nodes {
 type destination int
 
 const (
-	toNear   destination = iota // the near nodes in turn
-	toLeader                    // the leader; toNear if that is unknown
-	// toHome is for SQL transactions, whose drafts stay on one node. That is the leader if it is near,
-	// and otherwise the first near node.
+	// toNear rotates among the nodes with the lowest latency.
+	toNear destination = iota
+	// toLeader prefers the leader. It acts like toNear if the leader is unknown.
+	toLeader
+	// toHome always prefers the same node: the leader if it is near, and otherwise the first near node. SQL
+	// transactions use it, because their unreplicated statements (drafts) exist on only one node.
 	toHome
 )
 
@@ -59,8 +65,9 @@ const (
 // overloaded.
 const nearAttempts = 2
 
-// pick returns the endpoint for a call that has failed so many times: a preferred one, or
-// else the next healthy one. If none is healthy, it returns a verified one and false.
+// pick returns the endpoint for the next attempt of a call, given its number of failures so far. It returns
+// an endpoint that suits the destination, or else the next healthy endpoint. If no endpoint is healthy, it
+// returns a verified endpoint and false.
 func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,7 +97,7 @@ func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bo
 			return e, true
 		}
 	}
-	for range n.all { // at least one is configured
+	for range n.all { // This finds an endpoint, because configured endpoints are always verified.
 		n.next = (n.next + 1) % len(n.all)
 		if n.all[n.next].verified {
 			break
@@ -99,7 +106,7 @@ func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bo
 	return n.all[n.next], false
 }
 
-// markUp records that e responded as member id of cluster. It returns false if e is a
+// markUp records that e has responded with the given member id and cluster id. It returns false if e is a
 // discovered URL that leads to some other server in the client's network.
 func (n *nodes) markUp(e *endpoint, id, cluster string) (ok bool) {
 	n.mu.Lock()
@@ -137,7 +144,7 @@ func (n *nodes) unverified() []*endpoint {
 	})
 }
 
-// others returns all endpoints except one.
+// others returns all endpoints other than except, which may be nil.
 func (n *nodes) others(except *endpoint) []*endpoint {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -77,7 +77,8 @@ func TestSeveralURLs(t *testing.T) {
 		t.Error("the other URL is not tried when the first fails")
 	}
 	n.markUp(outside, "n2", "c")
-	for _, urls := range [][]string{nil, {"http://127.0.0.1:9927"}} { // of an old node's view; of a node that was moved
+	// An old node reports no list of URLs. A node that has moved reports a different list.
+	for _, urls := range [][]string{nil, {"http://127.0.0.1:9927"}} {
 		view.Members[1].lists = &memberLists{URLs: urls}
 		n.update(view)
 		if got := len(n.urls()); got != 3-len(urls) {

@@ -17,9 +17,9 @@ var (
 	longNumber     = regexp.MustCompile(fmt.Sprintf(`[\d.]{%d}`, floatDigits+1))
 )
 
-// restoreNumbers returns value with each float64 that was rounded from a literal in old
-// replaced by that literal. It returns an error if several literals round to the same
-// such float64.
+// restoreNumbers undoes the precision loss of decoding the JSON text old into float64s. It returns value
+// with each rounded float64 replaced by the original literal from old. It fails if that is ambiguous,
+// because several literals round to the same float64.
 func restoreNumbers(old []byte, value any) (any, error) {
 	if !longNumber.Match(old) {
 		return value, nil
@@ -28,12 +28,13 @@ func restoreNumbers(old []byte, value any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	literals := map[string][]string{} // by the encoding of their float64
+	// literals maps the JSON encoding of a float64 to the literals in old that round to it.
+	literals := map[string][]string{}
 	floats := map[float64]bool{}
 	collectFloats(reflect.ValueOf(value), floats)
 	for _, token := range stringOrNumber.FindAllString(string(old), -1) {
 		if f, err := strconv.ParseFloat(token, 64); err == nil && floats[f] {
-			rounded, _ := json.Marshal(f) // it is finite
+			rounded, _ := json.Marshal(f) // This cannot fail, because f is finite.
 			if same := literals[string(rounded)]; !slices.Contains(same, token) {
 				literals[string(rounded)] = append(same, token)
 			}
@@ -54,7 +55,7 @@ func restoreNumbers(old []byte, value any) (any, error) {
 	return json.RawMessage(restored), err
 }
 
-// collectFloats adds the float64s that encoding/json finds in v.
+// collectFloats adds to floats every float64 in v that encoding/json would encode.
 func collectFloats(v reflect.Value, floats map[float64]bool) {
 	if !v.IsValid() || v.Type().Implements(reflect.TypeFor[json.Marshaler]()) {
 		return

@@ -11,11 +11,11 @@ func TestRestoreNumbers(t *testing.T) {
 	for _, test := range []struct {
 		old   string
 		value any
-		want  string // empty = refused
+		want  string // the expected JSON, or empty if an error is expected
 	}{
 		{`{"ID":9007199254740993}`, &record{float64(1 << 53)}, `{"ID":9007199254740993}`},
 		{`[9007199254740993]`, []any{1.5, float64(1 << 53), "9007199254740992"}, `[1.5,9007199254740993,"9007199254740992"]`},
-		{`9007199254740993`, int64(1 << 53), `9007199254740992`}, // an exact change
+		{`9007199254740993`, int64(1 << 53), `9007199254740992`}, // An integer is not a rounded value, so it is kept.
 		{`[5.0,5,9007199254740993]`, []float64{5, 5}, `[5,5]`},
 		{`[9007199254740992,9007199254740993]`, []float64{1 << 53, 1 << 53}, ``},
 	} {

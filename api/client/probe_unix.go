@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// canProbe reports whether isQuiet works.
+// canProbe reports whether isQuiet is supported on this platform.
 const canProbe = true
 
 // isQuiet reports, without waiting, whether the peer of an idle socket has neither closed it nor written to it.

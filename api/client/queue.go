@@ -10,28 +10,34 @@ import (
 	"time"
 )
 
-// maxClaimBackoff limits the pause between claims of a job that seems due, but is not given out.
+// maxClaimBackoff limits the delay between attempts to claim a job that appears to be due, but that the
+// store does not return.
 const maxClaimBackoff = 30 * time.Second
 
-// A Queue is a collection of jobs. Each job is given to one worker at a time, in the order
-// in which they become due, until a worker acknowledges it. It is safe for concurrent use.
+// A Queue is a collection of jobs. Each job is given to one worker at a time, in the order in which the
+// jobs become due, until a worker acknowledges it. A Queue is safe for concurrent use.
 //
-// A job is the document {"payload", "due", "attempts"}, for clients in all languages. A
-// dead letter has "failed_at" in place of "due". A job that cannot be claimed, because its
-// "attempts" is no whole number or its document has no room for "due", becomes one too.
+// The clients in all languages store a job as a document with the fields "payload", "due" and "attempts". A
+// dead letter, which is a job that is no longer retried, has "failed_at" in place of "due". A job also
+// becomes a dead letter if it cannot be claimed, because "attempts" is not an integer or the document has
+// no room for "due".
 type Queue struct {
-	client      *Client // without an idempotency key
-	pushKey     string  // the idempotency key of the caller
+	// client is the caller's client with its idempotency key removed.
+	client *Client
+	// pushKey is the caller's idempotency key, which only Push uses.
+	pushKey     string
 	name        string
 	maxAttempts int
-	onWarning   *func(error) // a pointer keeps Queue comparable; nil = log
+	// onWarning is the callback set by OnWarning, or nil to log warnings. It is a pointer so that Queue
+	// stays comparable.
+	onWarning *func(error)
 }
 
 // A QueueOption configures a Queue: [MaxAttempts], [OnWarning].
 type QueueOption func(*Queue)
 
-// MaxAttempts turns a job into a dead letter once n of its claims have failed or timed
-// out. Workers apply the limit, so give all of them the same. Zero means no limit.
+// MaxAttempts turns a job into a dead letter once n of its claims have failed or timed out. The workers
+// enforce the limit, so all workers should use the same value. Zero means no limit.
 func MaxAttempts(n int) QueueOption { return func(q *Queue) { q.maxAttempts = n } }
 
 // OnWarning calls warn, instead of Config.Logger, with each problem that does not stop a worker: a
@@ -63,7 +69,7 @@ func (q *Queue) jobs() Documents { return q.client.Documents(q.name) }
 func (q *Queue) Push(ctx context.Context, payload any, delay time.Duration) (id string, err error) {
 	id = cmp.Or(q.pushKey, uuid7(time.Now()))
 	jobs := q.client.WithKey(q.pushKey).Documents(q.name)
-	if _, err := jobs.UpdateMatching(ctx, pushing(id, payload, delay)); err != nil {
+	if _, err := jobs.UpdateMatching(ctx, pushUpdate(id, payload, delay)); err != nil {
 		return "", err
 	}
 	return id, nil
@@ -71,13 +77,14 @@ func (q *Queue) Push(ctx context.Context, payload any, delay time.Duration) (id 
 
 // Push adds a job to a queue, as [Queue.Push] does, and returns its id.
 func (tx *Tx) Push(queue string, payload any, delay time.Duration) (id string) {
-	tx.pushed = max(time.Now().UnixMicro(), tx.pushed+1) // ids order jobs that are due together
+	// Ids must increase, because they order jobs that are due at the same time.
+	tx.pushed = max(time.Now().UnixMicro(), tx.pushed+1)
 	id = uuid7(time.UnixMicro(tx.pushed))
-	tx.UpdateDocuments(queue, pushing(id, payload, delay))
+	tx.UpdateDocuments(queue, pushUpdate(id, payload, delay))
 	return id
 }
 
-func pushing(id string, payload any, delay time.Duration) Update {
+func pushUpdate(id string, payload any, delay time.Duration) Update {
 	set := map[string]any{"payload": Literal(payload), "due": StoreTime(delay), "attempts": 0}
 	return Update{Filter: Filter{"$id": id}, Upsert: true, Set: set}
 }
@@ -111,8 +118,8 @@ func (q *Queue) TryClaim(ctx context.Context, timeout time.Duration) (*Job, erro
 	return nil, ctx.Err()
 }
 
-// await claims a job after a claim has found none. Of the waiters of a client, only one at
-// a time follows the head of the queue, so a new job causes one claim.
+// await waits until a job is due and claims it. It is called after a claim has found no job. Only one of a
+// client's waiters watches the queue at a time, so a new job triggers only one claim request.
 func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) {
 	want := Events{Collection: q.name, Filter: Filter{"due": Filter{"$gte": 0}}, Sort: []string{"due"}, Limit: 1}
 	watch, leave := q.client.core.heads.join(q.client, headKey{only: q.client.only, collection: q.name}, want)
@@ -145,17 +152,18 @@ func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) 
 	}
 }
 
-// untilClaim returns how long to wait before claiming the first job of a queue. backoff is
-// zero unless such a claim has found nothing.
+// untilClaim returns how long to wait before claiming first, the next job of a queue. backoff is zero
+// unless an earlier attempt to claim it has found nothing.
 //
-// The time of an event is that of the store's last write, which may be long ago, so it
-// gives the latest moment at which the job is due. The local clock may give an earlier one.
+// The event's timestamp is the time of the store's last write, which may be long ago, so it gives only an
+// upper bound for the wait. The local clock may give a shorter wait.
 func untilClaim(first *head, backoff time.Duration) time.Duration {
 	var fields map[string]json.RawMessage
 	if first.ID == "" || first.Decode(&fields) != nil {
 		return math.MaxInt64
 	}
-	ms, _ := strconv.ParseFloat(string(fields["due"]), 64) // a number; out of range it is infinite
+	// The view selects only numeric values. A value out of range parses as infinity.
+	ms, _ := strconv.ParseFloat(string(fields["due"]), 64)
 	due := time.UnixMilli(int64(min(ms, 1<<53)))
 	latest := due.Sub(first.Time) - time.Since(first.received)
 	if latest <= 0 {

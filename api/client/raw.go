@@ -13,7 +13,7 @@ import (
 // keep it undecoded. Every method except GET is treated as a write and takes effect once.
 func (c *Client) Call(ctx context.Context, method, path string, body, into any) error {
 	if !strings.HasPrefix(path, "/") {
-		return newError(ErrInvalidArgument, "a path begins with /")
+		return newError(ErrInvalidArgument, "the path must begin with /")
 	}
 	route, query, _ := strings.Cut(path, "?")
 	r := &request{method: method, path: route, lenient: true}

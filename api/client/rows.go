@@ -12,7 +12,7 @@ import (
 // A Row is one row of the result of [Client.QueryRows].
 type Row struct {
 	Columns []string
-	Values  []json.RawMessage // one for each column; use Blob to decode a blob
+	Values  []json.RawMessage // one value for each column; use Blob to decode a blob
 }
 
 // Scan unmarshals the row's values into the given pointers, one per column.

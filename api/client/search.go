@@ -12,19 +12,31 @@ import (
 type TextSearch struct {
 	// Text is the query as people type it. Any word may match; "a phrase" must occur, -word
 	// must not, and wor* is a prefix. Without a word, all documents match, in id order.
-	Text      string             `json:"text"`
-	Language  string             `json:"language,omitzero"`  // such as "english", for stemming and stop words
-	In        map[string]float64 `json:"in,omitzero"`        // the fields to search, with their weights; nil = all
-	Prefix    bool               `json:"prefix,omitzero"`    // the last word may be unfinished
-	Match     Match              `json:"match,omitzero"`     // empty = MatchAny
-	Filter    Filter             `json:"filter,omitzero"`    // nil = all
-	Sort      []string           `json:"sort,omitzero"`      // as for SortBy, but "-$score" may be among fields
-	Fields    []string           `json:"fields,omitzero"`    // the fields to return; nil = all
-	Limit     int                `json:"limit,omitzero"`     // maximum number of hits; 0 = 20
-	Offset    int                `json:"offset,omitzero"`    // hits to skip, at most 10,000
-	Facets    []string           `json:"facets,omitzero"`    // fields whose values are counted over all matches
-	Highlight bool               `json:"highlight,omitzero"` // report where the words occur
-	Syntax    Syntax             `json:"syntax,omitzero"`    // how Text is parsed
+	Text string `json:"text"`
+	// Language, such as "english", selects the rules for stemming and stop words.
+	Language string `json:"language,omitzero"`
+	// In maps the fields to search to their weights. Nil searches all fields.
+	In map[string]float64 `json:"in,omitzero"`
+	// Prefix treats the last word of Text as possibly unfinished.
+	Prefix bool `json:"prefix,omitzero"`
+	// Match says which words must occur. The default is MatchAny.
+	Match Match `json:"match,omitzero"`
+	// Filter, if not nil, restricts the search to matching documents.
+	Filter Filter `json:"filter,omitzero"`
+	// Sort orders the hits as [SortBy] does, except that "-$score" may be combined with other fields.
+	Sort []string `json:"sort,omitzero"`
+	// Fields lists the fields to return. Nil returns all fields.
+	Fields []string `json:"fields,omitzero"`
+	// Limit is the maximum number of hits. Zero means 20.
+	Limit int `json:"limit,omitzero"`
+	// Offset is the number of hits to skip, at most 10,000.
+	Offset int `json:"offset,omitzero"`
+	// Facets lists the fields whose values are counted over all matches.
+	Facets []string `json:"facets,omitzero"`
+	// Highlight requests the positions of the matching words.
+	Highlight bool `json:"highlight,omitzero"`
+	// Syntax says how Text is parsed.
+	Syntax Syntax `json:"syntax,omitzero"`
 }
 
 // Syntax says how the text of a search is parsed. With the zero value, quotes, minus signs
@@ -38,7 +50,7 @@ const SyntaxPlain Syntax = "plain"
 // Match says which words of a text a document must have.
 type Match string
 
-// The values of Match. A word also counts in another form or with a typo.
+// The values of Match. With either value, a word also matches in an inflected form or with a typo.
 const (
 	MatchAny Match = "any"
 	MatchAll Match = "all"
@@ -46,9 +58,9 @@ const (
 
 // A SearchResult is one page of the matches of a [TextSearch].
 type SearchResult struct {
-	Hits   []DocumentHit           // best first, unless sorted
-	Count  int                     // number of all matches
-	Facets map[string][]FacetValue // by field: up to 100 values, most frequent first
+	Hits   []DocumentHit           // the hits, best first unless Sort is set
+	Count  int                     // the total number of matches
+	Facets map[string][]FacetValue // up to 100 values for each field, most frequent first
 }
 
 // A FacetValue is a value of a field, and the number of matches that have it.
@@ -90,7 +102,7 @@ func (d Documents) Search(ctx context.Context, s TextSearch) (SearchResult, erro
 // A Fragment is a part of a string. It is plain text: escape it before use in HTML.
 type Fragment struct {
 	Text  string `json:"text"`
-	Match bool   `json:"match"` // it is highlighted
+	Match bool   `json:"match"` // whether the fragment is highlighted
 }
 
 // Fragments splits the string in a field at the boundaries of its highlights. field has
@@ -111,23 +123,23 @@ func (h *DocumentHit) Fragments(field string) (fragments []Fragment) {
 	return fragments
 }
 
-// text returns the string that a key of Highlights names, or "".
+// text returns the string in the given field, which is named as in Highlights, or "" if there is none.
 func (h *DocumentHit) text(field string) string {
 	if field == "$id" {
 		return h.ID
 	}
 	var doc any
 	decoder := json.NewDecoder(bytes.NewReader(h.Doc))
-	decoder.UseNumber()      // a number may exceed float64
-	_ = decoder.Decode(&doc) // an invalid document has no strings
+	decoder.UseNumber()      // A number may be too large for a float64.
+	_ = decoder.Decode(&doc) // An invalid document is treated as having no strings.
 	if text, ok := doc.(string); ok && field == "" {
 		return text
 	}
 	return stringAt(doc, "."+field)
 }
 
-// stringAt returns the string at a path that has a dot before each member name or array
-// index, or "". Names may contain dots too.
+// stringAt returns the string at path within value, or "" if there is none. In path, a dot precedes each
+// field name or array index. Field names may themselves contain dots.
 func stringAt(value any, path string) (text string) {
 	if path == "" {
 		text, _ = value.(string)

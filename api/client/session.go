@@ -2,8 +2,8 @@ package client
 
 import "sync"
 
-// A session tracks the highest offset seen, which later reads must reflect. Only calls of one
-// session share requests.
+// A session tracks the highest offset seen, which later reads must reflect. Calls are combined into shared
+// requests only within a session.
 type session struct {
 	mu      sync.Mutex
 	cluster string // id of the cluster that offset belongs to

@@ -126,15 +126,15 @@ func statementBody(sql string, params []any) sqlBody {
 	return sqlBody{statementWire: &w}
 }
 
-// sqlRequest returns the request for a body, in c's transaction and format of rows.
+// sqlRequest builds the request for body, adding c's transaction and row format.
 func (c *Client) sqlRequest(k kind, body sqlBody) (r *request, err error) {
 	r = &request{kind: k, method: http.MethodPost, path: "/v1/sql/query", sql: c.newSQLCall()}
 	if k == write {
 		r.path = "/v1/sql/exec"
 	}
 	if slices.ContainsFunc(body.Statements, func(s Statement) bool { return s.wire().ExpectRows != nil }) {
-		// A node that does not know expect_rows ignores it within a statement. It refuses
-		// this member, which is as new.
+		// An old node would silently ignore expect_rows inside a statement. Make it refuse the request
+		// instead, by adding a top-level field that was introduced in the same version.
 		body.Infinity = "null"
 	}
 	if c.arrays {
@@ -190,9 +190,11 @@ func (b *Blob) UnmarshalJSON(text []byte) error {
 
 // Rows is the result of a query.
 type Rows struct {
-	Columns []string          `json:"columns"`
-	Rows    []json.RawMessage `json:"rows"`            // one object for each row, by column name; see Client.Arrays
-	Types   []string          `json:"types,omitempty"` // declared, with Client.Arrays; empty for an expression
+	Columns []string `json:"columns"`
+	// Rows holds one JSON object per row, keyed by column name, or one array per row with [Client.Arrays].
+	Rows []json.RawMessage `json:"rows"`
+	// Types holds the declared column types if [Client.Arrays] is used. The type of an expression is empty.
+	Types []string `json:"types,omitempty"`
 }
 
 // Decode unmarshals all rows into a slice of structs or maps:
@@ -249,9 +251,9 @@ func (c *Client) ExecAll(ctx context.Context, statements ...Statement) ([]Result
 // A ScriptResult is the result of [Client.Script].
 type ScriptResult struct {
 	Statements   int
-	RowsAffected int64    `json:"rows_affected"` // by all statements
+	RowsAffected int64    `json:"rows_affected"` // the total for all statements
 	LastInsertID int64    `json:"last_insert_id"`
-	Results      []Result // of the first 1,024 statements
+	Results      []Result // the results of the first 1,024 statements
 }
 
 // Script runs a text with any number of statements, such as a dump, in one transaction.

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxOrphans is the number of orphans at which further begins wait in the client instead of
-	// in the cluster's queue.
+	// maxOrphans limits the canceled Begin calls whose requests are still in flight. At the limit, further
+	// calls wait in the client instead of joining the cluster's queue for the write lock.
 	maxOrphans = 8
-	// orphanLinger is how long Close waits for orphans. After that they are in the cluster's queue,
-	// from which a node withdraws the request of a closed connection.
+	// orphanLinger is how long Close waits for the requests of canceled Begin calls. A request that takes
+	// longer is queued for the write lock, and its node withdraws it when the connection closes.
 	orphanLinger = time.Second
 )
 
@@ -44,8 +44,9 @@ func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error
 	return tx, nil
 }
 
-// awaitBegin is sendBegin, but leaves an orphan if ctx ends first. Only the response has the id
-// by which the lock can be released, so ctx must not interrupt the request.
+// awaitBegin calls sendBegin, but returns early if ctx ends. The request then continues in the background
+// as an orphan. It must not be interrupted, because releasing the write lock requires the transaction id
+// from the response.
 func (c *Client) awaitBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
 	type outcome struct {
 		tx  *SQLTx
@@ -83,7 +84,7 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	var begun struct{ Transaction string }
 	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
 	if r.sql.timeout <= transactionLifetime {
-		r.sql.timeout = 0 // It would shorten the life of the transaction.
+		r.sql.timeout = 0 // Sending a shorter timeout would reduce the transaction's lifetime.
 	}
 	r.sql.announcesDrafts = !c.core.cfg.NoDrafts
 	if err := c.do(ctx, r, &begun); err != nil {
@@ -99,7 +100,8 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	return tx, nil
 }
 
-// An orphan is a begin whose caller has left. It rolls back the transaction that it gets.
+// An orphan is a begin request that is still in flight after its caller has given up. If it succeeds, the
+// transaction is rolled back at once.
 type orphan struct {
 	cancel context.CancelFunc
 	done   <-chan struct{}
@@ -134,7 +136,7 @@ func (s *orphans) running() []orphan {
 	return slices.Clone(s.all)
 }
 
-// awaitRoom waits until there are fewer than maxOrphans, or ctx is done.
+// awaitRoom waits until fewer than maxOrphans orphans are running, or ctx is done.
 func (s *orphans) awaitRoom(ctx context.Context) {
 	for running := s.running(); len(running) >= maxOrphans; running = s.running() {
 		select {

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// sqliteBusy is the SQLiteCode of a wait for the write lock that has ended.
+// sqliteBusy is the SQLiteCode that reports a timeout while waiting for the write lock.
 const sqliteBusy = "SQLITE_BUSY"
 
-// draftsMark precedes the id of a transaction whose node has accepted the announcement of drafts. A commit by
-// such an id needs a position.
+// draftsMark is the prefix that a node adds to a transaction id if it agrees to use drafts (see journal). A
+// commit that uses the prefixed id must name the position of the last statement.
 const draftsMark = "0"
 
-// WithBusyTimeout returns a client whose SQL waits at most so long for the write lock. After that, the error
-// is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait too, unless
+// WithBusyTimeout returns a client whose SQL requests wait at most timeout for the write lock. After that,
+// the error is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait too, unless
 // there is a statement timeout.
 func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 	s := *c
@@ -24,26 +24,33 @@ func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 	return &s
 }
 
-// An sqlCall is what the attempts of an SQL request differ in. A nil one has no effect.
+// An sqlCall holds the SQL-specific state that a request keeps across its attempts. It is nil for other
+// requests.
 type sqlCall struct {
-	busyTimeout *time.Duration // nil = none
-	timeout     time.Duration  // how long the statement may run; 0 = none
-	began       time.Time
+	// busyTimeout, if not nil, limits the wait for the write lock.
+	busyTimeout *time.Duration
+	// timeout is how long the statement may run. Zero means the nodes' usual limits.
+	timeout time.Duration
+	began   time.Time
 
-	announcesDrafts bool // is for a begin
+	// announcesDrafts makes a begin request tell the node that the client supports drafts (see journal).
+	announcesDrafts bool
 
-	after    string // the position that the request follows in its transaction; empty = none
+	// after is the position of the transaction's previous statement, or empty if there is none.
+	after    string
 	mayDraft bool
-	redo     func(context.Context) error // sends the drafts of the transaction again
-	answer   http.Header                 // of the last response
+	// redo resends the transaction's unreplicated statements.
+	redo func(context.Context) error
+	// answer holds the headers of the last response.
+	answer http.Header
 }
 
 func (c *Client) newSQLCall() *sqlCall {
 	return &sqlCall{busyTimeout: c.busyTimeout, timeout: c.statementTimeout, began: time.Now()}
 }
 
-// addHeaders adds the headers of an attempt. Only the first may be a draft: the log must decide between
-// it and a later one.
+// addHeaders adds the SQL headers for the given attempt. Only the first attempt may be answered as a draft,
+// before replication. A retry must go through the Raft log, which decides which attempt counts.
 func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	if s == nil {
 		return
@@ -64,7 +71,8 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 
 func (s *sqlCall) busyLeft() time.Duration { return max(*s.busyTimeout-time.Since(s.began), 0) }
 
-// waitedEnough reports whether a refusal ends the busy timeout. The store's clock may run a little fast.
+// waitedEnough reports whether refused means that the busy timeout has elapsed. It allows a margin of one
+// eighth, because the store's clock may run a little fast.
 func (s *sqlCall) waitedEnough(refused *Error) bool {
 	return s != nil && s.busyTimeout != nil && refused.SQLiteCode == sqliteBusy && s.busyLeft() <= *s.busyTimeout/8
 }
@@ -76,7 +84,8 @@ func (s *sqlCall) observe(header http.Header) {
 	}
 }
 
-// repair does what must be done before an attempt that has failed with err is repeated.
+// repair prepares a retry by resending the transaction's unreplicated statements, if err says that the
+// cluster lacks them.
 func (s *sqlCall) repair(ctx context.Context, err error) error {
 	if s == nil || s.redo == nil || !errors.Is(err, ErrDraftsMissing) {
 		return nil
@@ -84,11 +93,16 @@ func (s *sqlCall) repair(ctx context.Context, err error) error {
 	return s.redo(ctx)
 }
 
-// A journal has the statements of a transaction that a node has answered before they were in the log. It
-// is used by one call at a time.
+// A journal keeps the drafts of a transaction, so that they can be resent if their node fails. A draft is a
+// statement that one node has run and answered but that is not yet in the Raft log. Only one call uses a
+// journal at a time.
 type journal struct {
-	enabled  bool   // Otherwise it keeps no position, and all statements go through the log.
-	position string // of the last statement; empty = the nodes name none
+	// enabled is set if the node has agreed to use drafts. Otherwise the journal stays empty, and each
+	// statement is replicated before it is answered.
+	enabled bool
+	// position identifies the last answered statement, as reported in the Kiss-Step header. It is empty if
+	// no node has reported a position.
+	position string
 	drafts   []draft
 }
 
@@ -97,19 +111,22 @@ type draft struct {
 	position string
 }
 
-// note updates the journal by the header of the response to a request with this body.
+// note records a statement, given its response header and request body, and drops the drafts that have
+// since reached the Raft log.
 func (j *journal) note(header http.Header, body []byte) {
 	position := header.Get("Kiss-Step")
 	if !j.enabled || position == "" {
 		return
 	}
-	missing, _ := strconv.ParseUint(header.Get("Kiss-Drafts"), 10, 16) // 0 without the header
+	// The header counts the statements that are not yet in the Raft log. If it is absent, the count is
+	// zero.
+	missing, _ := strconv.ParseUint(header.Get("Kiss-Drafts"), 10, 16)
 	j.position, j.drafts = position, append(j.drafts, draft{body, position})
 	j.drafts = j.drafts[max(len(j.drafts)-int(missing), 0):]
 }
 
-// redo sends the drafts to the log. If the transaction has ended, the request that has missed them finds
-// out how.
+// redo resends the drafts so that they are written to the Raft log. If the transaction has already ended,
+// redo returns nil, and the retry of the original request finds out how it ended.
 func (j *journal) redo(ctx context.Context, c *Client) error {
 	if len(j.drafts) == 0 {
 		return newError(ErrTransactionEnded, "the cluster has lost statements of the transaction")

@@ -11,42 +11,44 @@ import (
 const MaxStatementTimeout = 7 * 24 * time.Hour
 
 const (
-	// transactionLifetime is how long a transaction may last, unless its begin has a statement timeout.
+	// transactionLifetime is how long the nodes let a transaction last, unless it was begun with a
+	// statement timeout.
 	transactionLifetime = 5 * time.Minute
-	// timeoutsPerCall is how many statement timeouts a node may need: one for the write lock, one for the
-	// statement, and two for slower members.
+	// timeoutsPerCall is how long a call may take, as a multiple of its statement timeout: one timeout to
+	// wait for the write lock, one to run the statement, and two to wait for slower nodes.
 	timeoutsPerCall = 4
-	// longAttempt is the duration after which an attempt is taken to have waited for its statement.
+	// longAttempt is the duration after which a failed attempt is assumed to have been waiting for a
+	// running statement.
 	longAttempt = time.Second
 )
 
-// WithStatementTimeout returns a client whose SQL requests may each run for so long. That replaces the nodes'
-// limits on steps, growth and time; with a token, it can only shorten them. When it passes, the error is
-// [ErrSQLite] with the SQLiteCode SQLITE_INTERRUPT, and the request has no effect. Zero means the usual limits,
-// and more than [MaxStatementTimeout] means that maximum. It does not affect [Tx.Exec].
+// WithStatementTimeout returns a client whose SQL requests may each run for at most timeout. The timeout
+// replaces the nodes' limits on execution steps, database growth and time; with a token, it can only
+// tighten them. When it elapses, the error is [ErrSQLite] with the SQLiteCode SQLITE_INTERRUPT, and the
+// request has no effect. Zero means the usual limits, and the timeout is capped at [MaxStatementTimeout].
+// It does not affect [Tx.Exec].
 //
-// Config.RetryFor starts again when a node is lost during the statement. A timeout above five minutes also
-// becomes the lifetime of the client's SQL transactions.
+// The retry period, Config.RetryFor, starts again when a node fails during the statement. A timeout above
+// five minutes also becomes the lifetime of the client's SQL transactions.
 func (c *Client) WithStatementTimeout(timeout time.Duration) *Client {
 	s := *c
 	s.statementTimeout = min(max(timeout, 0), MaxStatementTimeout)
 	return &s
 }
 
-// AbortSQL ends the statement or the transaction that holds the SQL write lock, without an effect. It reports
-// whether there was one, and needs the API key or a token that may write "*".
+// AbortSQL rolls back the statement or transaction that holds the SQL write lock, and reports whether the
+// lock was held. It needs the API key or a token that may write "*".
 //
-// It is not repeated after a lost response, because it could then
-// end the next statement.
+// It is not retried after a lost response, because the retry could abort the next statement.
 func (c *Client) AbortSQL(ctx context.Context) (aborted bool, err error) {
 	var out struct{ Aborted bool }
 	err = c.manage(ctx, http.MethodPost, "/v1/sql/abort", nil, &out)
 	return out.Aborted, err
 }
 
-// wasRunning reports whether an attempt that was sent at some time, and has now failed with err, may have been
-// waiting for a long statement. The time for retries then starts again. Attempts that find the cluster unavailable
-// do not count, so an outage ends the call as usual.
+// wasRunning reports whether the attempt that started at the time sent and failed with err may have been
+// waiting for a long statement. If so, the retry period starts again. Retries that find the cluster
+// unavailable do not count, so an outage ends the call as usual.
 func (s *sqlCall) wasRunning(attempt int, sent time.Time, err error) bool {
 	if s == nil || s.timeout == 0 || time.Since(sent) < longAttempt || time.Since(s.began) > timeoutsPerCall*s.timeout {
 		return false

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// sqlNode imitates a node. It is called for each SQL request, and returns a refusal's Code, a failure or nil.
+// sqlNode simulates a node. It is called for each SQL request, and returns a Code to refuse the request,
+// another error to fail the connection, or nil for success.
 type sqlNode func(route string, header http.Header) error
 
 func (n sqlNode) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -63,7 +64,8 @@ func TestStatementTimeoutInTransaction(t *testing.T) {
 	}
 }
 
-// TestLongStatementRetries loses a statement twice after ten minutes of simulated time.
+// TestLongStatementRetries checks the retries of a statement whose connection breaks twice, after ten
+// minutes of simulated time.
 func TestLongStatementRetries(t *testing.T) {
 	for name, c := range map[string]struct {
 		then, want error

@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	defaultSQLTimeout = 5 * time.Second // that of the nodes
-	// rollbackTimeout limits a rollback. If that fails, the transaction ends by its timeout.
+	// defaultSQLTimeout is the default idle timeout of a transaction. It equals the nodes' default.
+	defaultSQLTimeout = 5 * time.Second
+	// rollbackTimeout limits the duration of a rollback. If the rollback fails, the cluster ends the
+	// transaction at its idle timeout.
 	rollbackTimeout = 5 * time.Second
 )
 
@@ -34,7 +36,8 @@ const (
 
 // SQLTxOptions holds the settings of an SQL transaction. All are optional.
 type SQLTxOptions struct {
-	Mode SQLMode // empty = Immediate
+	// Mode determines when the write lock is taken. The default is Immediate.
+	Mode SQLMode
 
 	// Timeout is how long after its last statement the cluster rolls the transaction back,
 	// at most one minute. Zero means five seconds.
@@ -46,21 +49,23 @@ type SQLTxOptions struct {
 	KeepAlive bool
 }
 
-// An SQLTx is an open SQL transaction. It continues on another node if one fails, and each
-// statement and the commit take effect once. Its methods that run SQL are those of
-// [Client]; Exec also takes SAVEPOINT, RELEASE and ROLLBACK TO.
+// An SQLTx is an open SQL transaction. It continues on another node if a node fails, and each statement and
+// the commit take effect once. Its SQL methods work like the methods of [Client]; Exec also accepts
+// SAVEPOINT, RELEASE and ROLLBACK TO.
 //
-// A statement that is refused leaves the transaction open, as in SQLite. One whose outcome
-// is unknown, for example because its context ended, rolls it back. Once the transaction
-// has ended, the error is [ErrTransactionEnded]. Concurrent calls run one after another.
+// A refused statement leaves the transaction open, as in SQLite. If the outcome of a statement is unknown,
+// for example because its context ended, the transaction is rolled back. Once the transaction has ended,
+// calls fail with [ErrTransactionEnded]. Concurrent calls run one after another.
 type SQLTx struct {
 	c         *Client
 	id        string
 	mode      SQLMode
 	commitKey string
-	ended     atomic.Bool // this client has ended it, or has given it up
+	// ended is set once this client has committed the transaction or begun to roll it back.
+	ended atomic.Bool
 
-	turn    chan struct{} // holds a value while a call uses the journal
+	// turn is a semaphore that serializes calls and guards journal.
+	turn    chan struct{}
 	journal journal
 
 	stopKeepAlive context.CancelFunc
@@ -100,18 +105,21 @@ func (tx *SQLTx) startKeepAlive(ctx context.Context, interval time.Duration) {
 	})
 }
 
-// Ping restarts the timeout of the transaction. It returns [ErrTransactionEnded] if that is
+// Ping restarts the idle timeout of the transaction. It returns [ErrTransactionEnded] if the transaction is
 // no longer open.
 func (tx *SQLTx) Ping(ctx context.Context) error {
 	k, sql := read, "SELECT 1"
-	if tx.mode == Deferred { // a query would fix its snapshot; this statement is refused, and has no effect
+	// A query would pin the snapshot of a deferred transaction, so send a statement that fails without
+	// effect instead.
+	if tx.mode == Deferred {
 		k, sql = write, `RELEASE "keep alive"`
 	}
 	r, err := tx.c.sqlRequest(k, statementBody(sql, nil))
 	if err != nil {
 		return err
 	}
-	r.sql.timeout = 0 // A ping must neither time out behind a statement nor extend the lifetime.
+	// A ping must not time out while it waits behind a long statement, nor extend the transaction's lifetime.
+	r.sql.timeout = 0
 	if err := tx.c.do(ctx, r, nil); !errors.Is(err, ErrSQLite) {
 		return err
 	}
@@ -156,7 +164,8 @@ func (tx *SQLTx) check() error {
 	return nil
 }
 
-// inTurn calls send, which sends r, after the earlier calls of the transaction. tx may be nil.
+// inTurn waits for the transaction's earlier calls, calls send to send r, and records the response in the
+// journal. If tx is nil, it only calls send.
 func (tx *SQLTx) inTurn(ctx context.Context, r *request, send func() error) error {
 	if tx == nil {
 		return send()
@@ -172,7 +181,7 @@ func (tx *SQLTx) inTurn(ctx context.Context, r *request, send func() error) erro
 	return err
 }
 
-// awaitTurn fails only if ctx ends while another call runs.
+// awaitTurn acquires tx.turn. It fails only if ctx ends while another call is running.
 func (tx *SQLTx) awaitTurn(ctx context.Context) error {
 	select {
 	case tx.turn <- struct{}{}:
@@ -187,9 +196,10 @@ func (tx *SQLTx) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// write sends statements. The caller must know all that a commit would write, so an
-// unknown outcome ends the transaction. The key is fixed because ErrIdempotencyExpired may
-// mean that they have run, and that their result is lost.
+// write sends statements that modify the database. If their outcome is unknown, it rolls the transaction
+// back, because the caller could not know what a commit would write. The idempotency key is set explicitly
+// so that a retry never replaces it: ErrIdempotencyExpired may mean that the statements have run and their
+// result is lost.
 func (tx *SQLTx) write(ctx context.Context, r *request, into any) error {
 	r.sql.mayDraft = true
 	return tx.inTurn(ctx, r, func() error {
@@ -236,14 +246,15 @@ func (tx *SQLTx) Rollback(ctx context.Context) error {
 	return nil
 }
 
-// abandon is Rollback for callers that have another error to report.
+// abandon rolls back and ignores the error. It is for callers that have another error to report.
 func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
 
 // end stops the pings, and returns the request that ends the transaction.
 func (tx *SQLTx) end(path string) *request {
 	tx.stopKeepAlive()
 	tx.keepingAlive.Wait()
-	// The mark would refuse the commit of a transaction that has not written, and so has no position.
-	body, _ := marshal(sqlBody{Transaction: strings.TrimPrefix(tx.id, draftsMark)}) // a string cannot fail
+	// Remove draftsMark from the id. With the prefix, a node refuses a commit that names no statement
+	// position, and a transaction that has not written has none.
+	body, _ := marshal(sqlBody{Transaction: strings.TrimPrefix(tx.id, draftsMark)}) // Encoding a string cannot fail.
 	return &request{kind: write, method: http.MethodPost, path: path, body: body, sql: &sqlCall{}}
 }

@@ -12,10 +12,12 @@ import (
 
 // An Item is a key with its value.
 type Item struct {
-	Key      string
-	Value    json.RawMessage // as it was written
-	Revision uint64          // 1 after the first write of the key; it never repeats
-	Expires  time.Time       // zero = never
+	Key   string
+	Value json.RawMessage // the value, exactly as it was written
+	// Revision is 1 after the first write of the key. A key never has the same revision twice.
+	Revision uint64
+	// Expires is the expiry time, or zero if the key does not expire.
+	Expires time.Time
 }
 
 // itemWire is the JSON form of an Item.
@@ -135,7 +137,7 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 	operation := txState{TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}
 	body := []byte("{}")
 	if len(options) > 0 {
-		body, _ = marshal(operation) // numbers
+		body, _ = marshal(operation) // Encoding numbers and booleans cannot fail.
 	}
 	operation.Op, operation.Key = "state.put", key
 	call := combinable{
@@ -164,7 +166,8 @@ func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption
 	return c.delete(ctx, &txState{Op: "state.delete", Key: key}, options, "state", key)
 }
 
-// delete sends a delete at the path of names, or the equivalent operation.
+// delete sends a DELETE request to the path made of names. If the call is combined with other calls, op is
+// sent instead.
 func (c *Client) delete(ctx context.Context, op *txState, options []DeleteOption, names ...string) (bool, error) {
 	route, err := path(names...)
 	if err != nil {
@@ -223,7 +226,7 @@ type Batch struct {
 // A BatchItem is the result of one put in a Batch.
 type BatchItem struct {
 	Item
-	Err error // why this put was refused; the others are not affected
+	Err error // why this put was refused; other puts are not affected
 }
 
 // Put adds a put to the batch. [Client.Write] fills in the returned item.

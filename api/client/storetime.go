@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// The JSON of a StoreTime starts with storeTimeMark. That equals storeTimePrefix, but its escape
-// tells it from data with the same member, at any depth of any type.
+// An encoded StoreTime starts with storeTimeMark. As JSON, the mark means the same as storeTimePrefix, but
+// its escaped letter lets the client tell a StoreTime from user data with a "$now" field, however deeply it
+// is nested.
 const (
 	storeTimeMark   = `{"$n\u006fw":`
 	storeTimePrefix = `{"$now":`
@@ -34,7 +35,8 @@ func (w withStoreTime) MarshalJSON() ([]byte, error) {
 	return bytes.ReplaceAll(text, []byte(storeTimeMark), []byte(storeTimePrefix)), err
 }
 
-// refuseStoreTime returns an error if JSON has a StoreTime that no node would resolve.
+// refuseStoreTime returns an error if the JSON in text contains a StoreTime in a place where nodes do not
+// resolve it.
 func refuseStoreTime(text []byte) error {
 	if bytes.Contains(text, []byte(storeTimeMark)) {
 		return newError(ErrInvalidArgument,

@@ -10,10 +10,12 @@ import (
 	"sync"
 )
 
-// A stray is a write whose call has returned while its group may still apply it.
+// A stray is a canceled write that may still take effect, because it is part of a shared request that is
+// still in flight.
 type stray struct {
-	key     string
-	settled <-chan struct{} // is closed when the group has ended, or goes on without the write
+	key string
+	// settled is closed when the shared request has ended or will be retried without this write.
+	settled <-chan struct{}
 }
 
 func (s stray) isSettled() bool {
@@ -25,14 +27,14 @@ func (s stray) isSettled() bool {
 	}
 }
 
-// strays holds the strays of a client and of those derived from it. A later write to the key of a stray
-// waits, because the group could otherwise overwrite it.
+// strays tracks the canceled writes that may still take effect, for a client and all clients derived from
+// it. A later write to the same key must wait, or the canceled write could overwrite it.
 type strays struct {
 	mu  sync.Mutex
 	all []stray
 }
 
-// add records the write that r would have made alone.
+// add records a canceled write. r is the write's standalone request, from which add takes the key.
 func (s *strays) add(r *request, settled <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +48,8 @@ func (s *strays) unsettled() []stray {
 	return slices.Clone(s.all)
 }
 
-// await returns when the strays of all keys that r may write are settled. It fails only if ctx ends first.
+// await blocks until no canceled write is in flight for any key that r may write. It fails only if ctx ends
+// first.
 func (s *strays) await(ctx context.Context, r *request) error {
 	if r.kind != write {
 		return nil
@@ -79,12 +82,13 @@ func (t target) covers(key string) bool {
 	return key == t.key || t.isPrefix && strings.HasPrefix(key, t.key)
 }
 
-// documentTarget returns the target of a document, or that of the whole collection if id is empty.
+// documentTarget returns a target that covers one document, or the whole collection if id is empty.
 func documentTarget(collection, id string) target {
 	return target{key: documentKey(collection, id), isPrefix: id == ""}
 }
 
-// targetsOf returns the targets of a write. It reads them from the request, so that it covers [Client.Call] too.
+// targetsOf returns the keys and key prefixes that r may write. It parses the HTTP request, so that it
+// works for [Client.Call] too.
 func targetsOf(r *request) []target {
 	var segments [3]string
 	for i, escaped := range strings.SplitN(strings.TrimPrefix(r.path, "/v1/"), "/", len(segments)) {

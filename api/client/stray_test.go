@@ -18,8 +18,8 @@ type ending struct {
 	node, body string
 }
 
-// A heldGroup is a group with puts of the document c/stale and of the key "stays". It is also the
-// transport of its client, and lets the test end each attempt of the group.
+// A heldGroup is a shared request that puts the document c/stale and the key "stays". It also acts as its
+// client's transport, so that the test decides how each attempt ends.
 type heldGroup struct {
 	*Client
 	attempts chan heldRequest
@@ -72,7 +72,7 @@ func (g *heldGroup) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: e.status, Header: header, Body: io.NopCloser(strings.NewReader(e.body))}, nil
 }
 
-// end ends the attempt in flight, and returns when the client has nothing more to do at once.
+// end finishes the attempt in flight with e, and waits until the client is blocked again.
 func (g *heldGroup) end(e ending) {
 	g.endings <- e
 	synctest.Wait()
@@ -97,7 +97,7 @@ func TestGroupWithoutEffectDropsReturnedCalls(t *testing.T) {
 				g := holdGroup(t)
 				first := <-g.attempts
 				g.end(refusal)
-				<-g.attempts // A pause follows the second attempt.
+				<-g.attempts // The client backs off after the second attempt.
 				var err error
 				if inFlight {
 					err = g.leave()

@@ -22,20 +22,30 @@ var (
 	errIdle = errors.New("the stream was silent for too long")
 	// errReopen ends a connection without marking its node as failed.
 	errReopen = errors.New("the stream must be opened again")
-	// errNoCluster ends a connection whose offsets could belong to any cluster.
+	// errNoCluster ends a connection to a node that reports no cluster id, because its offsets could belong
+	// to any cluster.
 	errNoCluster = errors.New("the node has not joined a cluster yet")
 )
 
 // Events selects the events of a stream. The zero value selects all.
 type Events struct {
-	After      uint64   // offset after which the stream starts, or Now or Oldest
-	Cluster    string   // the Event.Cluster that was stored with After; empty = the last cluster that the client saw
-	Types      []string // nil = all
-	KeyPrefix  string
-	Collection string   // of documents or vectors
-	Filter     Filter   // with Collection: only matching documents, or vectors with matching metadata; nil = all
-	Tables     []string // only SQL statements that changed one of these tables
-	Progress   bool     // also yield Progress events
+	// After is the offset after which the stream starts, or Now or Oldest.
+	After uint64
+	// Cluster is the Event.Cluster that was stored with After. It defaults to the last cluster that the
+	// client saw.
+	Cluster string
+	// Types lists the event types to select. Nil selects all types.
+	Types     []string
+	KeyPrefix string
+	// Collection selects a collection of documents or vectors.
+	Collection string
+	// Filter, if not nil, selects only matching documents, or vectors with matching metadata. It requires
+	// Collection.
+	Filter Filter
+	// Tables selects only the SQL statements that changed one of these tables.
+	Tables []string
+	// Progress makes the stream yield Progress events too.
+	Progress bool
 
 	// Snapshot makes the stream start with the current state: a Snapshot event, the selected
 	// items as StateUpdated or VectorUpserted events, and a Progress event. A new snapshot
@@ -50,7 +60,7 @@ type Events struct {
 	Limit int
 }
 
-// ordered reports whether the selection is the first documents in an order.
+// ordered reports whether e selects a sorted or limited list of documents.
 func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 
 // Stream iterates over the changes of the store in order, until ctx is done or the loop
@@ -65,7 +75,7 @@ func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 //
 // If a node fails, the stream resumes on another after the last event, without losing or
 // repeating any. Events that are no longer retained are reported as a [Gap]. A read made
-// after an event reflects that event. The stream ends only with an error: that of ctx, one
+// after an event reflects that event. The stream ends only with an error: the error of ctx, an error
 // that every node would return, or [ErrRateLimited] if it cannot be opened within Config.RetryFor.
 func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
@@ -82,15 +92,23 @@ func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error
 // A stream is the state of one Stream iteration, across reconnects.
 type stream struct {
 	*Client
-	want     Events
-	position uint64 // offset of the last event yielded, or Now or Oldest; 0 = a snapshot is due, if requested
+	want Events
+	// position is the offset of the last event yielded, or Now or Oldest. If want.Snapshot is set, zero
+	// means that a snapshot is needed.
+	position uint64
 	yield    func(Event, error) bool
 
-	cluster   string // the cluster that position belongs to; empty = unknown
-	gapDue    bool   // the position was of an unrelated cluster, and the consumer does not know yet
-	connected bool   // a node has accepted the stream
-	grants    string // what the credential of the last connection allowed
-	txEnd     uint64 // last offset of the newest transaction on this connection
+	// cluster is the id of the cluster that position belongs to, or empty if unknown.
+	cluster string
+	// gapDue is set if the position belonged to an unrelated cluster and the Gap event that reports this
+	// has not been yielded yet.
+	gapDue bool
+	// connected is set once a node has accepted the stream.
+	connected bool
+	// grants describes the permissions of the credential that the last connection used.
+	grants string
+	// txEnd is the last offset of the newest transaction seen on this connection.
+	txEnd uint64
 }
 
 // errStopped unwinds an iterator after its consumer has left the loop.
@@ -108,7 +126,7 @@ func (s *stream) run(ctx context.Context) error {
 		e, healthy := k.pick(toNear)
 		k.attempts++
 		if s.want.Snapshot && s.want.ordered() {
-			s.position = 0 // it cannot be resumed
+			s.position = 0 // A sorted stream cannot be resumed, so request a new snapshot.
 		}
 		start, from := time.Now(), s.position
 		err := s.follow(ctx, e)
@@ -119,7 +137,7 @@ func (s *stream) run(ctx context.Context) error {
 			continue
 		}
 		if s.position != from || time.Since(start) > maxBackoff {
-			k.attempts = 1 // the connection worked: reset the backoff
+			k.attempts = 1 // The connection worked, so reset the backoff.
 		}
 		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.canFailOver()) {
 			return k.finalError(ctx, err)
@@ -143,7 +161,7 @@ func (s *stream) request() (*request, error) {
 		if s.position != 0 {
 			query.Set("lastEventId", strconv.FormatUint(s.position, 10))
 		}
-	case s.position == Now: // "now" must not precede what this client has seen
+	case s.position == Now: // "Now" must not precede what this client has already seen.
 		query.Set("since", "now")
 		query.Set("min_offset", strconv.FormatUint(s.requiredOffset(), 10))
 	case s.position == Oldest:
@@ -217,9 +235,9 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 		if err != nil {
 			return fmt.Errorf("the stream of %s: %w", e.url, err)
 		}
-		idle.Stop() // time spent in the consumer's loop is not idle time
+		idle.Stop() // Time spent in the consumer's loop is not idle time.
 		if f.event == "hello" {
-			err = s.greeted(f, res.Header.Get("Kiss-Cluster"), minOffset)
+			err = s.handleHello(f, res.Header.Get("Kiss-Cluster"), minOffset)
 		} else {
 			err = s.deliver(f)
 		}
@@ -230,9 +248,9 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	}
 }
 
-// idleTimeout returns how long the connection may receive nothing. A view waits for the
-// end of a transaction. If the last event of that is not selected, nodes of version 0.2
-// report the position only after 15 s, but at once on a new connection.
+// idleTimeout returns how long the connection may stay silent before it is reopened. The timeout is short
+// while a view waits for the end of a transaction. If the transaction's last event is not selected, nodes
+// of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
 func (s *stream) idleTimeout() time.Duration {
 	if s.want.Snapshot && s.position != 0 && s.position < s.txEnd && !s.want.ordered() {
 		return requestCheckInterval
@@ -250,21 +268,21 @@ func (s *stream) opened(e *endpoint, res *http.Response) error {
 		s.core.nodes.markUp(e, head.node, head.header.Get("Kiss-Cluster"))
 	}
 	if s.position == Now {
-		s.position, s.cluster = head.offset, head.header.Get("Kiss-Cluster") // a reconnect resumes here
+		s.position, s.cluster = head.offset, head.header.Get("Kiss-Cluster") // A reconnect resumes from this offset.
 	}
 	granted := grants(res.Request.Header.Get("Authorization"))
 	changed := s.connected && granted != s.grants
 	s.connected, s.grants = true, granted
 	if changed && s.want.Snapshot && s.position != 0 {
-		s.position = 0 // the last snapshot was taken with other grants
+		s.position = 0 // The permissions have changed, so request a new snapshot.
 		return errReopen
 	}
 	return nil
 }
 
-// greeted handles the hello of a connection that was opened with minOffset. The client compares
-// the clusters itself, because older nodes ignore the request header Kiss-Cluster.
-func (s *stream) greeted(f *frame, cluster string, minOffset uint64) error {
+// handleHello handles the hello frame of a connection that was opened with minOffset. The client compares
+// the cluster ids itself, because older nodes ignore the request header Kiss-Cluster.
+func (s *stream) handleHello(f *frame, cluster string, minOffset uint64) error {
 	var hello struct {
 		Cluster string `json:"cluster"`
 		Oldest  uint64 `json:"oldest"`
@@ -283,14 +301,15 @@ func (s *stream) greeted(f *frame, cluster string, minOffset uint64) error {
 		s.position, s.gapDue = 0, !s.want.Snapshot
 		return errReopen
 	case s.requiredOffset() < minOffset:
-		return errReopen // the node would wait for an offset of another cluster
+		return errReopen // minOffset belongs to another cluster, so the node must not wait for it.
 	case s.gapDue:
 		return s.deliver(otherClusterGap(hello.Oldest - 1))
 	}
 	return nil
 }
 
-// resumesIn reports whether the position is valid in cluster. A restored successor reports its own gap.
+// resumesIn reports whether the stream's position is valid in cluster. It is also valid in a cluster
+// restored from a backup of s.cluster, which reports any gap itself.
 func (s *stream) resumesIn(cluster string) bool {
 	switch {
 	case s.cluster == "" || s.cluster == cluster:
@@ -301,12 +320,14 @@ func (s *stream) resumesIn(cluster string) bool {
 	return s.gapDue || s.position == Oldest || restoredFrom(cluster, s.cluster)
 }
 
-// restoredFrom reports whether cluster was restored from parent, whose first digits its id then contains.
+// restoredFrom reports whether cluster was restored from a backup of parent. The id of a restored cluster
+// contains the first digits of its parent's id.
 func restoredFrom(cluster, parent string) bool {
 	return len(cluster) == 32 && strings.HasPrefix(parent, cluster[10:18])
 }
 
-// otherClusterGap returns the gap with which a node answers a position of an unrelated cluster.
+// otherClusterGap builds the gap frame that a node would send for a position from an unrelated cluster. The
+// gap ends at the offset to.
 func otherClusterGap(to uint64) *frame {
 	data := fmt.Appendf(nil, `{"from_offset":1,"to_offset":%d,"dropped":%[1]d,"reason":"other_cluster"}`, to)
 	return &frame{event: Gap, id: to, hasID: true, data: data}
@@ -326,23 +347,23 @@ func (s *stream) deliver(f *frame) error {
 		}
 	case "caught_up", Progress:
 		e, err = decodeProgress(f)
-		e.endsSnapshot = s.want.Snapshot && s.position == 0 // the end of a snapshot
+		e.endsSnapshot = s.want.Snapshot && s.position == 0
 	case Snapshot:
 		e, err = decodeProgress(f)
 		e.Type = Snapshot
 	case Gap:
 		if f.id == s.position && !s.gapDue {
-			return nil // otherClusterGap has covered it
+			return nil // This gap was already reported through otherClusterGap.
 		}
 		s.gapDue = false
 		e, err = decodeGap(f)
 	default:
 		grouped := s.want.ordered() && (f.event == StateUpdated || f.event == StateDeleted)
 		if !f.hasID && !grouped && (!s.want.Snapshot || s.position != 0) {
-			return nil // a control frame of a newer server
+			return nil // Ignore an unknown control frame from a newer server.
 		}
 		if f.hasID && s.position < Oldest && f.id <= s.position {
-			return nil // already yielded
+			return nil // The event has already been yielded.
 		}
 		e, err = decodeEvent(f)
 	}

@@ -38,12 +38,12 @@ func grants(credential string) string {
 	for _, name := range []string{"exp", "iat", "nbf", "jti"} {
 		delete(claims, name)
 	}
-	text, _ := json.Marshal(claims) // they were just decoded
+	text, _ := json.Marshal(claims) // Encoding claims that were just decoded cannot fail.
 	return string(text)
 }
 
-// sameBearer reports whether two credentials share their idempotency keys. A write that another bearer repeats
-// could take effect twice.
+// sameBearer reports whether credentials a and b have the same subject and permissions, and therefore the
+// same namespace of idempotency keys. A write that is retried in another namespace could take effect twice.
 func sameBearer(a, b string) bool {
 	first, second := claimsOf(a), claimsOf(b)
 	for _, name := range []string{"sub", "read", "write", "rules"} {

@@ -16,17 +16,18 @@ import (
 	"unicode"
 )
 
-// maxInlineBody is the size up to which a body fits into the buffers of a socket. A larger one must be sent
-// while the response is read, because a node may refuse it early.
+// maxInlineBody is the size up to which a request body fits into a socket's buffers. A larger body must be
+// sent concurrently with reading the response, because a node may refuse it early.
 const maxInlineBody = 32 << 10
 
-// A transport makes short requests without TLS on the goroutine of their caller. http.Transport, which gets
-// all others, passes each to two goroutines: on a fast network, that is a third of its time.
+// A transport runs small plain-HTTP requests inline, on the caller's goroutine, and passes all other
+// requests to an http.Transport. http.Transport hands each request to two other goroutines, which takes a
+// third of the request's time on a fast network.
 type transport struct {
 	general *http.Transport
 
 	mu   sync.Mutex
-	idle map[string][]*inlineConn // by address; most recently used last
+	idle map[string][]*inlineConn // the idle connections for each address, most recently used last
 }
 
 func newTransport(config *tls.Config) *transport {
@@ -38,7 +39,7 @@ func newTransport(config *tls.Config) *transport {
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConnsPerHost: maxIdleConns,
 		IdleConnTimeout:     idleConnTimeout,
-		DisableCompression:  true, // networks are usually fast, and compression costs the nodes CPU time
+		DisableCompression:  true, // Networks are usually fast, and compression costs the nodes CPU time.
 	}}
 }
 
@@ -72,7 +73,7 @@ func (t *transport) runsInline(req *http.Request) bool {
 	}
 	for _, values := range req.Header {
 		if slices.ContainsFunc(values, func(v string) bool { return strings.ContainsFunc(v, unicode.IsControl) }) {
-			return false // it must be refused
+			return false // Let http.Transport reject the invalid header.
 		}
 	}
 	proxy, err := t.general.Proxy(req)
@@ -94,7 +95,7 @@ func (t *transport) connect(ctx context.Context, address string) (*inlineConn, e
 	return &inlineConn{address: address, socket: socket, r: bufio.NewReader(socket), w: bufio.NewWriter(socket)}, nil
 }
 
-// take removes the most recently used idle connection to an address; nil = there is none.
+// take removes and returns the most recently used idle connection to address, or nil if there is none.
 func (t *transport) take(address string) (c *inlineConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -104,7 +105,8 @@ func (t *transport) take(address string) (c *inlineConn) {
 	return c
 }
 
-// release keeps a connection for another request, in the place of the oldest if that is of no use.
+// release returns c to the idle pool. It evicts the oldest idle connection if that has expired or the pool
+// is full.
 func (t *transport) release(c *inlineConn) {
 	c.used = time.Now()
 	t.mu.Lock()
@@ -117,7 +119,8 @@ func (t *transport) release(c *inlineConn) {
 	t.idle[c.address] = append(idle, c)
 }
 
-// CloseIdleConnections is called by that of http.Client.
+// CloseIdleConnections closes the idle connections of both pools. http.Client.CloseIdleConnections calls
+// it.
 func (t *transport) CloseIdleConnections() {
 	t.general.CloseIdleConnections()
 	t.mu.Lock()
@@ -142,7 +145,7 @@ type inlineConn struct {
 func (c *inlineConn) close()        { _ = c.socket.Close() }
 func (c *inlineConn) expired() bool { return time.Since(c.used) > idleConnTimeout }
 
-// exchange sends a request, and reads the head of its final response.
+// exchange sends req and reads the response headers, skipping informational (1xx) responses.
 func (c *inlineConn) exchange(req *http.Request) (*http.Response, error) {
 	if err := cmp.Or(req.Write(c.w), c.w.Flush()); err != nil {
 		return nil, err
@@ -158,11 +161,13 @@ func (c *inlineConn) exchange(req *http.Request) (*http.Response, error) {
 // An inlineBody is the body of a response on an inlineConn. Close may be called during Read.
 type inlineBody struct {
 	io.Reader
-	ctx     context.Context
-	conn    *inlineConn
-	unwatch func() bool       // reports whether ctx has left the connection open
-	reuse   func(*inlineConn) // nil = the node will close it
-	once    sync.Once
+	ctx  context.Context
+	conn *inlineConn
+	// unwatch stops ctx from closing the connection. It returns false if that has already happened.
+	unwatch func() bool
+	// reuse returns the connection to the pool. It is nil if the node will close the connection.
+	reuse func(*inlineConn)
+	once  sync.Once
 }
 
 // Read implements io.Reader.
@@ -182,7 +187,8 @@ func (b *inlineBody) Close() error {
 	return nil
 }
 
-// end gives up the connection, once. complete is set if the whole response was read.
+// end returns the connection to the pool or closes it. Only the first call has an effect. complete says
+// whether the whole response was read.
 func (b *inlineBody) end(complete bool) {
 	b.once.Do(func() {
 		if b.unwatch() && complete && b.reuse != nil && b.conn.r.Buffered() == 0 {

@@ -24,8 +24,10 @@ import (
 // value is an empty transaction.
 type Tx struct {
 	operations []any
-	results    []any // where to decode each operation's result; nil = discard
-	pushed     int64 // time in the id of the last job, in Unix microseconds
+	// results holds the value into which each operation's result is decoded, or nil to discard the result.
+	results []any
+	// pushed is the timestamp in the id of the last job added by Push, in Unix microseconds.
+	pushed int64
 }
 
 // txState is an operation on a key or a document.
@@ -164,8 +166,8 @@ func (tx *Tx) UpsertVector(collection string, p Point) {
 // whole transaction is refused.
 func (tx *Tx) UpsertVectors(collection string, points []Point) {
 	if len(points) == 0 {
-		// Nodes refuse an empty batch. No id is empty, so this operation has no effect, and
-		// later operations keep their indexes.
+		// Nodes refuse an empty batch. Add a delete that matches nothing instead, so that later operations
+		// keep their indexes.
 		tx.DeleteVectors(collection, Filter{"$id": ""})
 		return
 	}
@@ -215,7 +217,7 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 	for {
 		refusal := c.commit(ctx, tx)
 		ack := tx.refusedAck(refusal)
-		if ack == nil || c.key != "" { // the caller's key is bound to the refused request
+		if ack == nil || c.key != "" { // The caller's idempotency key cannot be reused for a changed request.
 			return refusal
 		}
 		if changed, err := ack.refresh(ctx); !changed {
@@ -227,8 +229,8 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 func (c *Client) commit(ctx context.Context, tx *Tx) error {
 	members := map[string]any{"operations": tx.operations}
 	if slices.ContainsFunc(tx.operations, func(op any) bool { x, _ := op.(txExec); return x.ExpectRows != nil }) {
-		// A node that does not know expect_rows ignores it within an operation. It refuses
-		// this member, which is as new.
+		// An old node would silently ignore expect_rows inside an operation. Make it refuse the request
+		// instead, by adding a top-level field that was introduced in the same version.
 		members["rows"] = "objects"
 	}
 	body, err := encode(members)

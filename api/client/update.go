@@ -31,9 +31,9 @@ func (d Documents) Update(
 	ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption,
 ) (Document, error) {
 	read := func() (Item, error) {
-		// Nodes of version 0.2 report the expiry of a document only for its key.
+		// Nodes of version 0.2 report a document's expiry only if the document is read as a key.
 		item, err := d.client.Get(ctx, documentKey(d.name, id))
-		if !errors.Is(err, ErrInvalidArgument) { // longer than MAX_KEY_LEN
+		if !errors.Is(err, ErrInvalidArgument) { // ErrInvalidArgument means that the key exceeds MAX_KEY_LEN.
 			return item, err
 		}
 		doc, err := d.Get(ctx, id)
@@ -95,7 +95,7 @@ func replace[T any](c *Client, old Item, value any, options []PutOption, write w
 		return written, err
 	}
 	now := time.Now()
-	if !refused.date.IsZero() { // the clock of the node, truncated to seconds
+	if !refused.date.IsZero() { // Prefer the node's clock, which the Date header truncates to seconds.
 		now = refused.date.Add(min(max(now.Sub(refused.date), 0), time.Second))
 	}
 	return write(c, value, append(options, TTL(old.Expires.Sub(now)))...)

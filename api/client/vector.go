@@ -41,8 +41,10 @@ type Point struct {
 	Vector []float32
 	Meta   any // any value that json.Marshal accepts; a json.RawMessage when read
 
-	TTL     time.Duration // for Add and Upsert: delete the vector after this time; 0 = keep it
-	Expires time.Time     // set when read; zero = never
+	// TTL, in Add and Upsert, makes the vector expire after this duration. Zero means no expiry.
+	TTL time.Duration
+	// Expires is the expiry time of a point that was read, or zero if the point does not expire.
+	Expires time.Time
 }
 
 // DecodeMeta unmarshals the point's metadata, as json.Unmarshal does.

@@ -35,7 +35,7 @@ func (v Vectors) DeleteBatch(ctx context.Context, ids []string) (refused []error
 type vectorBatch[T any] struct {
 	vectors Vectors
 	verb    string // the last segment of the route
-	member  string // the member of the body that holds the items
+	member  string // the JSON field of the body that holds the items
 	items   []T
 }
 

@@ -9,24 +9,40 @@ import (
 
 // A Search is a nearest-neighbor query. Vector and K are required.
 type Search struct {
-	Vector     []float32
-	Text       string // also search the metadata for these words, and combine both rankings
-	K          int    // maximum number of hits
-	Filter     Filter // on the metadata; nil = all
-	WithMeta   bool   // return the metadata of hits
-	Exact      bool   // scan all vectors instead of using the graph index
-	Ef         int    // size of the candidate list in the graph index; 0 = chosen by the node
-	GroupBy    string // return at most GroupLimit hits with the same value of this metadata field
-	GroupLimit int    // 0 = 1
+	Vector []float32
+	// Text, if set, is searched for in the metadata, and the text ranking is combined with the vector
+	// ranking.
+	Text string
+	// K is the maximum number of hits.
+	K int
+	// Filter, if not nil, restricts the search to vectors with matching metadata.
+	Filter Filter
+	// WithMeta includes the metadata in each hit.
+	WithMeta bool
+	// Exact scans all vectors instead of using the graph index.
+	Exact bool
+	// Ef is the size of the candidate list in the graph index. Zero lets the node choose.
+	Ef int
+	// GroupBy names a metadata field. At most GroupLimit hits are returned for each value of the field.
+	GroupBy string
+	// GroupLimit is the maximum number of hits per group. Zero means 1.
+	GroupLimit int
 
-	MinScore *float64 // omit hits with a lower score, unless Text matches them; nil = no minimum
+	// MinScore, if not nil, omits hits with a lower score, unless Text matches them.
+	MinScore *float64
 
-	WithVector bool               // return the vectors of hits
-	Language   string             // of Text, as in a [TextSearch]
-	In         map[string]float64 // the metadata fields in which Text is searched, with their weights; nil = all
-	Prefix     bool               // the last word of Text may be unfinished
-	Match      Match              // of Text; empty = MatchAny
-	Syntax     Syntax             // of Text
+	// WithVector includes the vector in each hit.
+	WithVector bool
+	// Language is the language of Text, as in a [TextSearch].
+	Language string
+	// In maps the metadata fields in which Text is searched to their weights. Nil searches all fields.
+	In map[string]float64
+	// Prefix treats the last word of Text as possibly unfinished.
+	Prefix bool
+	// Match says which words of Text must occur. The default is MatchAny.
+	Match Match
+	// Syntax says how Text is parsed.
+	Syntax Syntax
 
 	// TextWeight is the share of the text ranking in the score, from 0 to 1. If it is nil,
 	// both rankings count equally.
@@ -63,8 +79,8 @@ func (s Search) MarshalJSON() ([]byte, error) {
 type Hit struct {
 	ID     string          `json:"id"`
 	Score  float64         `json:"score"`
-	Meta   json.RawMessage `json:"meta"`            // null unless WithMeta
-	Vector []float32       `json:"vector,omitzero"` // nil unless WithVector
+	Meta   json.RawMessage `json:"meta"`            // null unless Search.WithMeta is set
+	Vector []float32       `json:"vector,omitzero"` // nil unless Search.WithVector is set
 
 	// VectorScore and TextScore are the scores in the two rankings of a search with Text.
 	// A score is nil if its ranking lacks the hit. Nodes of version 0.4 report neither.
@@ -85,7 +101,8 @@ func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
 	body := map[string]any{"searches": searches}
 	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
-		// Nodes of version 0.2 ignore these options within a batch, but refuse this member.
+		// Nodes of version 0.2 would silently ignore these options within a batch. This top-level field
+		// makes them refuse the request instead.
 		body["include_vector"] = false
 	}
 	var out struct{ Results []struct{ Hits []Hit } }
@@ -99,8 +116,8 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 	return found, nil
 }
 
-// sendSearches sends a batch of searches. Within a batch, an older node ignores the options
-// that it does not know, so its hits would answer a different search.
+// sendSearches sends a batch of searches. It fails if an older node reports that it ignored unknown
+// options, because the hits would then belong to a different search.
 func (v Vectors) sendSearches(ctx context.Context, body, into any) (err error) {
 	r := &request{kind: read, method: http.MethodPost}
 	if r.path, err = path("vector", v.name, "search_batch"); err != nil {
@@ -114,7 +131,7 @@ func (v Vectors) sendSearches(ctx context.Context, body, into any) (err error) {
 		return err
 	}
 	if ignored := res.header.Get("Kiss-Ignored"); ignored != "" {
-		return newError(ErrInvalidArgument, "the node does not support %s before an upgrade", ignored)
+		return newError(ErrInvalidArgument, "the node does not support %s until it is upgraded", ignored)
 	}
 	return res.decode(r, into)
 }

@@ -8,12 +8,17 @@ import (
 
 // A View is the state of the selected items at one offset.
 type View struct {
-	Offset    uint64
-	Keys      map[string]Event    // keys and documents, by key
-	Vectors   map[[2]string]Event // by collection and id
-	Documents []Event             // with Events.Sort or Limit: the documents, in order
-	Change    Event               // the latest change; of type Snapshot after a reload
-	Changes   []Event             // all changes since the previous iteration; nil after a reload
+	Offset uint64
+	// Keys holds the latest event of each key and document, indexed by key.
+	Keys map[string]Event
+	// Vectors holds the latest event of each vector, indexed by collection and id.
+	Vectors map[[2]string]Event
+	// Documents lists the documents in order, if Events.Sort or Events.Limit is set.
+	Documents []Event
+	// Change is the latest change. After a reload, its type is Snapshot.
+	Change Event
+	// Changes lists all changes since the previous iteration. It is nil after a reload.
+	Changes []Event
 }
 
 // View yields the current state of the selected items, and yields it again after each
@@ -51,8 +56,8 @@ func (c *Client) View(ctx context.Context, want Events) iter.Seq2[*View, error] 
 // the consumer has left the loop.
 type viewBuilder struct {
 	view    *View
-	ordered bool    // the view has the first documents in an order
-	loading bool    // a snapshot is being read into view
+	ordered bool    // whether Events.Sort or Events.Limit is set
+	loading bool    // whether a snapshot is being read into view
 	pending []Event // events of a transaction or group that is not yet complete
 	yield   func(*View, error) bool
 }
@@ -77,7 +82,8 @@ func (v *viewBuilder) add(e Event) bool {
 		return true
 	case e.Type == Progress:
 		return v.commit(e.Offset)
-	case !v.commit(e.Offset - 1): // the last event of a transaction may not be selected
+	// First finish an earlier transaction, whose last event may have been filtered out.
+	case !v.commit(e.Offset - 1):
 		return false
 	}
 	v.pending = append(v.pending, e)

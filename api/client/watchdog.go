@@ -10,13 +10,14 @@ import (
 const (
 	// requestCheckInterval is how often the node of a pending request is probed.
 	requestCheckInterval = 500 * time.Millisecond
-	// streamCheckInterval is the same for a stream.
+	// streamCheckInterval is how often the node of an open stream is probed.
 	streamCheckInterval = 5 * time.Second
-	// hedgeDelay is how long that probe may take, beyond its travel time, before the other nodes are probed too.
+	// hedgeDelay is how long a probe may take, beyond the expected network delay, before the other nodes
+	// are probed too.
 	hedgeDelay = 300 * time.Millisecond
 )
 
-var errNodeFailed = errors.New("the node no longer works, another does")
+var errNodeFailed = errors.New("the node is unhealthy and another node is ready")
 
 // watchdog returns a context for a request to e. While the request is pending, it probes
 // e at each interval, and cancels the context with errNodeFailed if e is unhealthy and
@@ -24,7 +25,7 @@ var errNodeFailed = errors.New("the node no longer works, another does")
 // interrupted. The caller must call stop when the request has ended.
 func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
 	if c.only != nil {
-		return ctx, func() {} // no node to fail over to
+		return ctx, func() {} // There is no node to fail over to.
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})

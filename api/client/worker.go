@@ -41,11 +41,14 @@ func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(contex
 	}
 	working, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	claimed, release := context.WithCancel(context.WithoutCancel(ctx)) // handle may outlast ctx
+	// The claim must still be extended if handle keeps running after ctx has ended.
+	claimed, release := context.WithCancel(context.WithoutCancel(ctx))
 	extended := make(chan struct{})
 	timer := time.AfterFunc(timeout/3, func() {
 		defer close(extended)
-		graced, cancel := withGrace(claimed) // the settlement needs its outcome
+		// Let an extension in flight finish, because acknowledging or retrying the job depends on its
+		// result.
+		graced, cancel := withGrace(claimed)
 		defer cancel()
 		for more := true; more; more = sleep(claimed, timeout/3) {
 			if err := j.Extend(graced, timeout); errors.Is(err, ErrClaimLost) {
@@ -63,14 +66,14 @@ func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(contex
 	return handle(working, j)
 }
 
-// advance settles a job according to the result of its handler, and claims the next.
+// advance acknowledges or retries job, depending on the handler's result, and claims the next job.
 func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout time.Duration) (*Job, error) {
 	graced, cancel := withGrace(ctx)
 	defer cancel()
 	var err error
 	switch {
-	case job.isSettled(): // by the handler
-	case ctx.Err() != nil && errors.Is(result, ctx.Err()): // interrupted, not failed
+	case job.isSettled(): // The handler has acknowledged or retried the job itself.
+	case ctx.Err() != nil && errors.Is(result, ctx.Err()): // The job was interrupted and has not failed.
 		err = job.revoke(graced, dueAfter(0))
 	case result != nil:
 		q.client.core.log.Warn("a job failed", "queue", q.name, "id", job.ID, "attempts", job.Attempts, "error", result)
@@ -80,7 +83,7 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 	default:
 		var tx Tx
 		tx.Ack(job)
-		next := tx.UpdateDocuments(q.name, claiming(dueJobs(), timeout, newClaimID()))
+		next := tx.UpdateDocuments(q.name, claimUpdate(dueJobs(), timeout, newClaimID()))
 		err = job.commitAck(graced, &tx)
 		if err == nil {
 			return q.admitOrAwait(ctx, next.Documents, timeout)
@@ -97,7 +100,8 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 	return q.Claim(ctx, timeout)
 }
 
-// admitOrAwait continues [Queue.Claim] after a claim that has returned these documents.
+// admitOrAwait returns the job in claimed, the result of a claim request. If claimed holds no job that may
+// run, it waits for the next job, as [Queue.Claim] does.
 func (q *Queue) admitOrAwait(ctx context.Context, claimed []Document, timeout time.Duration) (*Job, error) {
 	if len(claimed) == 0 {
 		return q.await(ctx, timeout)

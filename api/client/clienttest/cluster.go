@@ -46,7 +46,7 @@ type Cluster struct {
 	net     *network
 	dir     string
 	options Options
-	members []*Member // in order of their start
+	members []*Member // all nodes, in the order in which they first started
 }
 
 // Options changes the configuration of the nodes. With the zero Options, all settings have
@@ -54,8 +54,10 @@ type Cluster struct {
 //
 //	clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }}
 type Options struct {
-	Node   func(*node.Config)             // called at each start of each node
-	Hooks  func(id string, h *node.Hooks) // likewise
+	// Node adjusts a node's configuration each time the node starts.
+	Node func(*node.Config)
+	// Hooks adjusts a node's test hooks each time the node starts.
+	Hooks  func(id string, h *node.Hooks)
 	API    func(*api.Config)
 	Logger *slog.Logger
 }
@@ -109,7 +111,7 @@ func (c *Cluster) add(p node.Peer, listen string, set func(*node.Config)) *Membe
 		ID: p.ID, URL: m.URL, Version: "test",
 		Dir:         filepath.Join(c.dir, p.ID),
 		PeerAddress: p.Address,
-		LogBytes:    64 << 20, // by default, each node preallocates 64 MiB
+		LogBytes:    64 << 20, // With the default log size, each node would preallocate 64 MiB.
 		Events:      event.Config{SegmentBytes: 64 << 10, Retention: 64, Ring: 256, BufferSize: 1024},
 		Logger:      c.options.Logger,
 	}
@@ -205,8 +207,8 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// serving returns an error while the node refuses reads or cannot vote. A founder that is stopped
-// before it can vote returns as a node that has lost its data.
+// serving returns an error while the node refuses reads or cannot vote. Start waits for it, because a
+// founding member that is stopped before it can vote is treated after a restart as if it had lost its data.
 func (m *Member) serving() error {
 	for _, check := range m.Node.Health.Ready(context.Background()) {
 		if check.Name == "leader" && check.Err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// put writes through a member and returns the status, or why there was none.
+// put writes through m and returns the HTTP status, or an error if there was no response.
 func put(m *Member, within time.Duration) (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()

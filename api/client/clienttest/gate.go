@@ -12,7 +12,8 @@ type gate struct {
 
 	mu    sync.Mutex
 	conns map[*gatedConn]struct{}
-	open  chan struct{} // closed while bytes pass; replaced by freeze
+	// open is a closed channel while traffic may pass. freeze replaces it with a channel that blocks.
+	open chan struct{}
 }
 
 func newGate(l net.Listener) *gate {
@@ -58,7 +59,7 @@ func (g *gate) reset() {
 	defer g.mu.Unlock()
 	for c := range g.conns {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0) // fails only if it is closed already
+			_ = tcp.SetLinger(0) // This fails only if the connection is already closed.
 		}
 		c.Conn.Close()
 	}

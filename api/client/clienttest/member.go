@@ -14,21 +14,25 @@ import (
 
 // Member is a node with its API server.
 type Member struct {
-	ID     string
-	URL    string      // of its API; the same across restarts
-	Config node.Config // changes take effect at the next start
-	Node   *node.Node  // the current instance, or the last one if stopped
+	ID string
+	// URL is the address of the node's API. It stays the same across restarts.
+	URL string
+	// Config is the node's configuration. Changes take effect at the next start.
+	Config node.Config
+	// Node is the running instance, or the last instance if the member is stopped.
+	Node *node.Node
 
 	cluster *Cluster
 	listen  string
 	running bool
 	gate    *gate
 	api     *api.Server
-	served  chan error // receives the result of Serve
+	// served receives the result of Serve.
+	served chan error
 }
 
-// start is open, with retries while a port is in use: a child process that a parallel test
-// forks keeps a listener open until its exec, even if the node has closed it since.
+// start calls open, and retries while a port is in use. A child process forked by a parallel test keeps a
+// listener open until it calls exec, even if the node has since closed the listener.
 func (m *Member) start() error {
 	for deadline := time.Now().Add(bindTimeout); ; time.Sleep(pollInterval) {
 		err := m.open()
@@ -89,7 +93,7 @@ func (m *Member) Kill() {
 	m.gate.reset()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = m.stop(ctx) // a killed process reports no errors
+	_ = m.stop(ctx) // A killed process reports no errors.
 }
 
 func (m *Member) stop(ctx context.Context) error {

@@ -13,13 +13,17 @@ import (
 // connection that can be blocked. A cut link loses no bytes and resets no connection. As when
 // packets are dropped, the bytes wait until the link is healed or an end times out.
 type network struct {
-	mu      sync.Mutex
-	members map[string]string // peer address -> member id
+	mu sync.Mutex
+	// members maps peer addresses to member ids.
+	members map[string]string
 	cuts    map[link]bool
-	dead    map[string]chan struct{} // by member id: closed while the member is dead
-	changed chan struct{}            // closed and replaced whenever cuts changes
-	done    chan struct{}            // closed at the end
-	wg      sync.WaitGroup
+	// dead maps each member id to a channel that is closed when the member is killed.
+	dead map[string]chan struct{}
+	// changed is closed and replaced whenever cuts changes.
+	changed chan struct{}
+	// done is closed when the network shuts down.
+	done chan struct{}
+	wg   sync.WaitGroup
 }
 
 // link is one direction between two members.
@@ -208,6 +212,6 @@ func tcpPair() (near, far net.Conn, err error) {
 		if far.RemoteAddr().String() == near.LocalAddr().String() {
 			return near, far, nil
 		}
-		far.Close() // another process connected first
+		far.Close() // Another process connected first.
 	}
 }

@@ -31,7 +31,7 @@ func Serve() (url string, stop func(), err error) {
 	return url, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
-		_ = errors.Join(server.Shutdown(ctx), <-served, n.Close(ctx)) // the node is stopped either way
+		_ = errors.Join(server.Shutdown(ctx), <-served, n.Close(ctx)) // The node stops even if there is an error.
 	}, nil
 }
 

@@ -15,7 +15,8 @@ import (
 
 // Limits of the statements that are sent in one request.
 const (
-	maxBatch      = 256 // with the pragmas around them, a node accepts 1,024
+	// maxBatch leaves room for added pragmas within a node's limit of 1,024 statements.
+	maxBatch      = 256
 	maxBatchBytes = 1 << 20
 )
 
@@ -24,10 +25,10 @@ type kind int
 
 const (
 	write   kind = iota
-	read         // as a query
-	control      // it begins or ends a transaction or a savepoint
-	setting      // by the connection
-	vacuum       // not at all, because each node looks after its own file
+	read         // A read is sent as a query.
+	control      // A control statement begins or ends a transaction or a savepoint.
+	setting      // A setting is a pragma that the connection handles locally.
+	vacuum       // VACUUM is skipped, because each node maintains its own file.
 )
 
 func (s *statement) kind() kind {
@@ -37,7 +38,7 @@ func (s *statement) kind() kind {
 	case "PRAGMA":
 		return s.pragmaKind()
 	case "VACUUM":
-		if len(s.Tokens) <= 2 { // without INTO
+		if len(s.Tokens) <= 2 { // The statement has no INTO clause.
 			return vacuum
 		}
 	}
@@ -47,20 +48,20 @@ func (s *statement) kind() kind {
 	return write
 }
 
-// A conn keeps the state that a connection to SQLite has. It belongs to no node.
+// A conn emulates the state of an SQLite connection. It is not tied to a particular node.
 type conn struct {
 	*connector
 	ownsConnector bool
-	client        *client.Client // that of the connector, with the busy timeout
+	client        *client.Client // the connector's client, with busyTimeout applied
 	busyTimeout   time.Duration
 
-	tx           *transaction // nil = autocommit
+	tx           *transaction // the open transaction, or nil in autocommit mode
 	keys         keySettings
 	lastInsertID int64
 	changes      int64
 }
 
-// A runner is a client or its transaction.
+// A runner runs SQL statements. It is either a client or an open transaction.
 type runner interface {
 	QueryCursor(ctx context.Context, sql string, params ...any) (*client.Cursor, error)
 	ExecAll(ctx context.Context, statements ...client.Statement) ([]client.Result, error)
@@ -90,8 +91,8 @@ func (c *conn) Close() (err error) {
 	return err
 }
 
-// ExecContext implements driver.ExecerContext. As in SQLite, the result is that of the last
-// INSERT, UPDATE or DELETE of the connection.
+// ExecContext implements driver.ExecerContext. As in SQLite, the result describes the last INSERT, UPDATE
+// or DELETE on the connection.
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	last, err := c.call(ctx, text, args)
 	if err != nil {
@@ -112,9 +113,9 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	return last, nil
 }
 
-// call runs the text of an Exec or a Query. If that fails, even in one of its last rows, a
-// transaction that it has begun is rolled back: the caller does not know of it, and the pool
-// would pass it on to others.
+// call runs the statements in text for Exec or Query. If they begin a transaction and then fail, even while
+// the rows are being read, the transaction is rolled back. Otherwise the pool would hand out a connection
+// with an open transaction that no caller knows of.
 func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) (*rows, error) {
 	before := c.tx
 	last, err := c.run(ctx, text, args)
@@ -125,7 +126,7 @@ func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) 
 		}
 		c.tx.confirmed = time.Time{}
 		if c.tx != before {
-			_ = c.rollback(ctx) // the caller gets the cause
+			_ = c.rollback(ctx) // The caller gets the original error.
 		}
 	}
 	if err != nil {
@@ -139,7 +140,7 @@ func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) 
 	return last, nil
 }
 
-// run runs the statements of a text until one fails.
+// run runs the statements in text, stopping at the first error, and returns the rows of the last statement.
 func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (*rows, error) {
 	all := split(text)
 	if err := bind(all, args); err != nil {
@@ -176,7 +177,7 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 	return last, nil
 }
 
-// drain closes r, and returns the error of any of its rows.
+// drain reads r to the end, closes it, and returns the first error.
 func drain(r *rows) error {
 	defer r.Close() //nolint:errcheck // it never fails
 	for {
@@ -217,7 +218,8 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := make([]int, len(batch)) // the index of each in request
+	// at[i] is the index of batch[i] in request.
+	at := make([]int, len(batch))
 	for i := range batch {
 		s := &batch[i]
 		c.carryRowID(s)
@@ -247,19 +249,20 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	return r, nil
 }
 
-// dropsTable reports whether s must run with foreign keys off. Programs rebuild tables without
-// turning them off, because that is SQLite's default, and DROP TABLE would delete the rows
-// that refer to the table.
+// dropsTable reports whether s is a DROP TABLE, which must run with foreign keys off. Programs that rebuild
+// a table rely on foreign keys being off by default in SQLite. With foreign keys on, DROP TABLE would
+// delete the rows that refer to the table.
 func (s *statement) dropsTable() bool { return s.Word(0) == "DROP" && s.Word(1) == "TABLE" }
 
-// sendKeySettings sends the settings to the open transaction. Without one, it returns them
-// as the first statements of the request.
+// sendKeySettings sends the foreign key pragmas to the open transaction. Outside a transaction, it returns
+// the pragmas instead, for the caller to put at the start of its request.
 func (c *conn) sendKeySettings(ctx context.Context, keys keySettings) ([]client.Statement, error) {
 	if c.tx == nil {
-		c.keys.deferred = false // it lasts until a commit
+		c.keys.deferred = false // defer_foreign_keys lasts only until the next commit.
 		return keys.since(keySettings{}), nil
 	}
-	// They get their own request, because a refused one that has changed them ends the transaction.
+	// The pragmas are sent in their own request, because a request that changes them and then fails would
+	// end the transaction.
 	if pragmas := keys.since(c.tx.keys); pragmas != nil {
 		if _, err := c.tx.ExecAll(ctx, pragmas...); err != nil {
 			return nil, err
@@ -277,9 +280,11 @@ func (c *conn) count(s *statement, r *client.Result) {
 	}
 }
 
-// carryRowID makes last_insert_rowid() outlast a commit, at which the nodes reset it to 0.
+// carryRowID rewrites calls of last_insert_rowid() in s to fall back to the connection's last rowid,
+// because the nodes reset the value to 0 at each commit.
 func (c *conn) carryRowID(s *statement) {
-	if verb := s.Word(0); c.lastInsertID != 0 && verb != "CREATE" && verb != "ALTER" { // their text is stored
+	// CREATE and ALTER are not rewritten, because their text is stored in the schema.
+	if verb := s.Word(0); c.lastInsertID != 0 && verb != "CREATE" && verb != "ALTER" {
 		id := strconv.FormatInt(c.lastInsertID, 10)
 		s.replaceCalls("last_insert_rowid", "coalesce(nullif(last_insert_rowid(), 0), "+id+")")
 	}

@@ -19,7 +19,7 @@ const (
 	actRollbackTo action = "rollback_to"
 )
 
-// actions has the action of each first word. That of ROLLBACK also depends on the rest.
+// actions maps the first word of a statement to its action. ROLLBACK TO is recognized later, by the parser.
 var actions = map[string]action{
 	"BEGIN":     actBegin,
 	"COMMIT":    actCommit,
@@ -32,14 +32,14 @@ var actions = map[string]action{
 // A command is a statement that begins or ends a transaction or a savepoint.
 type command struct {
 	action action
-	mode   client.SQLMode // of actBegin
-	name   string         // of the savepoint, as foldName returns it
+	mode   client.SQLMode // the transaction mode, if action is actBegin
+	name   string         // the savepoint name, normalized by foldName
 }
 
-// nameToken matches the tokens that are names, and keywords too.
+// nameToken matches a quoted or unquoted identifier. It also matches keywords.
 var nameToken = regexp.MustCompile(`^(?:[\w[:^ascii:]].*|\[[^]]*]|("[^"]*")+|('[^']*')+|` + "(`[^`]*`)+)$")
 
-// command parses a statement of the kind control. ../testdata/transaction_control.json has the cases.
+// command parses a transaction control statement. See ../testdata/transaction_control.json for examples.
 func (s *statement) command() (command, error) {
 	p := parser{statement: s, next: 1}
 	c := command{action: actions[s.Word(0)]}
@@ -51,7 +51,7 @@ func (s *statement) command() (command, error) {
 	}
 	if c.action != actSavepoint && c.action != actRelease {
 		if p.accept("TRANSACTION") {
-			p.acceptName() // SQLite ignores it
+			p.acceptName() // SQLite ignores the name of a transaction.
 		}
 		if c.action != actRollback || !p.accept("TO") {
 			return c, p.end()

@@ -15,7 +15,7 @@
 //	tx_mode            immediate (default) or deferred: when a sql.Tx takes the write lock
 //	busy_timeout       how many milliseconds to wait for that lock; also a PRAGMA
 //	statement_timeout  how many milliseconds a statement may run, in place of the usual limits
-//	drafts             true (default), or false: each statement of a transaction goes through the log
+//	drafts             true (default), or false: replicate each statement before answering it
 //
 // The options of mattn/go-sqlite3 and modernc.org/sqlite, such as _fk=1, are accepted unless
 // they ask for a behavior that KissVDB does not have. For other settings,
@@ -25,7 +25,7 @@
 //
 // A time.Time is stored as text, such as "2006-01-02 15:04:05.999999999-07:00", and a bool
 // as 0 or 1. Columns that are declared as DATE, DATETIME or TIMESTAMP return a time.Time,
-// and BOOLEAN ones a bool. Strings must be UTF-8. RETURNING shows infinity as NULL.
+// and BOOLEAN columns a bool. Strings must be UTF-8. RETURNING shows infinity as NULL.
 //
 // # Foreign keys
 //
@@ -75,12 +75,12 @@ func NewConnector(c *client.Client) driver.Connector {
 	return &connector{shared: c.Arrays(), txMode: client.Immediate}
 }
 
-// A connector is what the connections of a pool share. They have one session, so each
-// reads the writes of all.
+// A connector holds the state shared by the connections of a pool. They use one client session, so each
+// connection sees the writes of all the connections.
 type connector struct {
 	shared      *client.Client
 	ownsClient  bool
-	busyTimeout *time.Duration // nil = none
+	busyTimeout *time.Duration // the initial busy timeout of connections, or nil if unset
 	txMode      client.SQLMode
 }
 

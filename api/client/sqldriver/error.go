@@ -7,12 +7,12 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// An Error reports that SQLite refused a statement. It wraps a [*client.Error], whose
-// SQLiteCode is the name of ExtendedCode. Other errors are those of package client.
+// An Error reports that SQLite refused a statement. It wraps a [*client.Error], whose SQLiteCode is the
+// name of ExtendedCode. The driver returns other errors of package client unchanged.
 type Error struct {
-	// The names of these fields are those by which GORM recognizes a duplicated key.
+	// GORM relies on the names of these two fields to recognize a duplicate key.
 	Code         int // SQLite's primary result code, such as 19 for any constraint
-	ExtendedCode int // such as 2067 for a UNIQUE constraint
+	ExtendedCode int // the extended result code, such as 2067 for a UNIQUE constraint
 
 	cause *client.Error
 }
@@ -23,7 +23,7 @@ func (e *Error) Error() string { return e.cause.Message }
 // Unwrap returns the *client.Error.
 func (e *Error) Unwrap() error { return e.cause }
 
-// resultCodes has the numbers of the result codes that nodes return, except SQLITE_ERROR.
+// resultCodes maps the names of the result codes that nodes return, except SQLITE_ERROR, to their numbers.
 var resultCodes = map[string]int{
 	"SQLITE_INTERNAL": 2, "SQLITE_ABORT": 4, "SQLITE_BUSY": 5,
 	"SQLITE_LOCKED": 6, "SQLITE_NOMEM": 7, "SQLITE_READONLY": 8,
@@ -60,7 +60,7 @@ func convertError(err error) error {
 	return &Error{Code: code & 0xff, ExtendedCode: code, cause: refused}
 }
 
-// isBusy reports whether a wait for the write lock has ended, and nothing was written.
+// isBusy reports whether the wait for the write lock timed out and nothing was written.
 func isBusy(err error, refused *client.Error) bool {
 	return refused.SQLiteCode == "SQLITE_BUSY" && !errors.Is(err, client.ErrUnknownOutcome) &&
 		!errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)

@@ -12,8 +12,8 @@ import (
 // keySettings holds the pragmas about foreign keys. The nodes forget them at each commit,
 // so the connection sends them again.
 type keySettings struct {
-	off      bool // foreign_keys=OFF
-	deferred bool // defer_foreign_keys=ON
+	off      bool // whether PRAGMA foreign_keys is OFF
+	deferred bool // whether PRAGMA defer_foreign_keys is ON
 }
 
 var (
@@ -22,7 +22,7 @@ var (
 	keysDeferred = client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
 )
 
-// since returns the statements that a node needs if it has the settings sent.
+// since returns the pragmas that change a node's settings from sent to k.
 func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 	if k.off && !sent.off {
 		pragmas = append(pragmas, keysOff)
@@ -36,8 +36,8 @@ func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 	return pragmas
 }
 
-// pragma returns the name of a PRAGMA in lower case, and whether it has a value, which
-// is in upper case.
+// pragma parses a PRAGMA statement. It returns the name in lower case, the value in upper case, and whether
+// a value was given.
 func (s *statement) pragma() (name, value string, set bool) {
 	i := 1
 	if s.Word(2) == "." {
@@ -58,8 +58,9 @@ func (s *statement) pragmaKind() kind {
 	return read
 }
 
-// isIgnored reports whether no result depends on a pragma: it tunes or maintains a file, or sets what
-// always holds. ../testdata/pragmas.json has the cases.
+// isIgnored reports whether a pragma can be ignored without changing any result, because it only tunes or
+// maintains the database file, or sets a value that is always in effect. See ../testdata/pragmas.json for
+// examples.
 func isIgnored(name, value string, set bool) bool {
 	switch name {
 	case "incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint":
@@ -87,7 +88,8 @@ func isOff(value string) bool { return slices.Contains([]string{"0", "OFF", "NO"
 // defaultBusyTimeout is the default of client.Config.RetryFor.
 const defaultBusyTimeout = time.Minute
 
-// setBusyTimeout takes effect outside a transaction, and for the following ones.
+// setBusyTimeout sets how long the connection waits for the write lock. It does not affect a transaction
+// that is already open.
 func (c *conn) setBusyTimeout(timeout time.Duration) {
 	c.busyTimeout, c.client = timeout, c.shared.WithBusyTimeout(timeout)
 }
@@ -105,7 +107,7 @@ func (c *conn) set(s *statement) *rows {
 	switch {
 	case name == "busy_timeout":
 		if set {
-			ms, _ := strconv.ParseUint(value, 10, 31) // as in SQLite, anything else is 0
+			ms, _ := strconv.ParseUint(value, 10, 31) // As in SQLite, a value that is not a number means 0.
 			c.setBusyTimeout(time.Duration(ms) * time.Millisecond)
 		}
 		return singleValue("timeout", strconv.FormatInt(c.busyTimeout.Milliseconds(), 10))
@@ -113,7 +115,7 @@ func (c *conn) set(s *statement) *rows {
 		return singleValue(name, `"wal"`)
 	case name == "foreign_keys" && !set:
 		return flag(!c.keys.off)
-	case name == "foreign_keys" && c.tx == nil: // within a transaction, SQLite ignores it
+	case name == "foreign_keys" && c.tx == nil: // SQLite ignores this pragma within a transaction.
 		c.keys.off = !on
 	case name == "defer_foreign_keys" && !set:
 		return flag(c.keys.deferred)

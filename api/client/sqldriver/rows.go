@@ -17,9 +17,9 @@ type rows struct {
 	declared  []string
 	scanTypes []reflect.Type
 
-	cursor *client.Cursor    // of a query
-	arrays []json.RawMessage // otherwise, the rows that are left
-	failed func()            // unless nil, called when the cursor fails
+	cursor *client.Cursor    // the source of the rows if the statement is a query
+	arrays []json.RawMessage // the unread rows if cursor is nil
+	failed func()            // an optional callback for when the cursor fails
 }
 
 func newRows(columns, declared []string) *rows {

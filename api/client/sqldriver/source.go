@@ -21,8 +21,8 @@ import (
 type source struct {
 	config           client.Config
 	local            bool
-	busyTimeout      *time.Duration // nil = none
-	statementTimeout time.Duration  // 0 = none
+	busyTimeout      *time.Duration // the option busy_timeout, or nil if unset
+	statementTimeout time.Duration  // the option statement_timeout, or zero if unset
 	txMode           client.SQLMode
 }
 
@@ -35,7 +35,7 @@ func parseSource(name string) (source, error) {
 	}
 	for option := range strings.FieldsFuncSeq(options, func(r rune) bool { return r == '&' }) {
 		key, escaped, _ := strings.Cut(option, "=")
-		value, err := url.PathUnescape(escaped) // unlike in a form, + is no space
+		value, err := url.PathUnescape(escaped) // Unlike QueryUnescape, this does not turn + into a space.
 		if err != nil || strings.Contains(escaped, ",http") {
 			return s, fmt.Errorf("kissvdb: option %s: write %%25 for %% and %%2C for a comma; "+
 				"the options follow the last URL", key)
@@ -136,7 +136,8 @@ func (s *source) setSQLiteOption(key, value string) error {
 	case strings.HasPrefix(key, "_"):
 		return s.setPragma(cmp.Or(pragmaAliases[key], key[1:]), value)
 	}
-	return errors.New("the options are api_key, tls_ca, consistency, tx_mode, busy_timeout, statement_timeout and drafts")
+	return errors.New("unknown option; " +
+		"the options are api_key, tls_ca, consistency, tx_mode, busy_timeout, statement_timeout and drafts")
 }
 
 // setPragma applies a pragma to all connections.

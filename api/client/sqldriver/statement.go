@@ -16,7 +16,7 @@ const maxParams = 32766
 // A statement is one statement of a text, with the values of its parameters.
 type statement struct {
 	sqltext.Statement
-	params []any // set by bind
+	params []any // the parameter values, set by bind
 }
 
 // split returns the statements of a text.
@@ -27,10 +27,10 @@ func split(text string) (all []statement) {
 	return all
 }
 
-// name is Word without quotes.
+// name returns s.Word(i) with its quotes removed.
 func (s *statement) name(i int) string { return strings.Trim(s.Word(i), "\"'`[]") }
 
-// verb returns the first word, or the one that follows the tables of WITH.
+// verb returns the statement's first word, skipping a leading WITH clause.
 func (s *statement) verb() string {
 	if verb := s.Word(0); verb != "WITH" {
 		return verb
@@ -49,7 +49,7 @@ func (s *statement) verb() string {
 	return ""
 }
 
-// replaceCalls replaces each call of a function that has no arguments with an expression.
+// replaceCalls replaces each argumentless call of function in s with expression.
 func (s *statement) replaceCalls(function, expression string) {
 	sql := s.SQL
 	for i, t := range slices.Backward(s.Tokens) {
@@ -62,8 +62,8 @@ func (s *statement) replaceCalls(function, expression string) {
 	}
 }
 
-// paramNames returns the parameters in the order of their numbers, by SQLite's rules. A
-// number that no parameter has gets "".
+// paramNames returns the names of the parameters, ordered by the numbers that SQLite assigns to them. An
+// unused number has an empty name.
 func (s *statement) paramNames() (names []string) {
 	seen := map[string]bool{}
 	for _, t := range s.Tokens {
@@ -82,9 +82,9 @@ func (s *statement) paramNames() (names []string) {
 	return names
 }
 
-// bind gives each statement the values of its parameters. A parameter takes the argument
-// with its name, or else the one at its position, which counts on from one statement to the
-// next. In a single statement, the position of $2 is 2. Surplus arguments are ignored.
+// bind assigns args to the parameters of the statements. A parameter takes the argument with the same name,
+// or else the argument at its position. Positions are counted across all statements; if there is only one
+// statement, $2 takes the second argument. Surplus arguments are ignored.
 func bind(all []statement, args []driver.NamedValue) error {
 	named := map[string]int{}
 	for i, arg := range args {

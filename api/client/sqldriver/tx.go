@@ -10,7 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// trustOpen is how long after a successful call a transaction is taken to be open.
+// trustOpen is how long after a successful call the driver assumes, without a ping, that a transaction is
+// still open.
 const trustOpen = time.Second
 
 // A transaction is the open transaction of a connection. If the cluster ends it, the
@@ -18,11 +19,12 @@ const trustOpen = time.Second
 // fail instead of committing one by one.
 type transaction struct {
 	*client.SQLTx
-	keys      keySettings // those that were sent
-	confirmed time.Time   // when the last call succeeded; zero = it failed
+	keys      keySettings // the foreign key settings already sent in this transaction
+	confirmed time.Time   // when the last call succeeded, or zero if it failed
 
 	savepoints []string
-	implicit   bool // its first savepoint began it, and releasing that commits it
+	// implicit is set if SAVEPOINT began the transaction. Releasing that savepoint commits the transaction.
+	implicit bool
 }
 
 // ResetSession implements driver.SessionResetter. A connection may return to the pool after
@@ -77,7 +79,7 @@ func (c *conn) commit(ctx context.Context) error {
 		return refuse("cannot commit - no transaction is active")
 	}
 	err := c.tx.Commit(ctx)
-	_ = c.rollback(ctx) // frees the lock if the commit has not arrived
+	_ = c.rollback(ctx) // Release the write lock in case the commit never reached the cluster.
 	return err
 }
 
@@ -128,7 +130,7 @@ func (c *conn) savepoint(ctx context.Context, s *statement, cmd command) error {
 	case !t.implicit || len(t.savepoints) > 0:
 		return err
 	case err != nil:
-		_ = c.rollback(ctx) // err is the cause
+		_ = c.rollback(ctx) // The caller gets the original error.
 		return err
 	}
 	return c.commit(ctx)
@@ -145,7 +147,7 @@ func (t *transaction) track(cmd command) {
 			continue
 		}
 		if cmd.action == actRollbackTo {
-			i++ // the savepoint remains
+			i++ // ROLLBACK TO keeps the savepoint itself.
 		}
 		t.savepoints = t.savepoints[:i]
 		return

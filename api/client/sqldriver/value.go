@@ -19,8 +19,8 @@ import (
 // timeLayout is how times are stored. SQLite's functions understand it.
 const timeLayout = "2006-01-02 15:04:05.999999999-07:00"
 
-// timeLayouts are those of stored times, with a space between date and time. Each also
-// accepts fractions of seconds.
+// timeLayouts lists the layouts in which stored times are parsed, with a space between date and time.
+// Fractional seconds are accepted too.
 var timeLayouts = []string{
 	"2006-01-02 15:04:05Z07:00", time.DateTime, time.DateOnly, "2006-01-02 15:04Z07:00", "2006-01-02 15:04",
 	"2006-01-02 15:04:05 -0700 MST",
@@ -41,7 +41,7 @@ func encodeValue(value driver.Value) (any, error) {
 		}
 	case float64:
 		if math.IsNaN(v) {
-			return nil, nil // as in SQLite
+			return nil, nil // SQLite stores NaN as NULL.
 		}
 	}
 	return value, nil
@@ -93,7 +93,7 @@ func decodeValue(raw json.RawMessage, column reflect.Type) (driver.Value, error)
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
 	switch {
-	case isTime && (n > 1e12 || n < -1e12): // as seconds, that would be 30,000 years
+	case isTime && (n > 1e12 || n < -1e12): // This must be milliseconds: 1e12 seconds are 30,000 years.
 		return time.UnixMilli(n).UTC(), err
 	case isTime:
 		return time.Unix(n, 0).UTC(), err
@@ -103,9 +103,10 @@ func decodeValue(raw json.RawMessage, column reflect.Type) (driver.Value, error)
 	return n, err
 }
 
-// parseTime returns the time that text stands for, or else text. Without a zone, it is UTC.
+// parseTime parses text as a time, in UTC unless it names a zone. If text is not a time, parseTime returns
+// it unchanged.
 func parseTime(text string) driver.Value {
-	plain, _, _ := strings.Cut(text, " m=") // the monotonic clock in the result of Time.String
+	plain, _, _ := strings.Cut(text, " m=") // Drop the monotonic clock reading that Time.String appends.
 	if n := len(time.DateOnly); len(plain) > n && plain[n] == 'T' {
 		plain = plain[:n] + " " + plain[n+1:]
 	}
