@@ -15,8 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
-// Save adds the backup that take returns, which may omit data that is stored already, and closes it.
-// It returns how many bytes were stored for it. It replaces a backup of the same offset.
+// Save calls take to obtain a backup, adds the backup to the repository and closes it. take receives the
+// files that are already stored, and may omit their data. Save returns the number of bytes that it stored.
+// It replaces an existing backup with the same offset.
 func (r *Repository) Save(
 	ctx context.Context, take func(Stored) (*Backup, error),
 ) (info *Info, stored int64, err error) {
@@ -34,7 +35,8 @@ func (r *Repository) Save(
 	return info, stored, err
 }
 
-// save is Save. Without share, the backup is read completely.
+// save makes one attempt at Save. If share is false, take is offered no stored files, so the whole backup
+// is read.
 func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error), share bool) (*Info, int64, error) {
 	a, err := r.begin(ctx)
 	if err != nil {
@@ -55,13 +57,17 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 	if err := errors.Join(a.add(ctx, &e, b), b.Close()); err != nil {
 		return nil, 0, err
 	}
-	if e.Empty() { // it must not replace a backup with content, whose log may be pruned
+	// An empty backup must not replace a backup with content, because the log before that backup may have
+	// been pruned.
+	if e.Empty() {
 		if exists, err := r.objects.has(ctx, e.name()); exists || err != nil {
 			return &e.Info, 0, err
 		}
 	}
 	if same, err := r.entry(ctx, e.name()); err == nil && same.Cluster == e.Cluster {
-		e.TimeMS = min(e.TimeMS, same.TimeMS) // it also covers the restore points of the one it replaces
+		// Keep the earlier time, so that the new backup covers the restore points of the backup it
+		// replaces.
+		e.TimeMS = min(e.TimeMS, same.TimeMS)
 	}
 	text, err := json.Marshal(e)
 	if err != nil {
@@ -70,17 +76,19 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 	return &e.Info, a.stored, r.objects.put(ctx, e.name(), text)
 }
 
-// addition stores the chunks of a backup.
+// addition holds the state of adding one backup to a repository.
 type addition struct {
 	*Repository
-	starts, ends map[uint64]string // ids of the chunks of the last backup by their boundary hashes
-	files        []oldFile         // of that backup
-	lost         map[string]bool   // its chunks that are missing or damaged
+	// starts and ends map a boundary hash to the id of the chunk of the previous backup that starts or ends
+	// there.
+	starts, ends map[uint64]string
+	files        []oldFile       // the files of the previous backup
+	lost         map[string]bool // ids of the previous backup's missing or damaged chunks
 
 	mu     sync.Mutex // guards the fields below
 	known  inventory
-	intact map[string]bool // chunks that need not be read back
-	stored int64           // bytes
+	intact map[string]bool // ids of the chunks that need no further verification
+	stored int64           // the number of bytes stored so far
 }
 
 // begin prepares to add a backup: it takes an inventory of the repository.
@@ -112,7 +120,7 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 	return a, nil
 }
 
-// add stores the chunks of a backup that are missing, and describes it in e.
+// add reads the backup from, stores the chunks that the repository lacks, and describes the backup in e.
 func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	put, end := a.objects.batch()
 	group, ctx := errgroup.WithContext(ctx)
@@ -139,11 +147,13 @@ func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 type chunkList struct {
 	*addition
 	chunker *chunker
-	store   func(sum *string, b *buffer, similar []string) // on another goroutine
+	// store hashes and stores a chunk on another goroutine.
+	store func(sum *string, b *buffer, similar []string)
 
 	entry *Entry
-	sums  []*string // each is known once the chunk is stored
-	size  int64
+	// sums holds the SHA-256 of each chunk. The values are filled in asynchronously by store.
+	sums []*string
+	size int64
 }
 
 func (l *chunkList) read(ctx context.Context, from *Backup) error {
@@ -169,10 +179,11 @@ func (l *chunkList) read(ctx context.Context, from *Backup) error {
 		}
 		l.entry.Files = append(l.entry.Files, n.StoredFile)
 	}
-	return l.cut(ctx, from, func([]byte) {}) // the whole content, if it is not divided into files
+	// If the backup is not divided into files, all of its content is read here.
+	return l.cut(ctx, from, func([]byte) {})
 }
 
-// cut splits content into chunks, and calls each with them before they are stored.
+// cut splits content into chunks and stores them. It passes every chunk to the callback each first.
 func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
 	l.chunker.r.Reset(content)
 	for ctx.Err() == nil {
@@ -198,7 +209,7 @@ func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk 
 	return ctx.Err()
 }
 
-// add lists a chunk.
+// add appends a chunk's checksum and boundary hash to the list.
 func (l *chunkList) add(sum *string, boundary uint64) {
 	l.sums = append(l.sums, sum)
 	l.entry.Borders = append(l.entry.Borders, boundary)
@@ -210,13 +221,16 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 	a.mu.Lock()
 	base, exists := a.known[id]
 	intact := a.intact[id]
-	a.intact[id] = true // so that no other goroutine stores it
+	// Claim the chunk, so that no other goroutine stores it too.
+	a.intact[id] = true
 	a.mu.Unlock()
 	if intact || exists && a.readable(ctx, id, base) {
 		return nil
 	}
 	if exists || a.lost[id] {
-		similar = nil // only a whole chunk takes precedence over the damaged one, and can be a base
+		// Store the replacement of a damaged chunk without a base. Only then does it take precedence over
+		// the damaged copy, and only then can it serve as a base itself.
+		similar = nil
 	}
 	compressed, base, err := a.smallest(ctx, b, similar)
 	if err != nil {
@@ -228,8 +242,8 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 	return put(ctx, chunkName(id, base), compressed)
 }
 
-// smallest compresses a chunk with the first similar chunk that can be read, or without one if
-// that does not save much.
+// smallest compresses the chunk in b against the first readable chunk in similar, and returns the id of
+// that base. If a base saves little, it compresses the chunk on its own and returns an empty id.
 func (a *addition) smallest(
 	ctx context.Context, b *buffer, similar []string,
 ) (compressed []byte, base string, err error) {

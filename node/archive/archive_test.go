@@ -23,10 +23,10 @@ import (
 // noise returns n random, incompressible bytes.
 func noise(n int) []byte { return noiseOf(rand.Uint64(), n) }
 
-// noiseOf is noise with a fixed seed.
+// noiseOf returns n incompressible bytes that are determined by seed.
 func noiseOf(seed uint64, n int) []byte {
 	b := make([]byte, n)
-	_, _ = rand.NewChaCha8([32]byte(binary.LittleEndian.AppendUint64(make([]byte, 24), seed))).Read(b) // it never fails
+	_, _ = rand.NewChaCha8([32]byte(binary.LittleEndian.AppendUint64(make([]byte, 24), seed))).Read(b) // Read never fails.
 	return b
 }
 
@@ -40,10 +40,10 @@ func backup(offset uint64, files ...[]byte) *Backup {
 	return b
 }
 
-// inEach runs a test against a directory, an encrypted directory, and a bucket of a real S3
-// service.
+// inEach runs test against a directory, an encrypted directory, and a bucket of an in-process S3 server.
 func inEach(t *testing.T, test func(t *testing.T, to Target)) {
-	if !testing.Short() { // the next one uses a directory, too
+	// Short mode skips the plain directory, because the encrypted case uses a directory too.
+	if !testing.Short() {
 		t.Run("folder", func(t *testing.T) { test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/"}) })
 	}
 	t.Run("encrypted", func(t *testing.T) {
@@ -100,14 +100,14 @@ func contents(t *testing.T, from Target) (all [][]byte) {
 	return all
 }
 
-// TestRepository: every backup is restored unchanged, and stores only its new data.
+// TestRepository checks that every backup is restored unchanged, and stores only its new data.
 func TestRepository(t *testing.T) {
 	t.Parallel()
 	inEach(t, testRepository)
 }
 
 func testRepository(t *testing.T, to Target) {
-	// Fixed seeds: random data may yield consecutive chunks without a content-defined
+	// The seeds are fixed, because random data may yield consecutive chunks without a content-defined
 	// boundary.
 	state, vectors := noiseOf(1, 1000), noiseOf(2, 3*maxChunk+100)
 	add(t, to, backup(1, state, nil, vectors))
@@ -143,7 +143,7 @@ func testRepository(t *testing.T, to Target) {
 		t.Errorf("the next try stores %d bytes", stored)
 	}
 
-	// The second backup still needs most of the first one.
+	// The second backup still needs most chunks of the first backup.
 	for _, c := range []struct{ keep, freed int }{{2, 0}, {1, len(vectors)}} {
 		removed, freed, err := Prune(t.Context(), to, Retention{Newest: c.keep})
 		if err != nil || removed != 1 || freed < int64(c.freed) {
@@ -155,8 +155,7 @@ func testRepository(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedRepository: corruption is detected, and reported with the backups that it
-// affects.
+// TestDamagedRepository checks that corruption is detected, and reported with the backups that it affects.
 func TestDamagedRepository(t *testing.T) {
 	t.Parallel()
 	inEach(t, testDamagedRepository)
@@ -226,7 +225,7 @@ func TestDamagedBase(t *testing.T) {
 	}
 	defer r.Close()
 	for _, c := range []struct {
-		content []byte // from an earlier backup
+		content []byte // the content of an earlier backup to add again, if any
 		damaged []string
 	}{{nil, []string{"1", "2"}}, {changed, []string{"1"}}, {base, nil}} {
 		if c.content != nil {

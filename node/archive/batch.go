@@ -10,12 +10,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// batchFiles is how many files are made durable together. Those of an unfinished batch are
-// lost in a crash.
+// batchFiles is how many files are fsynced together. A crash loses the files of an unfinished batch.
 const batchFiles = 128
 
-// dirBatch stores many objects in a directory. A file gets its name once its content is on
-// the disk, so a crash leaves no incomplete objects.
+// dirBatch stores many objects in a directory. Each file is renamed to its final name only after an fsync,
+// so a crash leaves no incomplete objects.
 type dirBatch struct {
 	directory
 
@@ -23,7 +22,7 @@ type dirBatch struct {
 	files []batchFile
 }
 
-// batchFile is a file that has no name yet.
+// batchFile is a temporary file that commit will rename to path.
 type batchFile struct {
 	*os.File
 	path string
@@ -54,7 +53,8 @@ func (b *dirBatch) put(_ context.Context, name string, data []byte) error {
 	return commit(full)
 }
 
-// commit makes files durable and gives them their names. After an error, it removes the others.
+// commit fsyncs files and renames them to their final names. After an error, it removes the remaining
+// files.
 func commit(files []batchFile) (err error) {
 	dirs := map[string]bool{}
 	for _, f := range files {

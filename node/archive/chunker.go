@@ -12,21 +12,23 @@ const (
 	// changes only the chunk that contains it.
 	minChunk     = 512 << 10
 	maxChunk     = 2 << 20
-	boundaryBits = 19 // a boundary follows once in 2^19 bytes, on average
+	boundaryBits = 19 // on average, one position in 2^19 is a boundary
 	windowBytes  = 64
 )
 
 // chunker splits streams into content-defined chunks.
 type chunker struct {
-	r    *bufio.Reader
-	gear [256]uint64 // a random number for each byte; other values would move all boundaries
+	r *bufio.Reader
+	// gear maps each byte value to a random number for the rolling hash. Changing the numbers would move
+	// all chunk boundaries.
+	gear [256]uint64
 }
 
-// newChunker returns a cutter. Reset its reader before each stream.
+// newChunker returns a chunker. The caller must reset its reader before each stream.
 func newChunker() *chunker {
 	c := &chunker{r: bufio.NewReaderSize(nil, 4*maxChunk)}
 	var seed uint64
-	for i := range c.gear { // splitmix64
+	for i := range c.gear { // This is the SplitMix64 generator.
 		seed += 0x9e3779b97f4a7c15
 		z := (seed ^ seed>>30) * 0xbf58476d1ce4e5b9
 		z = (z ^ z>>27) * 0x94d049bb133111eb
@@ -35,8 +37,8 @@ func newChunker() *chunker {
 	return c
 }
 
-// next puts the next chunk into buf if it fits, and returns it with a hash of the bytes
-// before its end. It returns io.EOF after the last one.
+// next returns the next chunk, reusing buf if it is large enough, and the rolling hash at the end of the
+// chunk. It returns io.EOF after the last chunk.
 func (c *chunker) next(buf []byte) (data []byte, boundary uint64, err error) {
 	ahead, err := c.r.Peek(maxChunk)
 	if err != nil && (!errors.Is(err, io.EOF) || len(ahead) == 0) {
@@ -54,7 +56,8 @@ func (c *chunker) cut(data []byte) (size int, boundary uint64) {
 	for _, b := range data[max(least-windowBytes, 0):least] {
 		boundary = boundary<<1 + c.gear[b]
 	}
-	// Two bytes in one step, since each step has to wait for the one before it.
+	// Hash two bytes per iteration. This is faster because each iteration depends on the result of the
+	// previous iteration.
 	const below = 1 << (64 - boundaryBits)
 	for gear := &c.gear; least+1 < len(data) && boundary >= below; least += 2 {
 		first := gear[data[least]]

@@ -27,8 +27,8 @@ func cutAll(t *testing.T, data []byte) (sizes []int, boundaries []uint64) {
 	}
 }
 
-// TestCut: chunk boundaries never change, or the next backup would store everything again.
-// They depend only on nearby content.
+// TestCut checks that chunk boundaries depend only on nearby content and never change between versions.
+// Otherwise the next backup would store everything again.
 func TestCut(t *testing.T) {
 	data := make([]byte, 8<<20)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(data)
@@ -51,14 +51,14 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestCutByteByByte compares the boundaries with a reference implementation. With different
-// ones, a backup would share no chunks with those of older versions.
+// TestCutByteByByte compares the chunk boundaries with a reference implementation. If they changed, new
+// backups would share no chunks with backups from older versions.
 func TestCutByteByByte(t *testing.T) {
 	c, data := newChunker(), make([]byte, 32<<20+1)
 	if testing.Short() {
 		data = data[:4<<20+1]
 	}
-	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // Read never fails.
 	for len(data) > 0 {
 		ahead, size, boundary := data[:min(len(data), maxChunk)], 0, uint64(0)
 		for ; size < len(ahead) && (size < minChunk || boundary>>(64-boundaryBits) != 0); size++ {

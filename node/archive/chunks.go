@@ -13,17 +13,17 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A chunk is an object chunks/ID, in one of 256 directories, that is compressed by zstd. If it
-// is similar to a chunk of the last backup, it is an object chunks/ID-BASE instead, which is
-// compressed with that one as its dictionary, or holds a diff against it. A base never has a base
-// itself.
+// A chunk is stored as the zstd-compressed object chunks/ID, in one of 256 subdirectories. A chunk that
+// resembles a chunk of the previous backup, called its base, is stored as chunks/ID-BASE instead. That
+// object is either compressed with the base as its dictionary, or holds a diff against the base. A base
+// never has a base itself.
 const chunksPrefix = "chunks/"
 
 // transfers is how many chunks are stored or read at the same time.
 const transfers = 8
 
-// id returns the name of a chunk: the SHA-256 of its content or, with a key, a hash of that
-// which only those who have the key can compute.
+// id returns the id of the chunk whose SHA-256 is sum. In an encrypted repository the id is an HMAC of sum,
+// which cannot be computed without the key. Otherwise it is sum itself.
 func (r *Repository) id(sum string) string {
 	if r.key == nil {
 		return sum
@@ -51,7 +51,7 @@ func parseChunk(name string) (id, base string) {
 	return id, base
 }
 
-// inventory is the ids of all chunks that can be read, with those of their bases.
+// inventory maps the id of each available chunk to the id of its base, or to "" if it has no base.
 type inventory map[string]string
 
 func (r *Repository) inventory(ctx context.Context) (inventory, error) {
@@ -74,7 +74,7 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 	return found, err
 }
 
-// buffer is the memory for a chunk, which is reused.
+// buffer holds reusable memory for one chunk.
 type buffer struct{ data, compressed []byte }
 
 // buffer returns a buffer that the caller must put back into r.buffers.
@@ -102,7 +102,7 @@ func (r *Repository) load(ctx context.Context, id, base string, b *buffer) (err 
 	return nil
 }
 
-// damagedError is the error about an object that is not what was stored.
+// damagedError reports that the content of the named object is corrupt.
 type damagedError struct {
 	name string
 	error
@@ -119,13 +119,14 @@ func damaged(name string, err error) error {
 	return err
 }
 
-// compressWith compresses a chunk with a similar one.
+// compressWith compresses data against dictionary, the content of a similar chunk.
 func (r *Repository) compressWith(dictionary, data []byte) ([]byte, error) {
 	if delta := diff(dictionary, data); delta != nil {
 		return r.encoder.EncodeAll(delta, []byte(diffMagic)), nil
 	}
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderDictRaw(1, dictionary), zstd.WithWindowSize(2*maxChunk),
-		zstd.WithEncoderLevel(zstd.SpeedBetterCompression), // faster ones do not find most of a large dictionary
+		// Faster levels miss most matches in a large dictionary.
+		zstd.WithEncoderLevel(zstd.SpeedBetterCompression),
 		zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return nil, err
@@ -133,8 +134,8 @@ func (r *Repository) compressWith(dictionary, data []byte) ([]byte, error) {
 	return encoder.EncodeAll(data, nil), encoder.Close()
 }
 
-// decompress returns the content of a chunk, for which it may use the empty buf. The dictionary is
-// nil if it was compressed without.
+// decompress returns the content of a chunk. It may reuse the capacity of buf, which must be empty.
+// dictionary is the content of the chunk's base, or nil if it has no base.
 func (r *Repository) decompress(compressed, dictionary, buf []byte) ([]byte, error) {
 	if dictionary == nil {
 		return r.decoder.DecodeAll(compressed, buf)
@@ -155,17 +156,17 @@ func (r *Repository) decompress(compressed, dictionary, buf []byte) ([]byte, err
 	return decoder.DecodeAll(compressed, buf)
 }
 
-// chunkReader reads chunks one after the other, and some of them ahead.
+// chunkReader reads a sequence of chunks as one stream, and prefetches the next chunks concurrently.
 type chunkReader struct {
 	repository *Repository
 	ctx        context.Context
 	cancel     func()
-	sums       []string  // of the remaining chunks
+	sums       []string  // the checksums of the chunks that remain to be fetched
 	inventory  inventory // nil before the first read
 	ahead      []chan loaded
 	current    *buffer // nil before the first chunk
-	data       []byte  // its unread part
-	err        error   // sticky
+	data       []byte  // the unread part of current
+	err        error   // the first error, which all later reads return
 }
 
 type loaded struct {

@@ -17,14 +17,17 @@ import (
 )
 
 const (
-	stsTimeout      = 30 * time.Second
-	metadataTimeout = 3 * time.Second // outside a cloud, the request times out
-	staticRefresh   = time.Minute     // for credentials without an expiry, so that files can be rotated
+	stsTimeout = 30 * time.Second
+	// metadataTimeout is short because, outside a cloud, requests to the metadata service time out.
+	metadataTimeout = 3 * time.Second
+	// staticRefresh is how often credentials without an expiry are reloaded, so that their files can be
+	// rotated.
+	staticRefresh = time.Minute
 )
 
-// credentialChain provides credentials from the first source that is configured, in the order of
-// Amazon's SDKs. Unlike the chain of the S3 library, it reports a source that fails, and does not
-// continue with another identity or with none.
+// credentialChain provides credentials from the first configured source, in the same order as Amazon's
+// SDKs. Unlike the chain of the S3 library, it returns an error if that source fails, instead of falling
+// back to another identity or to anonymous access.
 type credentialChain struct{ credentials.Expiry }
 
 // Retrieve implements credentials.Provider.
@@ -86,7 +89,8 @@ func environmentSource() *source {
 	return &source{"AWS_ACCESS_KEY_ID", (&credentials.EnvAWS{}).RetrieveWithCredContext}
 }
 
-// metadataSource returns the role of the container, or else that of the machine.
+// metadataSource returns the source for the container's IAM role if one is configured, and otherwise for
+// the machine's role.
 func metadataSource() (*source, error) {
 	// These services are local, so their transport has no proxy.
 	transport := &http.Transport{DisableKeepAlives: true}
@@ -104,8 +108,9 @@ func metadataSource() (*source, error) {
 	return &source{name, role.RetrieveWithCredContext}, nil
 }
 
-// profileSource returns the source that a profile describes; nil if it is the default profile and
-// describes none. via lists the profiles that have led to it by source_profile.
+// profileSource returns the source of credentials for the named AWS profile. It returns nil if the profile
+// configures no credentials and the next source should be tried. via lists the profiles whose
+// source_profile settings led to this profile.
 func profileSource(name string, via []string) (*source, error) {
 	keys, err := readProfile(name)
 	if err != nil {
@@ -114,12 +119,14 @@ func profileSource(name string, via []string) (*source, error) {
 	file := &credentials.FileAWSCredentials{Profile: name}
 	from := &source{fmt.Sprintf("the profile %q", name), file.RetrieveWithCredContext}
 	switch {
-	case keys["role_arn"] != "" && !slices.Contains(via, name): // a profile may be its own source
+	// A profile may name itself as source_profile, so its role is assumed only on the first visit.
+	case keys["role_arn"] != "" && !slices.Contains(via, name):
 		from.get, err = assumeRole(keys, append(via, name))
 		return from, err
 	case cmp.Or(keys["aws_access_key_id"], keys["credential_process"], keys["sso_role_name"]) != "":
 		return from, nil
-	case len(via) == 0 && (name == "default" || len(keys) > 0): // it has other settings only
+	// The profile has no credential settings, so the next source is tried.
+	case len(via) == 0 && (name == "default" || len(keys) > 0):
 		return nil, nil
 	}
 	return nil, fmt.Errorf(
@@ -162,8 +169,9 @@ func assumeRole(
 	}, err
 }
 
-// readProfile returns the settings of a profile in the two shared files. A default file that
-// cannot be read counts as absent: a service often has no access to a home directory.
+// readProfile returns the settings of the named profile from the AWS config and credentials files. An
+// unreadable file at the default path counts as absent, because a service often has no access to a home
+// directory.
 func readProfile(name string) (map[string]string, error) {
 	keys := map[string]string{}
 	home, _ := os.UserHomeDir()
@@ -176,7 +184,8 @@ func readProfile(name string) (map[string]string, error) {
 		}
 		sections, err := ini.Load(text)
 		if err != nil {
-			return nil, fmt.Errorf("%s is not an INI file", path) // the parser's error may quote a secret
+			// The parser's error is omitted because it may quote a secret.
+			return nil, fmt.Errorf("%s is not an INI file", path)
 		}
 		for _, section := range []string{name, "profile " + name} {
 			maps.Copy(keys, sections.Section(section).KeysHash())

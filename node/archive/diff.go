@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// A chunk in which little has changed in place, as in the pages of a database, is stored as the
-// differences to the old one:
+// A chunk with only a few in-place changes, as in the pages of a database, is stored as a diff against the
+// old chunk. The diff is diffMagic followed by this zstd-compressed data:
 //
-//	magic, then compressed by zstd: the size, and
-//	repeated to the end: how many blocks are the same, how many differ, and these
+//	the size of the new chunk
+//	repeated: the number of unchanged blocks, the number of changed blocks, and the changed blocks
 //
 // All numbers are varints. The last block may be shorter.
 const (
@@ -18,7 +18,7 @@ const (
 	diffBlock = 64
 )
 
-// diff returns the delta between chunks, or nil if a quarter or more is different.
+// diff returns the delta from old to data, or nil if the delta would exceed a quarter of the size of data.
 func diff(old, data []byte) []byte {
 	out := binary.AppendUvarint(nil, uint64(len(data)))
 	for at := 0; at < len(data); {
@@ -37,7 +37,8 @@ func diff(old, data []byte) []byte {
 
 func blocks(size int) int { return (size + diffBlock - 1) / diffBlock }
 
-// equalBlocks returns how many bytes after a position are in blocks that are equal, or not.
+// equalBlocks returns the length in bytes of the sequence of blocks, starting at the offset from, that are
+// all the same in old and data. If equal is false, it measures the sequence of differing blocks instead.
 func equalBlocks(old, data []byte, from int, equal bool) int {
 	at := from
 	for at < len(data) {

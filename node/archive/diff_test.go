@@ -26,7 +26,7 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// FuzzPatch: no delta makes patch panic or exceed its size limit.
+// FuzzPatch checks that no delta makes patch panic or exceed its size limit.
 func FuzzPatch(f *testing.F) {
 	old := slices.Repeat([]byte("an old chunk"), 100)
 	data := bytes.Clone(old)

@@ -75,7 +75,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 	base := noiseOf(1, 3*minChunk)
 	sizes, _ := cutAll(t, base)
 	base = base[:sizes[0]+sizes[1]]
-	version := func(n int) []byte { // the first chunk is similar, the second shared, and the last different
+	// Between versions, the first chunk is similar, the second is identical, and the last is different.
+	version := func(n int) []byte {
 		changed := bytes.Clone(base)
 		copy(changed[100000*n:], noise(100))
 		return append(changed, noise(1000)...)
@@ -88,7 +89,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 		name string
 		mode lockMode
 		do   func(ctx context.Context, r *Repository) error
-		want [][]byte // afterwards
+		want [][]byte // the contents of the backups after the operation
 	}{
 		{"backup", lockNone, func(ctx context.Context, r *Repository) error {
 			_, err := addTo(ctx, r, backup(3, three))
@@ -149,7 +150,8 @@ func equal(a, b [][]byte) bool {
 // The stored backups are complete.
 func TestBadService(t *testing.T) {
 	t.Parallel()
-	var all sync.WaitGroup // not t.Parallel, which limits the number of tests that wait at once
+	// The subtests use goroutines, because t.Parallel would limit how many of them can wait concurrently.
+	var all sync.WaitGroup
 	defer all.Wait()
 	for name, fault := range map[string]serviceFault{
 		"answers errors": func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
@@ -207,7 +209,7 @@ func testBadService(t *testing.T, fault serviceFault) {
 	}
 	next := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(address)
-		r.Out.Host = r.In.Host // it is signed
+		r.Out.Host = r.In.Host // The Host header is part of the signature.
 	}, ErrorLog: log.New(io.Discard, "", 0)}
 	var requests atomic.Int64
 	var failed sync.Map // requests that have failed once, so that their retries succeed

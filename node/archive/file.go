@@ -1,15 +1,18 @@
-// Package archive stores backups: one in a file, or many in a directory, where they share
-// what did not change between them.
+// Package archive stores backups. A file holds a single backup. A repository, which is a directory or an
+// S3 bucket, holds many backups that share their unchanged data.
 //
-//	file.go         the format of a file, which is also what GET /v1/backup returns
-//	repository.go   many backups in one place: add, list, open; verify.go, prune.go
-//	lineage.go      which of several clusters in one place is restored
-//	chunks.go       their content, in chunks that are named by their hash; chunker.go, diff.go
-//	addition.go     how a backup is added; files.go: without what did not change
-//	scrub.go        how it replaces damaged chunks
-//	key.go          encryption of files and repositories
-//	log.go          the log between them
-//	store.go, s3.go where objects are stored: a directory, or a bucket
+//	file.go              the format of a backup file, which GET /v1/backup also returns
+//	repository.go        creating a repository; listing and opening its backups
+//	verify.go, prune.go  checking and repairing a repository; removing old backups
+//	lineage.go           choosing which of a repository's clusters to restore
+//	chunks.go            the content of backups, in chunks that are named by their hash
+//	chunker.go, diff.go  splitting content into chunks; deltas between similar chunks
+//	addition.go          adding a backup to a repository
+//	files.go             skipping the data that the previous backup already holds
+//	scrub.go             detecting damaged chunks while a backup is added
+//	key.go               encryption of files and repositories
+//	log.go               the Raft log between backups
+//	store.go, s3.go      storing objects in a directory or a bucket
 package archive
 
 import (
@@ -31,27 +34,36 @@ import (
 // incomplete or changed file is detected.
 const fileMagic = "KissVDB backup 1\n"
 
-// changesMagic starts a file of the same format with the data that a repository lacks. It is not a backup by itself.
+// changesMagic replaces fileMagic in a file that holds only the data that a repository lacks. Such a file
+// is not a complete backup.
 const changesMagic = "KissVDB changes 1\n"
 
-// maxInfo is the size limit of the description. It has about 70 bytes for each file.
+// maxInfo is the size limit of the JSON-encoded Info, which takes about 70 bytes for each file in the
+// backup.
 const maxInfo = 64 << 20
 
 // Info describes a backup.
 type Info struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	Index   uint64 `json:"index"`   // of the newest log entry in it; 0 = none, or a backup of an older version
-	Offset  uint64 `json:"offset"`  // of the newest change in it
-	TimeMS  int64  `json:"time_ms"` // the store's time then, Unix ms
-	Version string `json:"version"` // of the program
+	// Index is the index of the newest log entry in the backup. It is zero if there is no entry, or if an
+	// older version wrote the backup.
+	Index uint64 `json:"index"`
+	// Offset is the offset of the newest change in the backup.
+	Offset uint64 `json:"offset"`
+	// TimeMS is the store's time at that change, in Unix milliseconds.
+	TimeMS int64 `json:"time_ms"`
+	// Version is the version of the program that wrote the backup.
+	Version string `json:"version"`
 	// SQLite is the version of the SQL engine. It is empty in backups from before version 0.5.0.
 	SQLite string `json:"sqlite,omitempty"`
 	// Continuous is set if the cluster also writes its log to the repository.
 	Continuous bool `json:"continuous,omitempty"`
-	// Parts are the sizes of the pieces of the content, if they are known.
+	// Parts holds sizes in bytes that add up to the size of the content. It is empty if the size is
+	// unknown.
 	Parts []int64 `json:"parts,omitempty"`
-	// Files are the pieces of the content, if it is for a repository.
+	// Files lists the files that make up the content. It is set only in backups that are taken for a
+	// repository.
 	Files []File `json:"files,omitempty"`
 }
 
@@ -63,21 +75,22 @@ func (i *Info) Size() (bytes int64) {
 	return bytes
 }
 
-// Write writes a file. After an error, what was written is not a backup.
+// Write writes a backup file to w. After an error, the output is not a valid backup.
 func Write(w io.Writer, info Info, content io.Reader) error {
 	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest))
 	if err != nil {
 		return err
 	}
 	if err := write(w, fileMagic, info, compressed, content); err != nil {
-		compressed.Reset(nil) // leaves the frame unterminated
+		// Leave the zstd frame unterminated, so that readers detect the incomplete backup.
+		compressed.Reset(nil)
 		return err
 	}
 	return compressed.Close()
 }
 
-// WriteChanges writes a backup that may omit what a repository holds, for ReadChanges. It
-// does not compress it, because the reader does.
+// WriteChanges writes a backup that may omit data that a repository already holds. ReadChanges reads it.
+// The content is not compressed, because the repository compresses it later.
 func WriteChanges(w io.Writer, info Info, content io.Reader) error {
 	buffered := bufio.NewWriterSize(w, 4*rawzstd.MaxBlock)
 	frame := rawzstd.NewWriter(buffered)
@@ -88,7 +101,7 @@ func WriteChanges(w io.Writer, info Info, content io.Reader) error {
 	return errors.Join(blocks.Flush(), frame.Close(), buffered.Flush())
 }
 
-// write writes the beginning of a file to w, and the content to packed.
+// write writes magic and info to w, and content to compressed.
 func write(w io.Writer, magic string, info Info, compressed io.Writer, content io.Reader) error {
 	head, err := json.Marshal(info)
 	if err == nil {
@@ -105,15 +118,15 @@ func write(w io.Writer, magic string, info Info, compressed io.Writer, content i
 type Backup struct {
 	Info
 	io.ReadCloser
-	// Unpack is called by Save with the first of the files. What it returns is stored, and is
-	// equivalent, but deduplicates better against other backups. nil = nothing is
+	// Unpack, if not nil, is called by Save with the content of the first file. It returns equivalent
+	// content that deduplicates better against other backups, which Save stores instead.
 	Unpack func(io.Reader) (io.ReadCloser, error)
 }
 
 // Read starts reading a file from r. Closing the backup does not close r.
 func Read(r io.Reader) (*Backup, error) { return readFile(r, fileMagic) }
 
-// ReadChanges starts reading what WriteChanges has written, for Save.
+// ReadChanges starts reading the output of WriteChanges. The result can be added to a repository with Save.
 func ReadChanges(r io.Reader) (*Backup, error) { return readFile(r, changesMagic) }
 
 func readFile(r io.Reader, magic string) (*Backup, error) {
@@ -125,14 +138,15 @@ func readFile(r io.Reader, magic string) (*Backup, error) {
 	if string(found) != magic {
 		return nil, errors.New("this is not a backup of this version of KissVDB")
 	}
-	_, _ = buffered.Discard(len(magic)) // it is in the buffer
+	_, _ = buffered.Discard(len(magic)) // This cannot fail, because Peek has buffered the bytes.
 	head, err := readLine(buffered, maxInfo)
 	b := &Backup{}
 	if err == nil {
 		err = json.Unmarshal(head, &b.Info)
 	}
 	if err == nil {
-		_, err = buffered.Peek(1) // zstd would accept missing input as empty content
+		// Check that content follows, because zstd would accept missing input as empty content.
+		_, err = buffered.Peek(1)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the beginning of the backup is damaged: %w", err)
@@ -177,11 +191,10 @@ func Copy(t Target, w io.Writer, r io.Reader) (*Info, error) {
 	return &b.Info, encrypted.Close()
 }
 
-// Save is Copy to the file that the target names. The file is replaced atomically and
-// durably.
+// Save is like Copy, but writes to the file that t names. The file is replaced atomically and durably.
 func Save(t Target, r io.Reader) (info *Info, err error) {
 	if old, err := os.Stat(t.Name); err == nil && !old.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a file that can be replaced: - is the standard output", t.Name)
+		return nil, fmt.Errorf("%s is not a file that can be replaced: use - to write to the standard output", t.Name)
 	}
 	err = durable.Write(t.Name, func(w io.Writer) (err error) {
 		info, err = Copy(t, w, r)
@@ -210,10 +223,10 @@ func OpenFile(t Target) (*Backup, error) {
 	return b, nil
 }
 
-// read is Read for a file that is encrypted if there is a key.
+// read is like Read, but decrypts the file with k. If k is nil, the file must not be encrypted.
 func (k *key) read(r io.Reader) (*Backup, error) {
 	buffered := bufio.NewReader(r)
-	header, _ := buffered.Peek(len(ageHeader)) // it may be shorter
+	header, _ := buffered.Peek(len(ageHeader)) // A file shorter than the header counts as unencrypted.
 	switch isEncrypted := string(header) == ageHeader; {
 	case isEncrypted && k == nil:
 		return nil, errors.New("it is encrypted: --key-file (BACKUP_KEY_FILE) is required")
@@ -229,7 +242,7 @@ func (k *key) read(r io.Reader) (*Backup, error) {
 	return Read(plain)
 }
 
-// fileReader closes a file with its reader.
+// fileReader is a reader whose Close also closes the underlying file.
 type fileReader struct {
 	io.ReadCloser
 	file io.Closer

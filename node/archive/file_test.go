@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
-// TestChanges: corruption and truncation are detected.
+// TestChanges checks that ReadChanges detects corruption and truncation.
 func TestChanges(t *testing.T) {
 	for _, size := range []int{0, 1, rawzstd.MaxBlock, rawzstd.MaxBlock + 1, 3*rawzstd.MaxBlock + 5} {
 		content := noise(size)

@@ -8,13 +8,12 @@ import (
 	"slices"
 )
 
-// File is a piece of a backup that was a file of the node. If it has an ID, its first bytes
-// never change, and other backups may share it. The part that the last backup holds is not read
-// again.
+// File describes one of the node's files within a backup. A file with an ID is only ever appended to, so
+// backups can share its content. The part that the previous backup already holds is not read again.
 type File struct {
 	ID   string `json:"id,omitempty"`
 	Size int64  `json:"size"`
-	Sum  uint32 `json:"crc32c"`         // of the whole file
+	Sum  uint32 `json:"crc32c"`         // the CRC-32C of the whole file
 	From int64  `json:"from,omitempty"` // how many leading bytes are omitted
 }
 
@@ -22,8 +21,8 @@ type File struct {
 type StoredFile struct {
 	File
 	Chunks int `json:"chunks"`
-	// Last is the offset of its last chunk, which is replaced when the file grows, and
-	// LastSum the sum of the bytes before.
+	// Last is the offset in the file of its last chunk, which is replaced when the file grows. LastSum is
+	// the CRC-32C of the bytes before Last.
 	Last    int64  `json:"last"`
 	LastSum uint32 `json:"last_crc32c"`
 }
@@ -49,7 +48,7 @@ func (s Stored) find(id string) int {
 	return slices.IndexFunc(s, func(f StoredFile) bool { return f.ID == id && id != "" })
 }
 
-// errPrefixChanged is wrapped by the error about a file whose first bytes are not what was stored.
+// errPrefixChanged means that the beginning of a file differs from what the previous backup stored.
 var errPrefixChanged = errors.New("its content has changed")
 
 // oldFile is a file in the last backup.
@@ -65,7 +64,7 @@ func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 	for _, f := range last.Files {
 		first := next
 		if next += f.Chunks; f.Chunks < 0 || next > len(last.Chunks) {
-			return nil // nothing writes this
+			return nil // The backup's description is malformed.
 		}
 		missing := func(sum string) bool { _, ok := a.known[a.id(sum)]; return !ok }
 		if chunks := last.Chunks[first:next]; f.ID != "" && !slices.ContainsFunc(chunks, missing) {
@@ -78,13 +77,13 @@ func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 // newFile is a file that is being added.
 type newFile struct {
 	StoredFile
-	rest io.LimitedReader // the part that was not omitted
-	at   int64            // how many bytes are in chunks
-	sum  uint32           // of these
+	rest io.LimitedReader // the content that the previous backup does not provide
+	at   int64            // the number of bytes covered by chunks so far
+	sum  uint32           // the CRC-32C of the bytes covered so far
 }
 
-// beginFile begins to add a file, whose content follows in r. It lists the chunks of the omitted
-// part.
+// beginFile starts adding f, whose content is read from r. For the first f.From bytes, which r omits, it
+// reuses the chunks of the previous backup.
 func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 	n := &newFile{StoredFile: StoredFile{File: f}, rest: io.LimitedReader{R: r, N: f.Size - f.From}}
 	n.File.From = 0
@@ -109,7 +108,7 @@ func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 	return n, nil
 }
 
-// add counts the next chunk.
+// add updates the file's size, checksum and chunk count with the next chunk.
 func (n *newFile) add(chunk []byte) {
 	n.Chunks, n.Last, n.LastSum = n.Chunks+1, n.at, n.sum
 	n.at, n.sum = n.at+int64(len(chunk)), crc32.Update(n.sum, castagnoli, chunk)

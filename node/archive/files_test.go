@@ -58,8 +58,8 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 	return read
 }
 
-// TestFilesAreReadOnce: only the appended part of a file in the last backup is read, yet every
-// backup is complete. A file that has changed, or is no longer stored, is read again.
+// TestFilesAreReadOnce checks that a backup reads only the appended part of a file that the previous backup
+// holds, and is still complete. A file that has changed, or is no longer stored, is read again.
 func TestFilesAreReadOnce(t *testing.T) {
 	t.Parallel()
 	to := Target{Name: t.TempDir() + "/"}

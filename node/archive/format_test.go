@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestStoredBackups reads backups of each format that was ever written, and adds one to them.
-// These files never change.
+// TestStoredBackups reads backups in every format that was ever written, and adds a new backup to them. The
+// files in testdata must never change.
 func TestStoredBackups(t *testing.T) {
 	t.Parallel()
 	first, second := bytes.Repeat([]byte("of the first file "), 70000), bytes.Repeat([]byte("of the second file "), 1000)
@@ -17,8 +17,10 @@ func TestStoredBackups(t *testing.T) {
 	copy(changed[500000:], "something else")
 	for format, want := range map[string][2][]byte{
 		"1": {append(bytes.Clone(first), second...), bytes.Join([][]byte{first, []byte("more"), second}, nil)},
-		"2": {first, changed}, // the second is compressed with the first as its dictionary
-		"3": {first, changed}, // with deltas and files
+		// Format 2 compresses the second backup with the first as its dictionary.
+		"2": {first, changed},
+		// Format 3 adds deltas and file lists.
+		"3": {first, changed},
 	} {
 		dir := filepath.Join("testdata", format)
 		for name, key := range map[string]string{"": "", "encrypted-": filepath.Join(dir, "key")} {

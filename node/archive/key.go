@@ -19,17 +19,18 @@ import (
 // ageHeader starts all encrypted data.
 const ageHeader = "age-encryption.org/v1\n"
 
-// key encrypts backups. Whoever has only the public half can write them, but not read them.
+// key is the key pair that encrypts backups. The public key is enough to write backups, but not to read
+// them.
 type key struct {
-	file   string // where it was read from
+	file   string // the path of the key file
 	public age.Recipient
-	secret age.Identity // nil = unknown
-	// nameKey derives the names of chunks. It is derived from the public half, which age does
-	// not reveal in what it encrypts. So a name reveals nothing about a chunk without the key.
+	secret age.Identity // nil if the file has only the public key
+	// nameKey is the HMAC key for chunk names. It is derived from the public key, which the age format does
+	// not reveal in its ciphertext. So a name reveals nothing about a chunk to someone without the key.
 	nameKey []byte
 }
 
-// NewKey returns the text of a key file with a new key, and its public half.
+// NewKey generates a key pair. It returns the text of the key file and the public key.
 func NewKey() (text, public string, err error) {
 	secret, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -51,7 +52,7 @@ func (t Target) key() (*key, error) {
 	}
 	k := &key{file: t.KeyFile}
 	var public []age.Recipient
-	if secret, isSecret := age.ParseIdentities(bytes.NewReader(text)); isSecret == nil {
+	if secret, parseErr := age.ParseIdentities(bytes.NewReader(text)); parseErr == nil {
 		k.secret = secret[0]
 		for _, s := range secret {
 			switch s := s.(type) {
@@ -78,16 +79,16 @@ func mac(secret, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// id identifies the key to those who have it.
+// id returns a fingerprint that only holders of the key can compute.
 func (k *key) id() string { return hex.EncodeToString(mac(k.nameKey, []byte("id"))[:8]) }
 
-// errDamaged is wrapped by the error about an object that is not what was stored.
+// errDamaged is wrapped by errors about an object whose content is corrupt.
 var errDamaged = errors.New("it is damaged")
 
 // ErrPublicKey is wrapped by errors about a key that cannot decrypt.
 var ErrPublicKey = errors.New("only the public key")
 
-// decrypt returns what was encrypted for the key.
+// decrypt returns a reader for the plaintext of r.
 func (k *key) decrypt(r io.Reader) (io.Reader, error) {
 	if k.secret == nil {
 		return nil, fmt.Errorf("%s has %w, which can write backups: reading needs the secret one", k.file, ErrPublicKey)
@@ -112,8 +113,8 @@ type plainWriter struct{ io.Writer }
 
 func (plainWriter) Close() error { return nil }
 
-// encrypted is a store whose objects are encrypted, except for the file that identifies it.
-// Their names and sizes are not secret.
+// encrypted is a store that encrypts all objects except repositoryFile. The names and sizes of objects are
+// not hidden.
 type encrypted struct {
 	store
 	key *key
@@ -143,7 +144,7 @@ func (e encrypted) batch() (put putFunc, end func() error) {
 	return e.encrypting(put), end
 }
 
-// encrypting returns put for encrypted data.
+// encrypting returns a putFunc that encrypts the data and passes it to put.
 func (e encrypted) encrypting(put putFunc) putFunc {
 	return func(ctx context.Context, name string, data []byte) error {
 		if name == repositoryFile {
@@ -174,7 +175,8 @@ func (k *key) magic() string {
 
 const encryptedFor = "encrypted for "
 
-// check returns an error if a repository, which is identified by magic, is not for this key.
+// check returns an error if k is the wrong key for the named repository. magic is the content of its
+// repositoryFile.
 func (k *key) check(name, magic string) error {
 	isEncrypted := strings.HasPrefix(magic, repositoryMagic+encryptedFor)
 	switch {

@@ -42,8 +42,8 @@ func publicOf(t *testing.T, secret string) string {
 	return keyFile(t, k.public.(*age.X25519Recipient).String()+"\n")
 }
 
-// TestKeys: encrypted backups can be read only with their key, and every other attempt fails
-// with the reason.
+// TestKeys checks that encrypted backups can be read only with their key, and that every other attempt
+// fails with an explanation.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	secret, other := newKey(t), newKey(t)
@@ -117,8 +117,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestEncryptedNames: writers with the same key share chunks. Without the key, a name does not
-// reveal whether known content is stored.
+// TestEncryptedNames checks that writers with the same key share chunks, and that without the key, chunk
+// names do not reveal whether known content is stored.
 func TestEncryptedNames(t *testing.T) {
 	t.Parallel()
 	content := noise(1000)

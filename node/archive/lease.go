@@ -13,19 +13,20 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// S3 has no locks. An object locks/add-ID or locks/remove-ID marks an operation in progress,
-// and is renewed while it lasts. Each client first writes its own and then lists the others,
-// so at least one of two detects the conflict.
+// S3 has no locks. Instead, an object locks/add-ID or locks/remove-ID marks an operation in progress, and
+// is renewed while the operation lasts. Each client first writes its own lock object and then lists all
+// lock objects, so at least one of two conflicting clients detects the conflict.
 const (
 	locksPrefix = "locks/"
 	lockRetry   = 2 * time.Second
 	lockRenewal = time.Minute
-	// The holder of a lock that was not renewed stops well before the others ignore it.
+	// A holder that cannot renew its lock stops after leaseRenewals renewal intervals. That is well before
+	// lockStale, the age at which other clients ignore the lock.
 	leaseRenewals = 3
 	lockStale     = 5 * lockRenewal
 )
 
-// lockText is in each of these objects, as some services refuse empty ones.
+// lockText is the content of every lock object, because some services refuse empty objects.
 const lockText = "somebody uses these backups\n"
 
 var errLockLost = errors.New("the lock on the backups could not be renewed")
@@ -71,8 +72,8 @@ func (l *lease) guard(ctx context.Context, fn func(context.Context) error) error
 	return cmp.Or(l.err(), err)
 }
 
-// lock implements store. Reading needs no lock, and no permission to write: a backup that is
-// removed meanwhile is an error to its reader.
+// lock implements store. Readers take no lock, so they need no write permission. A reader gets an error if
+// the backup is removed concurrently.
 func (b *bucket) lock(ctx context.Context, mode lockMode) (unlock func(), err error) {
 	if mode == lockRead {
 		return func() {}, nil
@@ -84,7 +85,7 @@ func (b *bucket) lock(ctx context.Context, mode lockMode) (unlock func(), err er
 	remove := func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockRetry)
 		defer cancel()
-		_ = b.remove(ctx, own) // otherwise it expires
+		_ = b.remove(ctx, own) // If the removal fails, the lock expires by itself.
 	}
 	written, err := b.acquire(ctx, own, mode)
 	if err != nil {
@@ -108,7 +109,8 @@ func (b *bucket) lock(ctx context.Context, mode lockMode) (unlock func(), err er
 	}, nil
 }
 
-// acquire waits until the object own is a lock without conflicts, and returns when it was written.
+// acquire writes the lock object named own, and retries until no other lock conflicts with it. It returns
+// the time of the successful write.
 func (b *bucket) acquire(ctx context.Context, own string, mode lockMode) (time.Time, error) {
 	for {
 		written := time.Now()
@@ -129,8 +131,8 @@ func (b *bucket) acquire(ctx context.Context, own string, mode lockMode) (time.T
 	}
 }
 
-// renew renews a lock until its lease ends. A write that fails, after the retries of the client,
-// ends the lease.
+// renew rewrites the lock object named own until l ends. If a write fails despite the retries of the S3
+// client, the lease ends.
 func (b *bucket) renew(l *lease, own string) {
 	for {
 		select {
@@ -153,7 +155,9 @@ func (b *bucket) renew(l *lease, own string) {
 // noConflict reports whether no other client holds a lock that conflicts with mode. Ages are
 // compared by the clock of the service.
 func (b *bucket) noConflict(ctx context.Context, own string, mode lockMode) (bool, error) {
-	var now, newest time.Time // of the own lock, and of those that exclude it
+	// now is the modification time of this client's lock, and newest is the latest modification time of a
+	// conflicting lock.
+	var now, newest time.Time
 	err := b.walk(ctx, locksPrefix, func(name string, object minio.ObjectInfo) bool {
 		switch {
 		case name == own:

@@ -13,19 +13,19 @@ import (
 	"time"
 )
 
-// The id of a restored cluster records its origin, so every node and every backup of that
-// cluster has it without another format. Of the 32 hexadecimal digits, 10 are random, 8 are
-// the first of the parent's id, and 14 are the parent's offset that was restored.
+// The id of a restored cluster encodes its origin, so every node and backup of that cluster knows the
+// origin without an additional field. Of the 32 hexadecimal digits, 10 are random, 8 are the beginning of
+// the parent cluster's id, and 14 are the offset at which the parent was restored.
 const (
 	parentAt = 10
 	offsetAt = parentAt + 8
 	idDigits = 32
 )
 
-// DescendantID generates the id of a cluster that is restored from another one at an offset.
+// DescendantID generates the id of a cluster that is restored from the cluster parent at the given offset.
 func DescendantID(parent string, offset uint64) string {
 	var random [parentAt / 2]byte
-	_, _ = rand.Read(random[:]) // it never fails
+	_, _ = rand.Read(random[:]) // rand.Read never fails.
 	return fmt.Sprintf("%x%08.8s%014x", random, parent, offset%(1<<56))
 }
 
@@ -37,11 +37,11 @@ func RestoredFrom(id, parent string) bool {
 // Cluster summarizes the backups of one cluster in a repository.
 type Cluster struct {
 	ID          string
-	From, Until time.Time // of its oldest backup, and of its newest change
-	Offset      uint64    // of that change
-	Bytes       int64     // of its newest backup
+	From, Until time.Time // the times of the oldest backup and of the newest change
+	Offset      uint64    // the offset of the newest change
+	Bytes       int64     // the size of the newest backup
 
-	backups []Entry // in the order of their offsets
+	backups []Entry // sorted by offset
 }
 
 // continues reports whether c was restored from parent, and parent has no later changes.
@@ -62,9 +62,9 @@ func (e *AmbiguousError) Error() string {
 	return fmt.Sprintf("there are backups of %d clusters, and none of them continues all the others", len(e.Clusters))
 }
 
-// Lineage returns the backups of the clusters whose ids begin with prefix, the oldest first.
-// Several clusters must form one history, each restored from the end of the one before;
-// otherwise the error is an *AmbiguousError.
+// Lineage returns the backups of the clusters whose ids begin with prefix, oldest first. If several
+// clusters match, each must have been restored from the final state of its predecessor. Otherwise the error
+// is an *AmbiguousError.
 func (r *Repository) Lineage(ctx context.Context, prefix string) (backups []Entry, err error) {
 	clusters, err := r.clusters(ctx)
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *Repository) Lineage(ctx context.Context, prefix string) (backups []Entr
 			return nil, err
 		}
 	}
-	// The offsets of a restored cluster are above those of its parent.
+	// Sorting by offset puts parents first, because a restored cluster has higher offsets than its parent.
 	slices.SortStableFunc(clusters, func(a, b *Cluster) int { return cmp.Compare(a.Offset, b.Offset) })
 	for i, c := range clusters {
 		if i > 0 && !c.continues(clusters[i-1]) {
@@ -117,7 +117,8 @@ func matching(clusters []*Cluster, prefix string) []*Cluster {
 	return slices.DeleteFunc(slices.Clone(clusters), func(c *Cluster) bool { return !strings.HasPrefix(c.ID, prefix) })
 }
 
-// extend moves the end of a cluster to that of its log, even if a gap precedes it.
+// extend advances c.Until and c.Offset to the end of the cluster's archived log, even if that log has a
+// gap.
 func (r *Repository) extend(ctx context.Context, c *Cluster) error {
 	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, c.ID)
@@ -126,10 +127,10 @@ func (r *Repository) extend(ctx context.Context, c *Cluster) error {
 		}
 		last, err := r.loadRun(ctx, lastRun(runs))
 		if errors.Is(err, fs.ErrNotExist) && readAttempts < runReadAttempts {
-			continue // it was replaced by a longer one
+			continue // A longer run has replaced this run since it was listed.
 		}
 		if err != nil {
-			return fmt.Errorf("%w: without it, --cluster must say which cluster to take", err)
+			return fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)
 		}
 		if last.Offset > c.Offset {
 			c.Until, c.Offset = time.UnixMilli(last.TimeMS), last.Offset

@@ -8,12 +8,12 @@ import (
 
 func TestLineage(t *testing.T) {
 	t.Parallel()
-	const first = "0123456789abcdef0123456789abcdef" // its log ends at offset 50
+	const first = "0123456789abcdef0123456789abcdef" // This cluster's log ends at offset 50.
 	child := DescendantID(first, 50)
 	for name, c := range map[string]struct {
-		others []string // with the offsets 1000, 2000, ...
+		others []string // ids of further clusters, with backups at offsets 1000, 2000, ...
 		prefix string
-		want   int // backups; 0 = ambiguous
+		want   int // the number of backups, or 0 if the lineage is ambiguous
 	}{
 		"alone":                    {nil, "", 1},
 		"restored from the end":    {[]string{child}, "", 2},

@@ -13,27 +13,28 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A repository also holds the log of a cluster between its backups, in runs: an object
-// log/CLUSTER/FIRST-LAST has the entries with these indexes. Runs may overlap. One may be
-// removed once another has all of its entries, so runs need no lock.
+// A repository also holds a cluster's log between its backups, in pieces called runs. The object
+// log/CLUSTER/FIRST-LAST holds the entries with the indexes FIRST to LAST. Runs may overlap. A run may be
+// removed once another run has all of its entries, so runs need no lock.
 
-// Run is a piece of the log.
+// Run is a sequence of consecutive Raft log entries that is stored as one object.
 type Run struct {
 	Cluster string `json:"cluster"`
 	First   uint64 `json:"first"` // index of its first entry
 	Last    uint64 `json:"last"`
-	// Offset and TimeMS are the store's offset and time after one entry, which is at most Last. In a run without
-	// SQLite, it may also be the entry after Last.
+	// Offset and TimeMS are the store's offset and time after some entry whose index is at most Last. In
+	// runs from older versions, whose SQLite field is empty, they may also belong to the entry after Last.
 	Offset  uint64 `json:"offset"`
 	TimeMS  int64  `json:"time_ms"`
-	SQLite  string `json:"sqlite,omitempty"` // see Info
-	Entries []byte `json:"-"`                // opaque
+	SQLite  string `json:"sqlite,omitempty"` // the version of the SQL engine, as in Info
+	Entries []byte `json:"-"`                // the encoded entries, which this package does not interpret
 }
 
 const (
-	logPrefix       = "log/"
-	maxRunBytes     = 4 << 30
-	runReadAttempts = 5 // to read a run that is replaced meanwhile
+	logPrefix   = "log/"
+	maxRunBytes = 4 << 30
+	// runReadAttempts limits the retries when a log run is replaced between listing and reading it.
+	runReadAttempts = 5
 )
 
 func logDir(cluster string) string { return logPrefix + cluster + "/" }
@@ -51,8 +52,8 @@ func parseRun(name string) (r Run, ok bool) {
 	return r, isRun && ok && err == nil && n == 2 && name == r.name()
 }
 
-// AddRun stores a run that continues the last one; nil = there is none. If it has all entries
-// of that one, it replaces it. It fails as CheckRun does if the last one is gone.
+// AddRun stores run. last is the previously stored run, or nil. If run contains all entries of last, last
+// is removed. Like CheckRun, AddRun returns ErrGone if last no longer exists.
 func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 	head, err := json.Marshal(run)
 	if err != nil {
@@ -66,7 +67,8 @@ func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 		return err
 	}
 	if last != nil && last.First >= run.First {
-		_ = r.objects.remove(ctx, last.name()) // it does no harm, and Prune removes it
+		// If the removal fails, the redundant run does no harm, and Prune removes it later.
+		_ = r.objects.remove(ctx, last.name())
 	}
 	return nil
 }
@@ -74,7 +76,8 @@ func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 // ErrGone means that a target was emptied or replaced since the repository was opened.
 var ErrGone = errors.New("data written to the target is missing")
 
-// CheckRun returns ErrGone unless run still exists or, if run is nil, the repository.
+// CheckRun returns ErrGone if run no longer exists. If run is nil, it checks that the repository still
+// exists.
 func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
 	name := repositoryFile
 	if run != nil {
@@ -87,13 +90,13 @@ func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
 	return err
 }
 
-// loadRun reads a run, of which only the name is known.
+// loadRun reads the stored run that run.Cluster, run.First and run.Last identify.
 func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 	compressed, err := r.objects.get(ctx, run.name(), nil)
 	if err != nil {
 		return nil, damaged(run.name(), err)
 	}
-	content, err := r.logDecoder.DecodeAll(compressed, nil) // it has a checksum
+	content, err := r.logDecoder.DecodeAll(compressed, nil) // Decoding verifies the zstd checksum.
 	head, entries, _ := bytes.Cut(content, []byte("\n"))
 	found := &Run{}
 	if err == nil {
@@ -120,7 +123,7 @@ func (r *Repository) runs(ctx context.Context, cluster string) (all []Run, err e
 	return all, err
 }
 
-// lastRun returns the run with the highest index; zero if there is none.
+// lastRun returns the run that ends at the highest index, or the zero Run if runs is empty.
 func lastRun(runs []Run) (last Run) {
 	for _, run := range runs {
 		if run.Last > last.Last {
@@ -130,7 +133,7 @@ func lastRun(runs []Run) (last Run) {
 	return last
 }
 
-// chain returns the runs that continue the log after an index, as few as possible.
+// chain returns the shortest sequence of runs that continues the log without a gap from the index after+1.
 func chain(runs []Run, after uint64) (next []Run) {
 	for i := 0; i < len(runs); {
 		best := Run{Last: after}
@@ -148,7 +151,8 @@ func chain(runs []Run, after uint64) (next []Run) {
 	return next
 }
 
-// LogEnd returns the last index of a cluster's contiguous log after an index.
+// LogEnd returns the last index that the cluster's archived log reaches without a gap, starting at the
+// index after+1.
 func (r *Repository) LogEnd(ctx context.Context, cluster string, after uint64) (uint64, error) {
 	runs, err := r.runs(ctx, cluster)
 	return chainEnd(runs, after), err
@@ -170,7 +174,7 @@ func chainEnd(runs []Run, after uint64) uint64 {
 // ErrGap means that entries are missing in the middle of the log.
 var ErrGap = errors.New("a part of the log is missing")
 
-// checkGap returns ErrGap if the runs do not lead from an index to their last entry.
+// checkGap returns ErrGap if an entry is missing between the index after and the end of runs.
 func checkGap(runs []Run, after uint64) error {
 	if len(runs) > 0 && runs[len(runs)-1].First > chainEnd(runs, after)+1 {
 		return ErrGap
@@ -178,7 +182,8 @@ func checkGap(runs []Run, after uint64) error {
 	return nil
 }
 
-// ReadLog calls fn with the runs that continue the log after an index. If others remain, it returns ErrGap.
+// ReadLog calls fn with each run of the cluster's log, starting at the index after+1. It returns ErrGap if
+// it stops at a gap that further runs follow.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
 	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, cluster)
@@ -202,11 +207,12 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 	}
 }
 
-// fetch calls fn with these runs in their order. It loads several at the same time.
+// fetch loads runs, several concurrently, and calls fn with each run in order.
 func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error) error {
 	for batch := range slices.Chunk(runs, transfers) {
 		loaded := make([]*Run, len(batch))
-		var group errgroup.Group // a failure must not cancel earlier runs: they may be all that fn needs
+		// A failed load must not cancel the loads of earlier runs, which may be all that fn needs.
+		var group errgroup.Group
 		for i := range batch {
 			group.Go(func() (err error) {
 				loaded[i], err = r.loadRun(ctx, batch[i])
@@ -229,7 +235,8 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 	return nil
 }
 
-// logEnds returns for each backup the last run of the contiguous log after it; nil = none.
+// logEnds returns, for each backup in list, the last run of the contiguous log that follows it, or nil if
+// no log follows.
 func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) {
 	logs, loaded := map[string][]Run{}, map[string]*Run{}
 	ends := make([]*Run, len(list))
@@ -250,7 +257,8 @@ func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) 
 		if loaded[last.name()] == nil {
 			var err error
 			if loaded[last.name()], err = r.loadRun(ctx, last); errors.Is(err, fs.ErrNotExist) {
-				return r.logEnds(ctx, list) // it was replaced by a longer one
+				// A longer run has replaced this run since it was listed, so start over.
+				return r.logEnds(ctx, list)
 			} else if err != nil {
 				return nil, err
 			}

@@ -30,8 +30,8 @@ func (s *replacing) list(ctx context.Context, prefix string, fn func(name string
 	return s.store.list(ctx, prefix, fn)
 }
 
-// TestLog: replay after a backup reads as few runs as possible, and runs are pruned with the
-// last backup that needs them.
+// TestLog checks that a replay after a backup reads as few log runs as possible, and that runs are pruned
+// with the last backup that needs them.
 func TestLog(t *testing.T) {
 	t.Parallel()
 	inEach(t, testLog)

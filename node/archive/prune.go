@@ -10,16 +10,18 @@ import (
 
 // Retention says which backups Prune keeps. It applies to each cluster separately.
 type Retention struct {
-	Newest int       // number of the newest backups
-	Since  time.Time // and what is needed to restore every moment from then on; zero = nothing more
-	// Of the backups before Daily, one per day is enough as long as the log leads from it to
-	// the others; zero = all are kept.
+	// Newest is the number of most recent backups that are always kept.
+	Newest int
+	// Since, if not zero, also keeps everything that is needed to restore any moment from that time on.
+	Since time.Time
+	// Daily, if not zero, thins out the backups before that time to one per day. A backup is removed only
+	// if it can be reconstructed from an earlier backup and the log.
 	Daily time.Time
-	// Cluster is the id, or its beginning, of the only cluster to prune; empty = all.
+	// Cluster restricts pruning to the cluster with this id or id prefix. Empty means all clusters.
 	Cluster string
 }
 
-// keeps reports whether backup i of a cluster is kept, given the last one before it that is.
+// keeps reports whether backups[i] is retained. kept is the newest earlier backup that is retained, or nil.
 func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 	e := &backups[i]
 	switch {
@@ -27,7 +29,8 @@ func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 		return true
 	case p.Since.IsZero():
 		return false
-	case !e.Created.After(p.Since): // the moments until the next backup are restored from this one
+	// The last backup before p.Since is needed to restore the moments between p.Since and the next backup.
+	case !e.Created.After(p.Since):
 		return i+1 < len(backups) && backups[i+1].Created.After(p.Since)
 	case kept == nil || !e.Created.Before(p.Daily):
 		return true
@@ -36,8 +39,8 @@ func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 	return !kept.Created.Truncate(day).Equal(e.Created.Truncate(day)) || chainEnd(runs, kept.Index) < e.Index
 }
 
-// Prune removes the backups that are not retained, and all chunks and runs of the log that
-// no other one needs.
+// Prune removes the backups that keep does not retain, and all chunks and log runs that no remaining backup
+// needs.
 func Prune(ctx context.Context, t Target, keep Retention) (removed int, freed int64, err error) {
 	r, err := open(ctx, t, lockRemove)
 	if err != nil {
@@ -50,7 +53,8 @@ func Prune(ctx context.Context, t Target, keep Retention) (removed int, freed in
 func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, freed int64, err error) {
 	clusters, err := r.clusters(ctx)
 	if err != nil {
-		return 0, 0, err // nothing may be removed while its references are unknown
+		// Nothing may be removed without knowing which objects the backups refer to.
+		return 0, 0, err
 	}
 	if n := len(matching(clusters, keep.Cluster)); keep.Cluster != "" && n != 1 {
 		return 0, 0, fmt.Errorf("the ids of %d clusters begin with %q: see kissvdb backup list", n, keep.Cluster)
@@ -77,7 +81,8 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 				removed++
 				continue
 			}
-			// The last run stays: without it, its writer assumes that the target was emptied.
+			// Always keep the last run of the log. If it disappeared, the leader would assume that the
+			// target was emptied.
 			kept, obsolete[c.ID] = e, min(obsolete[c.ID], e.Index, max(lastRun(runs).Last, 1)-1)
 			for _, sum := range e.Chunks {
 				id := r.id(sum)
@@ -96,7 +101,7 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 	return removed, freed, err
 }
 
-// removeWhere removes objects by their names.
+// removeWhere removes the objects for which unneeded returns true, and returns their total size.
 func (r *Repository) removeWhere(ctx context.Context, unneeded func(name string) bool) (freed int64, err error) {
 	var names []string
 	err = r.objects.list(ctx, "", func(name string, size int64) error {

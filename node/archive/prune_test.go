@@ -25,12 +25,13 @@ func TestRetention(t *testing.T) {
 	const day, other = 24 * time.Hour, "fedcba9876543210"
 	now := time.Date(2026, 6, 30, 12, 0, 0, 0, time.UTC)
 	month := Retention{Newest: 1, Since: now.Add(-30 * day), Daily: now.Add(-2 * day)}
-	type ages []time.Duration // of the backups of offsets 10, 20, ...
+	type ages []time.Duration // the ages of the backups at offsets 10, 20, ...
 	for name, c := range map[string]struct {
-		keep    Retention
-		ages    ages
-		log     []*Run
-		want    []uint64 // offsets; the other cluster has 1 and 2
+		keep Retention
+		ages ages
+		log  []*Run
+		// want lists the offsets of the remaining backups. Offsets 1 and 2 belong to another cluster.
+		want    []uint64
 		wantLog int
 	}{
 		"each cluster counts": {Retention{Newest: 1}, ages{3 * day, 2 * day, day}, nil, []uint64{2, 30}, 0},
@@ -72,8 +73,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestReplacedBackupKeepsItsTime: a second backup at the same offset makes no restore point
-// unreachable.
+// TestReplacedBackupKeepsItsTime checks that all restore points stay reachable after a second backup at the
+// same offset.
 func TestReplacedBackupKeepsItsTime(t *testing.T) {
 	t.Parallel()
 	to := Target{Name: t.TempDir()}

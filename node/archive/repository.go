@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// repositoryFile identifies a repository.
+// repositoryFile is the name of the object that marks a directory or bucket as a repository.
 const (
 	repositoryFile  = "KISSVDB-BACKUPS"
 	repositoryMagic = "KissVDB backups 1\n"
@@ -24,7 +24,7 @@ const (
 	writersPrefix   = "writers/"
 )
 
-// ErrEmpty is wrapped by the error of Open where nothing was stored yet.
+// ErrEmpty is wrapped by the error that Open returns for a target that holds no repository yet.
 var ErrEmpty = errors.New("no backups")
 
 // Repository holds many backups. Each is an object backups/OFFSET-CLUSTER.json that lists
@@ -32,12 +32,12 @@ var ErrEmpty = errors.New("no backups")
 // are, and the next one uses the chunks that were stored.
 type Repository struct {
 	objects    store
-	key        *key // nil = nothing is encrypted
+	key        *key // nil if the repository is not encrypted
 	unlock     func()
 	encoder    *zstd.Encoder
-	decoder    *zstd.Decoder // of chunks
+	decoder    *zstd.Decoder // the decoder for chunks
 	logDecoder *zstd.Decoder
-	buffers    sync.Pool // of *buffer
+	buffers    sync.Pool // a pool of *buffer
 }
 
 // Open opens a repository to read backups.
@@ -55,10 +55,11 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 	case !exists:
 		err := objects.list(ctx, "", func(name string, _ int64) error {
 			if _, ok := parseRun(name); ok || strings.HasPrefix(name, writersPrefix) {
-				return nil // written before it was noticed that the target is empty
+				// A node wrote this object before it noticed that the target had been emptied.
+				return nil
 			}
 			if strings.HasPrefix(name, repositoryFile) {
-				return nil // another node creates the repository too
+				return nil // Another node is creating the repository concurrently.
 			}
 			return fmt.Errorf("%s holds something other than backups: use an empty folder", t.Name)
 		})
@@ -113,9 +114,9 @@ func (r *Repository) Close() { r.unlock() }
 type Entry struct {
 	Info
 	Created time.Time `json:"created"`
-	Chunks  []string  `json:"chunks"`            // the SHA-256 of each
-	Borders []uint64  `json:"borders,omitempty"` // hashes of the content before the end of each
-	Files   Stored    `json:"files,omitempty"`   // whose chunks these are, in this order
+	Chunks  []string  `json:"chunks"`            // the SHA-256 of each chunk
+	Borders []uint64  `json:"borders,omitempty"` // the rolling hash at the end of each chunk
+	Files   Stored    `json:"files,omitempty"`   // the files that the chunks make up, in order
 }
 
 func (e *Entry) name() string {
@@ -142,7 +143,7 @@ func (r *Repository) entry(ctx context.Context, name string) (*Entry, error) {
 // entryNames returns the names of all backups, in the order of their offsets.
 func (r *Repository) entryNames(ctx context.Context) (names []string, err error) {
 	err = r.objects.list(ctx, backupsPrefix, func(name string, _ int64) error {
-		if strings.HasSuffix(name, ".json") { // a crash leaves others
+		if strings.HasSuffix(name, ".json") { // A crash can leave temporary files behind.
 			names = append(names, name)
 		}
 		return nil
@@ -150,8 +151,8 @@ func (r *Repository) entryNames(ctx context.Context) (names []string, err error)
 	return names, err
 }
 
-// heads returns the backup with the highest offset of each cluster. It omits one that is
-// damaged, or that the key cannot decrypt.
+// heads returns each cluster's backup with the highest offset. It omits a cluster if that backup is damaged
+// or cannot be decrypted with the key.
 func (r *Repository) heads(ctx context.Context) (heads []*Entry, err error) {
 	names, err := r.entryNames(ctx)
 	if err != nil {
@@ -188,7 +189,7 @@ func (r *Repository) List(ctx context.Context) ([]Entry, error) {
 	return r.newestEntries(ctx, math.MaxInt)
 }
 
-// newestEntries returns the backups with the highest offsets, the oldest first.
+// newestEntries returns at most limit backups with the highest offsets, oldest first.
 func (r *Repository) newestEntries(ctx context.Context, limit int) ([]Entry, error) {
 	names, err := r.entryNames(ctx)
 	if err != nil {
@@ -210,16 +211,17 @@ func (r *Repository) newestEntries(ctx context.Context, limit int) ([]Entry, err
 	return list, nil
 }
 
-// Saved describes a backup in a repository to programs.
+// Saved is the machine-readable summary of a backup in a repository.
 type Saved struct {
-	Time     string `json:"time"`
-	Offset   uint64 `json:"offset"`
-	Bytes    int64  `json:"bytes"`
-	Cluster  string `json:"cluster"`
-	LogUntil string `json:"log_until,omitempty"` // it can be restored to any moment until then
+	Time    string `json:"time"`
+	Offset  uint64 `json:"offset"`
+	Bytes   int64  `json:"bytes"`
+	Cluster string `json:"cluster"`
+	// LogUntil is the time at which the log after the backup ends. Any moment until then can be restored.
+	LogUntil string `json:"log_until,omitempty"`
 }
 
-// Saved describes the backups with the highest offsets, the oldest first.
+// Saved describes at most limit backups with the highest offsets, oldest first.
 func (r *Repository) Saved(ctx context.Context, limit int) ([]Saved, error) {
 	list, err := r.newestEntries(ctx, limit)
 	if err != nil {
@@ -241,19 +243,19 @@ func (r *Repository) Saved(ctx context.Context, limit int) ([]Saved, error) {
 
 func formatMillis(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// Open opens a backup of the list. Closing it does not close the repository.
+// Open opens the backup that e describes. Closing the backup does not close the repository.
 func (r *Repository) Open(ctx context.Context, e *Entry) *Backup {
 	ctx, cancel := context.WithCancel(ctx)
 	return &Backup{Info: e.Info, ReadCloser: &chunkReader{repository: r, ctx: ctx, cancel: cancel, sums: e.Chunks}}
 }
 
-// Sign records that a node writes to this repository. With Signed, other nodes check
-// whether their target is the same one.
+// Sign stores a marker saying that the node named writer writes to this repository. Other nodes look for
+// the marker with Target.Signed to check that they share the repository.
 func (r *Repository) Sign(ctx context.Context, writer string) error {
 	return r.objects.put(ctx, writersPrefix+writer, []byte("this node has written here\n"))
 }
 
-// Signed reports whether Sign was called for the repository in a target.
+// Signed reports whether Sign was called with writer for the repository at t.
 func (t Target) Signed(ctx context.Context, writer string) (bool, error) {
 	objects, _, err := t.store()
 	if err != nil {

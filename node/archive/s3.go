@@ -25,17 +25,19 @@ import (
 
 // Target is the location of backups.
 type Target struct {
-	Name     string    // a directory, or s3://BUCKET/PREFIX
-	Endpoint string    // URL of the S3 service; empty = Amazon's
-	KeyFile  string    // key that encrypts the backups; empty = they are not encrypted
-	Stream   io.Reader // is read in place of the file; nil = none
+	Name     string // a directory, or s3://BUCKET/PREFIX
+	Endpoint string // the URL of the S3 service, or empty for Amazon S3
+	KeyFile  string // the path of the encryption key, or empty for no encryption
+	// Stream, if not nil, is read instead of the file that Name refers to.
+	Stream io.Reader
 
-	stall, renewal time.Duration // instead of stallLimit and lockRenewal, for tests
+	// stall and renewal override stallLimit and lockRenewal in tests.
+	stall, renewal time.Duration
 }
 
 const s3Scheme = "s3://"
 
-// readAttempts is how often an object is read that arrives incomplete.
+// readAttempts is the maximum number of attempts to download an object whose body breaks off.
 const readAttempts = 5
 
 // IsRepository reports whether a target is, or is meant to be, a repository and not a file:
@@ -96,7 +98,8 @@ func (t Target) bucket() (*bucket, error) {
 		Creds: credentials.New(&credentialChain{}), Region: os.Getenv("AWS_REGION"),
 		Secure: secure, Transport: uploadGuard{transport},
 	}
-	// Some providers show the URL of the bucket as its endpoint.
+	// Some providers give the bucket's URL as the endpoint, so a path that is just the bucket name is
+	// ignored.
 	if base := strings.TrimRight(address.Path, "/"); base != "" && base != "/"+name {
 		options.BucketLookup = minio.BucketLookupPath
 		options.Transport = basePath{options.Transport, base, options.Creds}
@@ -125,7 +128,8 @@ func (t basePath) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The library has chosen the region: Credential=KEY/DATE/REGION/s3/aws4_request
+	// Take the region from the library's signature, which contains
+	// Credential=KEY/DATE/REGION/s3/aws4_request.
 	scope, _, _ := strings.Cut(r.Header.Get("Authorization"), "/s3/aws4_request")
 	r = r.Clone(r.Context())
 	r.URL.Path = t.path + r.URL.Path
@@ -136,15 +140,16 @@ func (t basePath) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // bucket is a store in an S3 service.
 type bucket struct {
-	client  *minio.Client
-	name    string
-	prefix  string                // of all names; empty or with a slash at its end
-	renewal time.Duration         // of a lock
-	lease   atomic.Pointer[lease] // nil = no lock is held
+	client *minio.Client
+	name   string
+	// prefix is prepended to all object names. It is empty or ends in a slash.
+	prefix  string
+	renewal time.Duration         // how often a held lock is renewed
+	lease   atomic.Pointer[lease] // nil while no lock is held
 }
 
-// do runs the requests of fn on an object. While the bucket is locked, they run only as long as
-// the lease lasts. A missing object is fs.ErrNotExist.
+// do calls fn with the S3 key of the named object. While the bucket is locked, fn is canceled if the lease
+// is lost. A missing object is reported as fs.ErrNotExist.
 func (b *bucket) do(ctx context.Context, name string, fn func(ctx context.Context, key string) error) error {
 	err := b.lease.Load().guard(ctx, func(ctx context.Context) error { return fn(ctx, b.prefix+name) })
 	var answer minio.ErrorResponse
@@ -160,7 +165,8 @@ func (b *bucket) do(ctx context.Context, name string, fn func(ctx context.Contex
 func (b *bucket) get(ctx context.Context, name string, buf []byte) (data []byte, err error) {
 	err = b.do(ctx, name, func(ctx context.Context, key string) error {
 		for try := 1; ; try++ {
-			// The client repeats a request that fails, but not one whose body breaks off.
+			// The S3 client retries failed requests, but not a response whose body breaks off, so this loop
+			// does.
 			body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
 			if err != nil {
 				return err
@@ -201,7 +207,7 @@ func (b *bucket) batch() (put putFunc, end func() error) {
 }
 
 func (b *bucket) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	var stopped error // by fn
+	var stopped error // the error that fn returned
 	err := b.walk(ctx, prefix, func(name string, object minio.ObjectInfo) bool {
 		if !strings.HasPrefix(name, locksPrefix) {
 			stopped = fn(name, object.Size)
@@ -227,7 +233,8 @@ func (b *bucket) walk(ctx context.Context, prefix string, fn func(name string, o
 	})
 }
 
-// isFolderMarker reports whether a key is one by which consoles and file systems keep an empty folder.
+// isFolderMarker reports whether key is a placeholder that web consoles and file systems create for an
+// empty folder.
 func isFolderMarker(key string) bool {
 	suffixes := []string{"/", "_$folder$", ".bzEmpty", ".emptyFolderPlaceholder"}
 	return slices.ContainsFunc(suffixes, func(suffix string) bool {

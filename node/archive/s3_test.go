@@ -28,8 +28,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestMain replaces the credentials of this machine, and each default address of the credential
-// chain by a closed port. It shortens the pause before a request is repeated.
+// TestMain replaces this machine's AWS credentials, and points each default address of the credential chain
+// at a closed port. It also shortens the pause before retries.
 func TestMain(m *testing.M) {
 	for _, pair := range os.Environ() {
 		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
@@ -57,7 +57,8 @@ func proxiedTarget(t *testing.T, front func(w http.ResponseWriter, r *http.Reque
 	service := gofakes3.New(backend).Server()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { front(w, r, service) }))
 	server.Config.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		conn.(*net.TCPConn).SetReadBuffer(64 << 10) // so that a handler that reads slowly slows the sender
+		// With a small buffer, a handler that reads slowly also slows down the sender.
+		conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 		return ctx
 	}
 	server.Start()
@@ -100,7 +101,7 @@ func TestUploadsHaveAChecksum(t *testing.T) {
 
 var authorization = regexp.MustCompile(`Credential=([^/]*)/([^,]*), ?SignedHeaders=([^,]*), ?Signature=(.*)`)
 
-// signedWith reports whether a request has a valid signature of version 4.
+// signedWith reports whether r has a valid AWS Signature Version 4 for secret.
 func signedWith(r *http.Request, secret string) bool {
 	part := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
 	if part == nil {
@@ -152,7 +153,8 @@ func TestFolderMarkers(t *testing.T) {
 			service.ServeHTTP(w, r)
 			return
 		}
-		// The service drops the slash at the end of a key that is put.
+		// Inject the folder markers into the listing, because the fake service drops the trailing slash of
+		// an uploaded key.
 		list := httptest.NewRecorder()
 		service.ServeHTTP(list, r)
 		prefix, markers := r.URL.Query().Get("prefix"), ""
@@ -162,16 +164,19 @@ func TestFolderMarkers(t *testing.T) {
 		io.WriteString(w, strings.Replace(list.Body.String(), "</ListBucketResult>", markers+"</ListBucketResult>", 1))
 	})
 	roundTrip(t, to)
-	unlock, err := bucketOf(t, to).lock(t.Context(), lockRemove) // a marker in locks/ is no lock
+	// A folder marker in locks/ must not be mistaken for a lock.
+	unlock, err := bucketOf(t, to).lock(t.Context(), lockRemove)
 	if err != nil {
 		t.Fatal(err)
 	}
 	unlock()
 }
 
-// TestSlowTransfers moves an object at a rate at which it takes three times the stall limit.
+// TestSlowTransfers transfers an object so slowly that it takes three times the stall limit.
 func TestSlowTransfers(t *testing.T) {
-	if !testing.Short() { // with the race detector, the large buffers of other tests stall it
+	// Run alone in short mode. Under the race detector, the large buffers of other tests would stall the
+	// transfer.
+	if !testing.Short() {
 		t.Parallel()
 	}
 	const limit, steps, step = time.Second, 60, 32 << 10
@@ -187,7 +192,8 @@ func TestSlowTransfers(t *testing.T) {
 	var requests atomic.Int64
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if requests.Add(1) > 2 {
-			w.WriteHeader(http.StatusForbidden) // an attempt was abandoned
+			// An additional request means that the client has abandoned an attempt.
+			w.WriteHeader(http.StatusForbidden)
 			return
 		}
 		body, answer := &bytes.Buffer{}, httptest.NewRecorder()
@@ -212,7 +218,7 @@ func TestStalledUploadIsRepeated(t *testing.T) {
 	var stalled atomic.Bool
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if r.Method == http.MethodPut && !stalled.Swap(true) {
-			<-t.Context().Done() // without reading
+			<-t.Context().Done() // Hang without reading the body.
 			return
 		}
 		service.ServeHTTP(w, r)
@@ -223,7 +229,7 @@ func TestStalledUploadIsRepeated(t *testing.T) {
 	}
 }
 
-// TestLostLock: a backup whose lock is not renewed is cancelled, and is not listed.
+// TestLostLock checks that a backup whose lock is not renewed is canceled and is not listed.
 func TestLostLock(t *testing.T) {
 	t.Parallel()
 	hang := func(_ http.ResponseWriter, r *http.Request) {
@@ -259,7 +265,7 @@ func TestLostLock(t *testing.T) {
 	}
 }
 
-// TestLockAfterAPause: a process that was frozen for longer than its lease removes nothing more.
+// TestLockAfterAPause checks that a process that was frozen for longer than its lease removes nothing more.
 func TestLockAfterAPause(t *testing.T) {
 	t.Parallel()
 	b := bucketOf(t, proxiedTarget(t, unchanged))

@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A backup that refers to a damaged chunk cannot be restored, although its data was available.
-// So an addition reads back the chunks that it shares, and stores damaged ones again. Of the
-// chunks of the last backup it reads a random sample, which bounds the cost for large data.
+// A new backup that reuses a damaged chunk could not be restored, although the node had the correct data.
+// Adding a backup therefore reads back the chunks that it reuses, and stores damaged chunks again. To bound
+// the cost for large data, only a random sample of the previous backup's chunks is read.
 
-// scrubChunks is the size of that sample.
+// scrubChunks is how many randomly chosen chunks of the previous backup are verified.
 const scrubChunks = 256
 
-// scrub sorts the chunks of the last backup into intact and lost ones, and removes the lost
-// ones from the inventory.
+// scrub marks each chunk of the backup last as intact or lost, and removes the lost chunks from the
+// inventory.
 func (a *addition) scrub(ctx context.Context, last *Entry) error {
 	ids := make([]string, len(last.Chunks))
 	for i, sum := range last.Chunks {
@@ -48,7 +48,8 @@ func (a *addition) scrub(ctx context.Context, last *Entry) error {
 	return nil
 }
 
-// readable reports whether a chunk has its content. Without the secret key, it is assumed to.
+// readable reports whether a chunk can be loaded and matches its checksum. Without the secret key, an
+// encrypted chunk is assumed to be intact.
 func (r *Repository) readable(ctx context.Context, id, base string) bool {
 	if r.key != nil && r.key.secret == nil {
 		return true

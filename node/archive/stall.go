@@ -11,15 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stallLimit is how long a connection to an S3 service may transfer nothing. A slow service
-// is waited for; one that has stopped in the middle of an object gets the request again.
+// stallLimit is how long a connection to an S3 service may make no progress. A slow transfer continues,
+// while a transfer that stops in the middle of an object is retried.
 const stallLimit = time.Minute
 
 // maxUnsent bounds what the kernel queues beyond the bytes in flight. It would otherwise accept
 // megabytes at once, and the time that it takes to send them would look like a stall.
 const maxUnsent = 32 << 10
 
-// newTransport is the transport of the S3 library, but its connections end when they stall.
+// newTransport returns the default transport of the S3 library, changed so that a connection fails if it
+// makes no progress for the duration limit.
 func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
 	transport, err := minio.DefaultTransport(secure)
 	if err != nil {
@@ -61,7 +62,8 @@ func (c *stallConn) Write(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Write(b)
 	if err == nil {
-		_ = c.extend() // fails only if the connection is closed, which the reader notices
+		// This fails only if the connection is closed, which the next Read reports.
+		_ = c.extend()
 	}
 	return n, err
 }

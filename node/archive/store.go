@@ -17,16 +17,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// store keeps objects, which are small, by names with slashes.
+// store holds small objects under slash-separated names.
 type store interface {
-	// get returns an object, in the memory of buf if it fits there. If there is none, the error
-	// is fs.ErrNotExist.
+	// get returns the content of the named object, reusing buf if it is large enough. If the object does
+	// not exist, the error is fs.ErrNotExist.
 	get(ctx context.Context, name string, buf []byte) ([]byte, error)
 	has(ctx context.Context, name string) (bool, error)
 	// put stores an object. The write is atomic and durable.
 	put(ctx context.Context, name string, data []byte) error
-	// batch starts storing many objects. Those passed to put are durable once end
-	// has returned, which must be called after all calls of put.
+	// batch starts storing many objects. The caller must call end after the last call of put. The objects
+	// are durable once end has returned.
 	batch() (put putFunc, end func() error)
 	// list calls fn with all objects whose name begins with prefix, which is empty or ends
 	// in a slash, in the order of their names.
@@ -39,7 +39,7 @@ type store interface {
 
 type putFunc func(ctx context.Context, name string, data []byte) error
 
-// readAll is io.ReadAll with the memory of buf.
+// readAll is like io.ReadAll, but reuses the memory of buf.
 func readAll(r io.Reader, buf []byte) ([]byte, error) {
 	all := bytes.NewBuffer(buf[:0])
 	_, err := all.ReadFrom(r)
@@ -50,10 +50,13 @@ func readAll(r io.Reader, buf []byte) ([]byte, error) {
 type lockMode int
 
 const (
-	lockNone lockMode = iota // the lock is taken only while a backup is added
+	// lockNone opens a repository without a lock. Save then takes a lock for each backup that it adds.
+	lockNone lockMode = iota
 	lockRead
-	lockAdd    // objects that others may need
-	lockRemove // excludes all others
+	// lockAdd is a shared lock for adding objects.
+	lockAdd
+	// lockRemove is an exclusive lock for removing objects.
+	lockRemove
 )
 
 // directory is a store in the file system.
@@ -102,7 +105,7 @@ func (f directory) batch() (put putFunc, end func() error) {
 
 // list implements store. A file that is removed meanwhile may be listed, with a size of 0.
 func (f directory) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	root := f.path(prefix) + "/" // follows a symbolic link
+	root := f.path(prefix) + "/" // The trailing slash makes WalkDir follow a symbolic link.
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
@@ -132,11 +135,13 @@ func (f directory) remove(_ context.Context, name string) error { return os.Remo
 func (f directory) lock(ctx context.Context, mode lockMode) (unlock func(), err error) {
 	how, flag := unix.LOCK_SH, os.O_RDONLY
 	if mode == lockRemove {
-		how, flag = unix.LOCK_EX, os.O_RDWR // NFS locks exclusively only what is open for writing
+		// NFS grants an exclusive lock only on a file that is open for writing.
+		how, flag = unix.LOCK_EX, os.O_RDWR
 	}
 	file, err := os.OpenFile(f.path(repositoryFile), flag, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		file, err = os.Open(f.path(repositoryFile)) // enough for a local file system
+		// On a local file system, read access is enough for an exclusive lock.
+		file, err = os.Open(f.path(repositoryFile))
 	}
 	if err != nil {
 		return nil, err

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestExclusiveLockIsOnAWritableFile: NFS requires that. A reader needs no write permission.
+// TestExclusiveLockIsOnAWritableFile checks that the file is opened for writing for an exclusive lock, as
+// NFS requires, and that a reader needs no write permission.
 func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
 	f := directory(t.TempDir())
 	if err := f.put(t.Context(), repositoryFile, []byte(repositoryMagic)); err != nil {
@@ -22,7 +23,8 @@ func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
 		descriptors, _ := filepath.Glob("/proc/self/fd/*")
 		for _, link := range descriptors {
 			if open, err := os.Stat(link); err == nil && os.SameFile(open, file) {
-				info, _ := os.Lstat(link) // its permission bits show the access mode
+				// The permission bits of the link show the mode in which the file was opened.
+				info, _ := os.Lstat(link)
 				got = info.Mode() & 0o600
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestListOfChangingFolder: a cluster renames and removes files while a restore lists them.
-// The listing must not skip the entries after such a file.
+// TestListOfChangingFolder checks that a listing skips no entries after a file that has disappeared. A
+// running cluster renames and removes files while a restore lists them.
 func TestListOfChangingFolder(t *testing.T) {
 	f := directory(t.TempDir())
 	all := []string{"log/a", "log/b", "log/c"}
@@ -30,7 +30,7 @@ func TestListOfChangingFolder(t *testing.T) {
 	}
 }
 
-// TestFolderOnAVolume: the target is a symbolic link to the root of a file system.
+// TestFolderOnAVolume uses a target that is a symbolic link to the root of a file system.
 func TestFolderOnAVolume(t *testing.T) {
 	t.Parallel()
 	volume, to := t.TempDir(), Target{Name: filepath.Join(t.TempDir(), "backups")}

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// uploadGuard is a transport that reads no more of a request's body once the request has failed or
-// its response is closed. net/http may continue to read it if the service answers early, while the S3
-// library rewinds it for the next attempt, or its buffer gets the next chunk.
+// uploadGuard is a transport that stops all reads of a request's body once the request has failed or its
+// response is closed. If the service answers early, net/http may otherwise still be reading the body while
+// the S3 library rewinds it for a retry, or while its buffer is reused for the next chunk.
 type uploadGuard struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

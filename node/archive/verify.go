@@ -13,12 +13,12 @@ import (
 type verification struct {
 	*Repository
 	buffer   buffer
-	damaged  []string // names of objects
+	damaged  []string // the names of the damaged objects
 	findings []error
 }
 
-// Verify reads all backups and the log, and returns what cannot be restored. It changes
-// nothing.
+// Verify reads all backups and the log, and returns an error that lists everything that cannot be restored.
+// It changes nothing.
 func (r *Repository) Verify(ctx context.Context) error {
 	v := &verification{Repository: r}
 	if err := v.run(ctx); err != nil {
@@ -51,7 +51,7 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	}
 	defer v.Close()
 	for _, name := range v.damaged {
-		// Read it again under the exclusive lock: a backup may have replaced it.
+		// Read the object again under the exclusive lock, because a new backup may have replaced it.
 		if object := (*damagedError)(nil); !errors.As(v.read(ctx, name), &object) || object.name != name {
 			continue
 		}
@@ -63,7 +63,8 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	return removed, nil
 }
 
-// run fills in the findings. Its error means that the pass is incomplete.
+// run checks the repository and collects the problems in v.findings. It returns an error only if it could
+// not finish.
 func (v *verification) run(ctx context.Context) error {
 	if v.key != nil && v.key.secret == nil {
 		_, err := v.key.decrypt(nil)
@@ -108,8 +109,8 @@ func (v *verification) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// log reads every run of a cluster, and checks that none is missing after its newest backup.
-// An earlier gap is what remains of a time when the target could not be reached.
+// log reads every log run of a cluster, and checks that none is missing after the newest backup. Earlier
+// gaps are tolerated, because they result from times when the target was unreachable.
 func (v *verification) log(ctx context.Context, newest *Entry) error {
 	runs, err := v.runs(ctx, newest.Cluster)
 	if err != nil {
@@ -119,7 +120,7 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		// One that is gone was replaced by a longer one.
+		// A run that no longer exists is not an error, because a longer run has replaced it.
 		err := v.check(func() error { return v.read(ctx, run.name()) })
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			v.findings = append(v.findings, err)
@@ -132,7 +133,7 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 	return nil
 }
 
-// check calls read, and records an object as damaged if a second read agrees: the first one
+// check calls read, and records the object as damaged only if a second call fails too. The first response
 // may have been corrupted in transit.
 func (v *verification) check(read func() error) error {
 	err := read()

@@ -52,7 +52,7 @@ func (f flaky) get(ctx context.Context, name string, buf []byte) ([]byte, error)
 	return data, err
 }
 
-// TestVerifyAndRepair: only Repair removes objects, and only those that are damaged.
+// TestVerifyAndRepair checks that Verify removes nothing, and that Repair removes only damaged objects.
 func TestVerifyAndRepair(t *testing.T) {
 	t.Parallel()
 	inEach(t, testVerifyAndRepair)
@@ -95,7 +95,7 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedChunkIsStoredAgain: a backup that would reuse a corrupt chunk in any way still
+// TestDamagedChunkIsStoredAgain checks that a backup that would reuse a corrupt chunk in any way still
 // succeeds and can be restored.
 func TestDamagedChunkIsStoredAgain(t *testing.T) {
 	t.Parallel()
@@ -103,7 +103,7 @@ func TestDamagedChunkIsStoredAgain(t *testing.T) {
 	similar := bytes.Clone(base)
 	copy(similar[5000:], "something else")
 	for name, c := range map[string]struct {
-		before [][]byte // the first one is damaged
+		before [][]byte // the earlier backups, of which the first gets damaged
 		next   []byte
 	}{
 		"same":             {[][]byte{base}, base},
