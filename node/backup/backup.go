@@ -23,10 +23,11 @@ import (
 // Config holds the settings of the continuous backup.
 type Config struct {
 	To       archive.Target // a repository; an empty name disables the continuous backup
-	Interval time.Duration  // between full backups
-	KeepDays int            // how long they are kept; 0 = forever
+	Interval time.Duration  // the time between full backups
+	KeepDays int            // how many days backups are kept; zero means forever
 
-	writeInterval time.Duration // for tests; 0 = the constant
+	// writeInterval, if not zero, overrides the constant of the same name in tests.
+	writeInterval time.Duration
 }
 
 // Service takes the backups of one node. Its methods are safe for concurrent use.
@@ -34,9 +35,9 @@ type Service struct {
 	cfg        Config
 	src        *Source
 	log        *slog.Logger
-	continuous *continuous // nil = disabled
+	continuous *continuous // nil if the continuous backup is disabled
 
-	// The full backup that Start requests.
+	// The following fields track the full backup that Start requests.
 	start   chan struct{}
 	running atomic.Bool
 	lastErr atomic.Pointer[error]
@@ -97,12 +98,12 @@ func (s *Service) Checks() []host.Check {
 // Full returns the data as it is now, or a moment later. The backup must be closed.
 func (s *Service) Full(ctx context.Context) (*archive.Backup, error) { return s.src.backup(ctx, nil) }
 
-// Changes is Full for a repository. It omits what is stored there.
+// Changes is like Full, but omits the data that a repository already holds according to stored.
 func (s *Service) Changes(ctx context.Context, stored archive.Stored) (*archive.Backup, error) {
 	return s.src.backup(ctx, storedBytes(stored))
 }
 
-// maxListed is how many of the newest backups are listed: each is a file to read.
+// maxListed limits how many backups List returns, because it has to read one file for each backup.
 const maxListed = 50
 
 // Listing describes the target of the continuous backup.
@@ -110,7 +111,7 @@ type Listing struct {
 	Target  string          `json:"target"`
 	Running bool            `json:"running"`         // this node is taking a requested backup
 	Error   string          `json:"error,omitempty"` // why the listing or the requested backup failed
-	Backups []archive.Saved `json:"backups"`         // the newest ones, the oldest of them first
+	Backups []archive.Saved `json:"backups"`         // the most recent backups, oldest first
 }
 
 func errDisabled() error {
@@ -131,7 +132,8 @@ func (s *Service) List(ctx context.Context) (*Listing, error) {
 	if err != nil {
 		l.Error = err.Error()
 	}
-	l.Backups = append([]archive.Saved{}, saved...) // [] in JSON if there are none
+	// A non-nil slice makes an empty list appear as [] in JSON.
+	l.Backups = append([]archive.Saved{}, saved...)
 	return l, nil
 }
 

@@ -29,7 +29,7 @@ func changes(t *testing.T, target string, s offline.Selection) (all []offline.Ch
 	return all
 }
 
-// TestDropsInLog: each drop is marked once, with the moment before its first change.
+// TestDropsInLog checks that each drop is marked once, with the offset before its first change.
 func TestDropsInLog(t *testing.T) {
 	t.Parallel()
 	target, ctx := t.TempDir(), t.Context()
@@ -66,7 +66,7 @@ func TestDropsInLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(n.Docs.WriteMatching(ctx, step, nil))
-	exec("ALTER TABLE c ADD y") // between the steps
+	exec("ALTER TABLE c ADD y") // This write falls between two steps of the drop.
 	must(n.Docs.WriteMatching(ctx, step, nil))
 	exec("DROP TABLE a", "CREATE TABLE a (y)", "DROP TABLE b")
 	must(n.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte("v")}, nil))

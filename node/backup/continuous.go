@@ -23,7 +23,7 @@ const (
 	maxLag         = 30 * time.Second // how far the backup may lag without a warning
 
 	startPoll        = 50 * time.Millisecond // how often a starting node checks whether it has caught up
-	signatureTimeout = 2 * time.Second       // of checkShared
+	signatureTimeout = 2 * time.Second       // the time limit for checkShared
 )
 
 // continuous is one node's part in the continuous backup.
@@ -32,18 +32,24 @@ type continuous struct {
 	src      *Source
 	log      *slog.Logger
 	progress tracker
-	unshared atomic.Pointer[string] // why this node's target is not the leader's; nil = it is, or unknown
+	// unshared holds a warning if this node cannot confirm that it has the same target as the leader. It is
+	// nil if the target is shared or has not been checked.
+	unshared atomic.Pointer[string]
 }
 
 // Progress describes how far the continuous backup reaches.
 type Progress struct {
-	Index  uint64    `json:"index"`  // of the newest log entry in it
-	Offset uint64    `json:"offset"` // of the newest change in it; 0 = there is no full backup yet
-	Time   time.Time `json:"time"`   // when the backup was last complete; initially, when the node started
-	Error  string    `json:"error,omitempty"`
+	// Index is the index of the newest log entry in the backup.
+	Index uint64 `json:"index"`
+	// Offset is the offset of the newest change in the backup. It is zero until there is a full backup.
+	Offset uint64 `json:"offset"`
+	// Time is when the backup was last up to date. Initially, it is when the node started.
+	Time  time.Time `json:"time"`
+	Error string    `json:"error,omitempty"`
 
 	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
-	Writer    string `json:"writer,omitempty"`     // the name with which the leader has signed the target
+	// Writer is the name that the leader has passed to archive.Repository.Sign.
+	Writer string `json:"writer,omitempty"`
 }
 
 func newContinuous(cfg Config, src *Source, log *slog.Logger) *continuous {
@@ -55,7 +61,8 @@ func newContinuous(cfg Config, src *Source, log *slog.Logger) *continuous {
 // Age returns how far the backup lags.
 func (p *Progress) Age() time.Duration { return max(0, time.Since(p.Time)) }
 
-// tracker publishes the progress. It has one writer: run, and after that flush.
+// tracker publishes the progress. Updates need no lock, because only continuous.run writes it, and
+// continuous.flush after run has returned.
 type tracker struct{ atomic.Pointer[Progress] }
 
 func (t *tracker) update(change func(*Progress)) {
@@ -114,7 +121,7 @@ func (c *continuous) run(ctx context.Context) {
 			err = w.step(ctx)
 		}
 		if errors.Is(err, archive.ErrGone) {
-			c.log.Warn("the target of the backup was emptied or replaced: continuing from what it has",
+			c.log.Warn("the target of the backup was emptied or replaced: resuming from its current content",
 				"target", c.cfg.To.Name)
 			c.progress.update(func(p *Progress) { p.Index, p.Offset, p.Writer = 0, 0, "" })
 			w.close()
@@ -169,10 +176,12 @@ func (c *continuous) follow(ctx context.Context) {
 	}
 }
 
-// checkShared looks for the leader's signature in this node's target.
+// checkShared verifies that this node and the leader use the same target, by looking for the marker that
+// the leader stored there.
 func (c *continuous) checkShared(ctx context.Context) {
 	signature := c.progress.Load().Writer
-	if signature == "" { // the leader has not reached its target, or runs an older version
+	// There is no signature if the leader has not reached its target yet, or runs an older version.
+	if signature == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, signatureTimeout)
@@ -191,12 +200,14 @@ func (c *continuous) checkShared(ctx context.Context) {
 	c.unshared.Store(&warning)
 }
 
-// A node that stops writes the rest of the log, whether it leads or not: if all nodes stop at
-// once, none may lead, but each write was applied by the node that answered it.
+// Every node that shuts down writes the rest of its log to the backup, even a follower. If all nodes stop
+// at once there may be no leader, but each write was applied by the node that acknowledged it.
 const (
-	flushTimeout     = 3 * time.Second
-	flushReserve     = 750 * time.Millisecond // of the time to stop, for closing the log and the stores
-	flushPollTimeout = 250 * time.Millisecond // to poll the leader's progress
+	flushTimeout = 3 * time.Second
+	// flushReserve is the part of the shutdown time that is kept for closing the log and the stores.
+	flushReserve = 750 * time.Millisecond
+	// flushPollTimeout is the time limit for polling the leader's progress.
+	flushPollTimeout = 250 * time.Millisecond
 	flushAttempts    = 3
 )
 
@@ -229,8 +240,8 @@ func (c *continuous) flush(ctx context.Context) {
 	}
 }
 
-// writeRest writes the log after an index. With 0 it finds that index in the repository, which
-// takes long if there are many runs.
+// writeRest writes the log entries from the index after+1 on. If after is zero, it looks up the end of the
+// log in the repository, which is slow if there are many runs.
 func (c *continuous) writeRest(ctx context.Context, after uint64) error {
 	w, err := c.openWriter(ctx)
 	if err != nil {

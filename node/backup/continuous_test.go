@@ -34,8 +34,8 @@ func awaitBackup(t *testing.T, n *node.Node) {
 	})
 }
 
-// TestContinuousBackup: an unavailable target delays no write, and afterwards every point in
-// time can be restored, across a restart and several full backups.
+// TestContinuousBackup checks that an unavailable target delays no write, and that afterwards every point
+// in time can be restored, across a restart and several full backups.
 func TestContinuousBackup(t *testing.T) {
 	t.Parallel()
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "backups")
@@ -99,8 +99,8 @@ func TestContinuousBackup(t *testing.T) {
 	}
 }
 
-// TestBackupOutlivesLog: if the log was trimmed while the target was down, a full backup
-// closes the gap.
+// TestBackupOutlivesLog checks that a full backup closes the gap if the log was trimmed while the target
+// was down.
 func TestBackupOutlivesLog(t *testing.T) {
 	t.Parallel()
 	target := filepath.Join(t.TempDir(), "backups")
@@ -137,8 +137,8 @@ func TestBackupOutlivesLog(t *testing.T) {
 	}
 }
 
-// TestBackupTargetIsReplaced: an emptied target gets a new full backup, and one that reverts
-// to an earlier state, like a remounted volume, gets the missing part of the log.
+// TestBackupTargetIsReplaced checks that an emptied target gets a new full backup, and that a target that
+// reverts to an earlier state, like a remounted volume, gets the missing part of the log.
 func TestBackupTargetIsReplaced(t *testing.T) {
 	t.Parallel()
 	target, aside := filepath.Join(t.TempDir(), "backups"), t.TempDir()
@@ -164,8 +164,8 @@ func TestBackupTargetIsReplaced(t *testing.T) {
 	verifyAfter(errors.Join(os.Rename(target, filepath.Join(aside, "second")), os.Rename(filepath.Join(aside, "first"), target)))
 }
 
-// TestFullBackupFails: a failed full backup is a warning until a retry succeeds, even without
-// further writes.
+// TestFullBackupFails checks that a failed full backup raises a warning until a retry succeeds, even
+// without further writes.
 func TestFullBackupFails(t *testing.T) {
 	t.Parallel()
 	target := archive.Target{Name: t.TempDir()}
@@ -174,7 +174,8 @@ func TestFullBackupFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	repository.Close()
-	dangling := filepath.Join(target.Name, "backups") // fails the last step
+	// A dangling link in this place makes the last step of a backup fail.
+	dangling := filepath.Join(target.Name, "backups")
 	if err := os.Symlink("nowhere", dangling); err != nil {
 		t.Fatal(err)
 	}
@@ -201,8 +202,8 @@ func inspect(t *testing.T, source archive.Target, to offline.RestorePoint) (*off
 	return offline.Inspect(t.Context(), offline.Config{Dir: t.TempDir()}, source, to)
 }
 
-// TestEveryOffsetIsRestored: the backup covers every write of a new or restored cluster, from
-// the first to the last before its node stopped.
+// TestEveryOffsetIsRestored checks that the backup covers every write of a new or restored cluster, from
+// the first write until the node stopped.
 func TestEveryOffsetIsRestored(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} { // whether the target appears only after the writes
@@ -247,8 +248,8 @@ func TestEveryOffsetIsRestored(t *testing.T) {
 	}
 }
 
-// TestTakeOverAfterFullBackup: a leader that fails just after a full backup leaves no gap in the
-// log before it.
+// TestTakeOverAfterFullBackup checks that a leader that fails just after a full backup leaves no gap in the
+// log before that backup.
 func TestTakeOverAfterFullBackup(t *testing.T) {
 	t.Parallel()
 	target, dir := archive.Target{Name: filepath.Join(t.TempDir(), "backups") + "/"}, t.TempDir()
@@ -280,8 +281,8 @@ func TestTakeOverAfterFullBackup(t *testing.T) {
 	}
 }
 
-// TestRetentionAfterIdlePeriod: the first write after an idle period longer than the retention
-// can be undone.
+// TestRetentionAfterIdlePeriod checks that the first write after an idle period can be undone, even if that
+// period was longer than the retention.
 func TestRetentionAfterIdlePeriod(t *testing.T) {
 	t.Parallel()
 	target, dir := archive.Target{Name: t.TempDir()}, t.TempDir()
@@ -306,7 +307,7 @@ func TestRetentionAfterIdlePeriod(t *testing.T) {
 		}
 	}
 	n = nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir = dir })
-	nodetest.PutKeys(t, n, 1) // the mistake
+	nodetest.PutKeys(t, n, 1) // This is the write to be undone.
 	if err := n.Close(nodetest.Timeout(t)); err != nil {
 		t.Fatal(err)
 	}

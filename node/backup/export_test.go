@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Eager returns c for a backup that writes the log four times per second.
+// Eager returns a copy of c that writes the log to the backup four times per second.
 func (c Config) Eager() Config {
 	c.writeInterval = time.Second / 4
 	return c

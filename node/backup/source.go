@@ -25,7 +25,8 @@ type Source struct {
 	CaughtUp  func() bool                     // reports whether the node has recovered its state after a start
 	Contested func() bool                     // reports whether another cluster may still use the same target
 
-	// LeaderProgress asks the leader for the progress of the continuous backup; nil = unknown.
+	// LeaderProgress asks the leader for the progress of the continuous backup. It returns nil if the
+	// progress is unknown.
 	LeaderProgress func(ctx context.Context) *Progress
 }
 
@@ -42,7 +43,7 @@ func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
 	return func(f replication.BackupFile) int64 { return stored.From(f.ID, f.Size, f.Sum) }
 }
 
-// originBackup returns the initial state of the cluster, without what is stored.
+// originBackup returns a backup of the cluster's initial state, omitting the data listed in stored.
 func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored) (*archive.Backup, error) {
 	if origin.Index == 0 {
 		info := archive.Info{
@@ -58,8 +59,8 @@ func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored)
 	return s.describe(content, true)
 }
 
-// backup returns the current state. If from is not nil, it omits the leading bytes of each
-// file that from reports.
+// backup returns a backup of the current state. The optional callback from returns, for each file, how many
+// leading bytes to omit.
 func (s *Source) backup(ctx context.Context, from func(replication.BackupFile) int64) (*archive.Backup, error) {
 	if err := s.Await(ctx); err != nil {
 		return nil, err
@@ -72,7 +73,8 @@ func (s *Source) backup(ctx context.Context, from func(replication.BackupFile) i
 	return s.describe(content, from != nil)
 }
 
-// describe reads the position of a snapshot. It closes content if that fails.
+// describe wraps a snapshot in an archive.Backup, reading the offset and time from its header. It closes
+// content if that fails.
 func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archive.Backup, err error) {
 	var beginning bytes.Buffer
 	head := io.TeeReader(content, &beginning)
@@ -87,7 +89,8 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 		Info: archive.Info{
 			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
 			Index: content.Index, Offset: at.Offset,
-			TimeMS: cmp.Or(at.Time, s.Store.Now()), // there is no time before the first write
+			// A snapshot from before the first write has no time.
+			TimeMS: cmp.Or(at.Time, s.Store.Now()),
 		},
 		ReadCloser: &readCloser{io.MultiReader(&beginning, content), content},
 		Unpack:     Unpack,

@@ -14,12 +14,18 @@ import (
 )
 
 const (
-	stepTimeout    = 5 * time.Minute  // of a step
-	fullRetryDelay = time.Minute      // after a full backup has failed
-	appliedPoll    = time.Millisecond // see position
-	logPartBytes   = 4 << 20          // of a run
-	smallRun       = 256 << 10        // a run up to this size is extended instead of followed by a new one
-	keepAllFull    = 48 * time.Hour   // of older full backups, one per day is kept
+	// stepTimeout is the time limit for taking over the backup, and for writing the log in writer.step.
+	stepTimeout = 5 * time.Minute
+	// fullRetryDelay is the pause before a failed full backup is retried.
+	fullRetryDelay = time.Minute
+	// appliedPoll is how often writeLog checks whether the Raft log counts the newest entry as applied.
+	appliedPoll = time.Millisecond
+	// logPartBytes limits how much of the log is read for one archive.Run.
+	logPartBytes = 4 << 20
+	// smallRun is the size below which the last archive.Run is extended instead of followed by a new run.
+	smallRun = 256 << 10
+	// keepAllFull is the age up to which all full backups are kept. Beyond it, one backup per day is kept.
+	keepAllFull = 48 * time.Hour
 )
 
 // writer writes the backup while this node leads.
@@ -32,17 +38,21 @@ type writer struct {
 	cluster    string
 	repository *archive.Repository
 	at         uint64 // index up to which the log is in the repository; see canLog
-	restorable bool   // a full backup and the log after it reach at
+	// restorable is true if a full backup and the log after it cover all entries up to w.at.
+	restorable bool
 	last       *archive.Run
-	offset     uint64 // at the last step
-	time       int64  // of the store, then
+	// offset is the store's offset when the writer last caught up with the log.
+	offset uint64
+	// time is the store's time when the writer last caught up with the log.
+	time int64
 
-	// origin is saved before the first full backup, so that earlier restore points are
-	// available too. nil = there is a full backup, or this node no longer has the origin.
+	// origin is the cluster's initial state. It is saved before the first full backup, so that earlier
+	// moments can be restored too. It is nil if a full backup exists, or if this node no longer has the
+	// initial state.
 	origin *replication.Origin
 
-	full     *fullBackup // in progress; nil = none
-	fullAt   uint64      // index of the last one; 0 = it has failed
+	full     *fullBackup // the full backup in progress, or nil
+	fullAt   uint64      // the log index of the last full backup, or zero if it failed
 	nextFull time.Time
 }
 
@@ -67,8 +77,8 @@ func (w *writer) locate(ctx context.Context) error {
 	return err
 }
 
-// rewind continues the log where it ends if that is before the newest full backup, and this node
-// still has those entries. They are needed for the restore points in between.
+// rewind moves w.at back to the end of the archived log if that log ends before the newest full backup and
+// this node still has the missing entries. These entries are needed to restore the moments in between.
 func (w *writer) rewind(ctx context.Context) error {
 	last, err := w.repository.LastIndex(ctx, w.cluster)
 	if err == nil && last > 0 && last < w.at {
@@ -79,7 +89,7 @@ func (w *writer) rewind(ctx context.Context) error {
 	return err
 }
 
-// canLog reports whether the log can be written after at. If not, a full backup must begin first.
+// canLog reports whether the entries after w.at can be written. If not, a full backup must begin first.
 func (w *writer) canLog() bool { return w.at > 0 || w.origin != nil }
 
 func (w *writer) close() {
@@ -90,7 +100,7 @@ func (w *writer) close() {
 	w.repository.Close()
 }
 
-// step writes what is due.
+// step writes the new log entries, and starts a full backup if one is due.
 func (w *writer) step(ctx context.Context) (err error) {
 	w.pollFull()
 	if w.canLog() {
@@ -100,7 +110,9 @@ func (w *writer) step(ctx context.Context) (err error) {
 		w.src.KeepLog(w.at + 1)
 	}
 	if err != nil && w.origin != nil {
-		return err // without the log, the origin would be restored as if nothing had been written
+		// Do not save the initial state without the log: it would be restored as if nothing had ever been
+		// written.
+		return err
 	}
 	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull)) {
 		w.full = w.startFull(ctx, w.origin)
@@ -108,14 +120,14 @@ func (w *writer) step(ctx context.Context) (err error) {
 	return err
 }
 
-// position returns the store's offset and time, and an index that has at least that offset.
+// position returns the store's offset and time, and a log index that covers all changes up to that offset.
 func (w *writer) position() (offset uint64, storeTime int64, index uint64) {
 	w.src.Store.View(func(v *fsm.View) { offset, storeTime, index = v.Offset, v.Time, v.Index })
 	// The store shows an entry a moment before the log counts it as applied.
 	return offset, storeTime, max(index, w.src.Status().AppliedIndex)
 }
 
-// writeLog writes what was applied until now.
+// writeLog writes all entries that have been applied so far to the repository.
 func (w *writer) writeLog(ctx context.Context) error {
 	now := time.Now()
 	offset, _, end := w.position()
@@ -153,7 +165,7 @@ func (w *writer) writeLog(ctx context.Context) error {
 	return nil
 }
 
-// write stores a part of the log, together with the last run if that is small.
+// write stores part as a run. If the previous run is small, the two are merged.
 func (w *writer) write(ctx context.Context, part *logpart.Part) error {
 	run := &archive.Run{
 		Cluster: w.cluster,
@@ -172,8 +184,9 @@ func (w *writer) write(ctx context.Context, part *logpart.Part) error {
 
 // fullBackup is a full backup in progress.
 type fullBackup struct {
-	cancel  context.CancelFunc
-	started chan uint64 // the index of its snapshot; Save may need a second one
+	cancel context.CancelFunc
+	// started receives the log index of the backup's snapshot, twice if Save retries with a new snapshot.
+	started chan uint64
 	done    chan error
 }
 
@@ -220,7 +233,7 @@ func (w *writer) startFull(ctx context.Context, origin *replication.Origin) *ful
 	return f
 }
 
-// saveOrigin saves the origin of a cluster that is new to the target.
+// saveOrigin saves the initial state of a cluster that has no backup in the target yet.
 func (w *writer) saveOrigin(ctx context.Context, origin *replication.Origin) {
 	if err := w.src.saveOrigin(ctx, w.repository, origin); err != nil && ctx.Err() == nil {
 		w.log.Warn("the history before the first full backup could not be saved", "error", err)
