@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/backup"
 )
 
-// Warning is something that an operator should look at although the node still works:
-// the warning of a check, or the error of a check of this machine.
+// Warning is a problem that an operator should look at although the node still works. It is the warning or
+// the error of a health check.
 type Warning struct {
 	Check   string `json:"check"`
 	Message string `json:"message"`
@@ -16,28 +16,45 @@ type Warning struct {
 
 // Info is what a member reports about itself to the others, in JSON.
 type Info struct {
-	URL      string `json:"url"`
-	Offset   uint64 `json:"offset"`
-	Version  string `json:"version"`
-	Format   uint64 `json:"format,omitempty"`   // the newest record format that it understands
-	Priority int    `json:"priority,omitempty"` // CLUSTER_PRIORITY
-	DiskLow  bool   `json:"disk_low,omitempty"` // its disk has no space for writes that make the store larger
-	Keyed    bool   `json:"keyed,omitempty"`    // its API requires a key
-	Damaged  bool   `json:"damaged,omitempty"`  // it has damaged files and waits for a quorum of the others
-	SQLBusy  bool   `json:"sql_busy,omitempty"` // it is running SQL in the background
-	Indexing bool   `json:"indexing,omitempty"` // it is building an index for updates
+	URL     string `json:"url"`
+	Offset  uint64 `json:"offset"`
+	Version string `json:"version"`
+	// Format is the newest record format that the member understands.
+	Format uint64 `json:"format,omitempty"`
+	// Priority is the member's CLUSTER_PRIORITY setting.
+	Priority int `json:"priority,omitempty"`
+	// DiskLow is true if the member has no disk space for writes that make the store larger.
+	DiskLow bool `json:"disk_low,omitempty"`
+	// Keyed is true if the member's API requires a key.
+	Keyed bool `json:"keyed,omitempty"`
+	// Damaged is true if the member has damaged files, and waits to be rebuilt until the other members have
+	// a quorum without it.
+	Damaged bool `json:"damaged,omitempty"`
+	// SQLBusy is true if the member is running SQL in the background.
+	SQLBusy bool `json:"sql_busy,omitempty"`
+	// Indexing is true if the member is building an index for updates.
+	Indexing bool `json:"indexing,omitempty"`
 
-	SQLNoRoom bool   `json:"sql_no_room,omitempty"` // its disk has no space for the SQL in the background
-	DiskFull  bool   `json:"disk_full,omitempty"`   // its disk has no space even for writes that free space
-	DiskFree  uint64 `json:"disk_free,omitempty"`   // bytes; 0 also if unknown
-	MemoryLow string `json:"memory_low,omitempty"`  // describes the shortage, to follow the member's id
-	DiskUse   string `json:"disk_use,omitempty"`    // says what fills a disk that is nearly full, and what helps
+	// SQLNoRoom is true if the member has no disk space for the SQL that runs in the background.
+	SQLNoRoom bool `json:"sql_no_room,omitempty"`
+	// DiskFull is true if the member has no disk space even for writes that free space.
+	DiskFull bool `json:"disk_full,omitempty"`
+	// DiskFree is the free disk space in bytes, or zero if it is unknown.
+	DiskFree uint64 `json:"disk_free,omitempty"`
+	// MemoryLow describes a memory shortage, as a phrase to append to the member's id. It is empty if there
+	// is no shortage.
+	MemoryLow string `json:"memory_low,omitempty"`
+	// DiskUse describes what takes up a nearly full disk, and how to free space.
+	DiskUse string `json:"disk_use,omitempty"`
 
-	Memory      uint64 `json:"memory,omitempty"`       // bytes in use
-	MemoryLimit uint64 `json:"memory_limit,omitempty"` // bytes; 0 = none is known
+	// Memory is the memory in use, in bytes.
+	Memory uint64 `json:"memory,omitempty"`
+	// MemoryLimit is the memory limit in bytes, or zero if no limit is known.
+	MemoryLimit uint64 `json:"memory_limit,omitempty"`
 
 	MemoryParts map[string]int64 `json:"memory_parts,omitempty"`
-	TableRoom   uint64           `json:"table_room,omitempty"` // bytes for tombstones, idempotency keys; 0 = no limit
+	// TableRoom is how many bytes of memory tombstones and idempotency keys may take. Zero means no limit.
+	TableRoom uint64 `json:"table_room,omitempty"`
 
 	Checksums []fsm.Checksum   `json:"checksums,omitempty"`
 	Warnings  []Warning        `json:"warnings,omitempty"`
@@ -45,13 +62,13 @@ type Info struct {
 	Backup    *backup.Progress `json:"backup,omitempty"` // nil if there is no continuous backup
 }
 
-// Encode returns the JSON.
+// Encode returns i as JSON.
 func (i *Info) Encode() []byte {
 	b, _ := json.Marshal(i) // all fields can be encoded
 	return b
 }
 
-// DecodeInfo returns the zero info if b is not one.
+// DecodeInfo decodes the JSON in b. It returns the zero Info if b is invalid.
 func DecodeInfo(b []byte) Info {
 	var i Info
 	if json.Unmarshal(b, &i) != nil {

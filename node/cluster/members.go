@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// localTimeout limits the requests that a node sends to the other members on its own
-// initiative, on a local network.
+// localTimeout is the time limit for a node's background requests to other members on a local network.
+// WithTimeout extends it for slower networks.
 const localTimeout = 2 * time.Second
 
 // StartPollInterval is how often a starting node checks whether it knows the members.
@@ -24,9 +24,9 @@ const StartPollInterval = 20 * time.Millisecond
 
 // View is this node's view of the cluster.
 type View struct {
-	Cluster string   `json:"cluster"` // its id
+	Cluster string   `json:"cluster"` // the cluster's id
 	Node    string   `json:"node"`    // this member's id
-	Leader  *string  `json:"leader"`  // member id; null if none is known
+	Leader  *string  `json:"leader"`  // the leader's id, or null if no leader is known
 	Term    uint64   `json:"term"`
 	Members []Member `json:"members"`
 }
@@ -43,13 +43,14 @@ type Member struct {
 	AppliedOffset uint64 `json:"applied_offset"`
 	Lag           uint64 `json:"lag"` // the leader's applied offset minus this member's
 	Version       string `json:"version"`
-	DiskFree      uint64 `json:"disk_free,omitzero"`    // bytes; 0 also if unknown
+	DiskFree      uint64 `json:"disk_free,omitzero"`    // free bytes, or zero if unknown
 	Memory        uint64 `json:"memory,omitzero"`       // bytes in use, without garbage and cached indexes
-	MemoryLimit   uint64 `json:"memory_limit,omitzero"` // bytes; 0 = none is known
+	MemoryLimit   uint64 `json:"memory_limit,omitzero"` // the limit in bytes, or zero if unknown
 
-	MemoryParts map[string]int64 `json:"memory_parts,omitempty"` // members of version 0.3 report none
+	// MemoryParts breaks down the memory use by component. Members of version 0.3 do not report it.
+	MemoryParts map[string]int64 `json:"memory_parts,omitempty"`
 
-	Checksum *fsm.Checksum `json:"checksum,omitempty"` // the newest; nil if there is none yet
+	Checksum *fsm.Checksum `json:"checksum,omitempty"` // the newest checksum, or nil
 	Warnings []Warning     `json:"warnings,omitempty"`
 	URLs     []string      `json:"urls,omitempty"` // all addresses for clients, URL first
 }
@@ -61,7 +62,7 @@ type Members struct {
 	log     *slog.Logger
 
 	mu    sync.Mutex
-	infos map[string]Info // the last one of each member, by id
+	infos map[string]Info // the last Info that each member reported, keyed by id
 }
 
 // NewMembers returns the members as node self sees them.
@@ -80,7 +81,7 @@ func (ms *Members) WithTimeout(ctx context.Context) (context.Context, context.Ca
 // RoundTrip returns the measured time in which this node hears from a majority of the voters.
 func (ms *Members) RoundTrip() time.Duration { return ms.replica.RoundTrip() }
 
-// Poll asks every member for its status, and remembers the infos.
+// Poll asks every member for its status, and caches each member's Info for LastInfo.
 func (ms *Members) Poll(ctx context.Context) []replication.MemberStatus {
 	members := ms.replica.Members.List(ctx)
 	ms.mu.Lock()
@@ -104,7 +105,8 @@ func (ms *Members) LastInfo(id string) (i Info, ok bool) {
 // Leads reports whether this node is the leader.
 func (ms *Members) Leads() bool { return ms.replica.Status().Leads }
 
-// LeaderBackup polls the leader's progress in the continuous backup; nil = unknown.
+// LeaderBackup polls the leader's progress in the continuous backup. It returns nil if the progress is
+// unknown.
 func (ms *Members) LeaderBackup(ctx context.Context) *backup.Progress {
 	ms.Poll(ctx)
 	i, _ := ms.LastInfo(ms.replica.Status().Leader.ID)
@@ -188,8 +190,8 @@ func (ms *Members) Rebuild(ctx context.Context, id string) error {
 	return ms.replica.Halter.Rebuild(ctx, id)
 }
 
-// Halted returns a context that ends when this node halts because its data differs. Its cause is a
-// *fault.Error. The node serves only backups from then on.
+// Halted returns a context that ends when this node halts because its data has diverged from the cluster's.
+// Its cause is a *fault.Error. The node serves only backups from then on.
 func (ms *Members) Halted() context.Context { return ms.replica.Halter.Context() }
 
 // Membership returns a context that ends when this node is removed from the cluster.
@@ -210,13 +212,13 @@ func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
 // forwards writes to the new leader. Call it before Node.Close, so that no request fails.
 func (ms *Members) StepDown(ctx context.Context) error { return ms.replica.StepDown(ctx) }
 
-// Resign gives up the vote of this node if Config.Permanent lists only others. The node continues
-// to serve. Call it before Node.Close, so that the majority does not depend on a node that is gone.
+// Resign demotes this node to a non-voter if Config.Permanent is set and does not list it. The node
+// continues to serve. Call it before Node.Close, so that the majority does not depend on a node that is
+// gone.
 func (ms *Members) Resign(ctx context.Context) error { return ms.replica.Resign(ctx) }
 
-// HandOver makes another voter the leader: of those that are reachable and have neither
-// a low disk nor damaged files, the one with the highest offset. If there is none, this
-// node continues to lead.
+// HandOver transfers the leadership to the most up-to-date voter that is reachable, has enough disk space
+// and has no damaged files. If there is no such voter, this node remains the leader.
 func (ms *Members) HandOver(ctx context.Context, reason string) {
 	ctx, cancel := ms.WithTimeout(ctx)
 	defer cancel()

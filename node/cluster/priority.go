@@ -8,31 +8,35 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// Priorities play no part in elections, so they cannot delay a failover. Instead, a leader hands over to a voter of
-// higher priority that has been fit for a while.
+// Priorities play no part in elections, so they cannot delay a failover. Instead, a leader hands over to a
+// voter of higher priority that has been fit to lead (reachable, caught up and healthy) for a while.
 
 const (
 	priorityInterval = 2 * time.Second
 
-	// probation is how long a voter must be fit without a restart before it gets the leadership.
+	// probation is how long a voter must stay healthy and caught up, without restarting, before it gets the
+	// leadership.
 	probation = 15 * time.Second
-	// After freeHandovers to the same voter, its probation doubles with each further handover, up to maxDoublings
-	// times. The handovers are forgotten when none has been needed for handoverMemory.
-	freeHandovers  = 2
-	maxDoublings   = 5
-	handoverMemory = 20 * time.Minute
+	// After freeHandovers handovers to the same voter, its probation doubles with each further handover, up
+	// to maxDoublings times. The count is reset when handoverTTL passes without a handover.
+	freeHandovers = 2
+	maxDoublings  = 5
+	handoverTTL   = 20 * time.Minute
 )
 
 // A contender is what a leader knows about a voter of higher priority.
 type contender struct {
-	start    uint64    // identifies its process
-	fitSince time.Time // zero = it is not fit
+	// start identifies the voter's process, and changes when the voter restarts.
+	start uint64
+	// fitSince is when the voter became fit to lead. It is zero while the voter is unfit.
+	fitSince time.Time
 
 	handovers  int
 	handedOver time.Time
 }
 
-// observe records a poll, and reports whether the probation is over.
+// observe records the result of polling the voter, and reports whether the voter has been fit for long
+// enough to become the leader.
 func (c *contender) observe(start uint64, fit bool, now time.Time) bool {
 	if !fit {
 		c.fitSince = time.Time{}
@@ -41,7 +45,7 @@ func (c *contender) observe(start uint64, fit bool, now time.Time) bool {
 	if c.fitSince.IsZero() || c.start != start {
 		c.start, c.fitSince = start, now
 	}
-	if now.Sub(c.handedOver) > handoverMemory {
+	if now.Sub(c.handedOver) > handoverTTL {
 		c.handovers = 0
 	}
 	doublings := min(max(c.handovers+1-freeHandovers, 0), maxDoublings)
@@ -50,7 +54,7 @@ func (c *contender) observe(start uint64, fit bool, now time.Time) bool {
 
 // contest decides when a leader hands over because of the priorities.
 type contest struct {
-	priority   int // this node's
+	priority   int // this node's priority
 	contenders map[string]*contender
 }
 
@@ -64,7 +68,8 @@ func (c *contest) winner(members []replication.MemberStatus, applied uint64, now
 		}
 		info := DecodeInfo(m.Info)
 		fit := m.Voter && m.Reachable && m.Applied >= applied && info.canLead() && info.MemoryLow == ""
-		// A member of an older version names no start. It could not hand the leadership back.
+		// A member of an older version reports no Start. It is never chosen, because it could not hand the
+		// leadership back.
 		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > highest {
 			id, highest = m.ID, info.Priority
 		}
@@ -77,7 +82,8 @@ func (c *contest) winner(members []replication.MemberStatus, applied uint64, now
 	return id
 }
 
-// suspend restarts all probations, because this node no longer observes the members.
+// suspend resets the time for which each voter has been fit. It is called when this node stops observing
+// the members.
 func (c *contest) suspend() {
 	for _, other := range c.contenders {
 		other.fitSince = time.Time{}

@@ -13,7 +13,8 @@ func voter(id string, info Info) replication.MemberStatus {
 	return m
 }
 
-// handovers polls for a while, and returns how often each member has won.
+// handovers simulates polls for the duration d, and returns how often each member was chosen as the new
+// leader.
 func handovers(d time.Duration, poll func(elapsed time.Duration) []replication.MemberStatus) map[string]int {
 	c, won, start := contest{contenders: map[string]*contender{}}, map[string]int{}, time.Now()
 	for elapsed := time.Duration(0); elapsed < d; elapsed += priorityInterval {
@@ -47,7 +48,7 @@ func TestHighestFitVoterWins(t *testing.T) {
 
 func TestRestartingVoterDoesNotKeepWinning(t *testing.T) {
 	for uptime, want := range map[time.Duration]int{10 * time.Second: 0, 25 * time.Second: freeHandovers} {
-		won := handovers(handoverMemory, func(elapsed time.Duration) []replication.MemberStatus {
+		won := handovers(handoverTTL, func(elapsed time.Duration) []replication.MemberStatus {
 			m := voter("n2", Info{Priority: 1})
 			m.Start += uint64(elapsed / uptime)
 			return []replication.MemberStatus{m}
