@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootID returns an id of the current boot of the machine; empty = unknown.
+// BootID returns "", because the id of the current boot is known only on Linux.
 func BootID() string { return "" }
 
-// Uptime returns the time since boot. It cannot be set.
+// Uptime returns the time since boot. Setting the system clock does not affect it.
 func Uptime() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // always available
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // This clock is always available.
 	return time.Duration(t.Nano())
 }

@@ -42,8 +42,9 @@ func OpenDataDir(path string) (*DataDir, error) {
 	return lockDataDir(path)
 }
 
-// ShareDataDir locks a directory against nodes without changing it: it may be read-only. It
-// returns nil if there is no lock file, which means that no node uses the directory.
+// ShareDataDir takes a shared lock on the directory at path, which keeps nodes from opening it. It writes
+// nothing, so the directory may be read-only. It returns nil if there is no lock file, which means that no
+// node uses the directory.
 func ShareDataDir(path string) (*DataDir, error) {
 	if err := checkRestored(path); err != nil {
 		return nil, err
@@ -100,7 +101,7 @@ func CreateDataDir(path string) (*DataDir, error) {
 		if err != nil {
 			return nil, err
 		}
-		if checkRestored(path) == nil { // it has finished meanwhile
+		if checkRestored(path) == nil { // The other restore finished before the lock was acquired.
 			err = fmt.Errorf("%s %w", path, ErrNotEmpty)
 		} else {
 			err = d.clear(restoringFile, lockFile)
@@ -131,15 +132,16 @@ func CreateDataDir(path string) (*DataDir, error) {
 
 // FinishRestore marks the directory as complete.
 func (d *DataDir) FinishRestore() error {
-	// After a power failure, the mark must neither reappear nor be gone before the data is durable.
+	// Sync before and after removing the marker file. After a power failure, the marker must neither be
+	// gone while the data is incomplete, nor reappear.
 	if err := durable.SyncDir(d.path); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(filepath.Join(d.path, restoringFile)), durable.SyncDir(d.path))
 }
 
-// AbortRestore removes what a restore has written so far. The mark goes last, so that a crash
-// leaves nothing that looks like data.
+// AbortRestore removes what a restore has written so far. It removes restoringFile last, so that a crash
+// leaves nothing that looks like complete data.
 func (d *DataDir) AbortRestore() error {
 	if err := d.clear(restoringFile); err != nil {
 		return err

@@ -12,35 +12,36 @@ import (
 
 // Thresholds of free disk space.
 const (
-	// DiskWarning is where operators are warned.
+	// DiskWarning is the free space below which operators are warned.
 	DiskWarning = 2 * DiskReserve
-	// cleanupThreshold is where a node starts to remove files. It is above the reserve, so
-	// that writes need not be refused if something can be removed.
+	// cleanupThreshold is the free space below which a node starts to remove files. It is above
+	// DiskReserve, so that writes need not be refused if something can be removed.
 	cleanupThreshold = DiskReserve + DiskReserve/2
-	// DiskReserve is where writes that make the store larger are refused.
+	// DiskReserve is the free space below which writes that make the store larger are refused.
 	DiskReserve = 256 << 20
-	// trimReserve is where these writes are refused at once. Between the two, they are
-	// accepted for trimTime, so that a cleanup can free space first.
+	// trimReserve is the free space below which writes that make the store larger are refused immediately.
+	// Between trimReserve and DiskReserve they are still accepted for trimTime, so that a cleanup can free
+	// space first.
 	trimReserve = 192 << 20
 	trimTime    = 2 * time.Second
-	// deleteReserve is where deletes are refused, too. The space between the two is for
-	// writes that free space, and for the background work that they cause.
+	// deleteReserve is the free space below which deletes are refused too. The part of the reserve above it
+	// is kept for writes that free space, and for the background work that they cause.
 	deleteReserve = 96 << 20
-	// HardReserve is where a follower accepts no more entries. It still serves reads,
+	// HardReserve is the free space below which a follower accepts no more entries. It still serves reads,
 	// and catches up once there is space again.
 	HardReserve = 64 << 20
-	// compactionReserve must remain after writing a file that will free space. It is enough
-	// for the next segment of the log, which is allocated at once.
+	// compactionReserve is the free space that must remain after writing a file that replaces a larger
+	// file. It is enough for the next log segment, which is preallocated.
 	compactionReserve = 32 << 20
 )
 
 // Disk measures the free space for the data directory.
 type Disk struct {
-	dir         string // empty = in memory: never full
+	dir         string // empty for an in-memory node, whose disk is never full
 	probe       func(dir string) (free, total uint64, err error)
 	free, total atomic.Uint64
-	err         atomic.Pointer[error] // why the last probe failed; nil = it did not
-	lastAbove   atomic.Int64          // when there was more than DiskReserve, in Unix ns
+	err         atomic.Pointer[error] // the error of the last probe, or nil
+	lastAbove   atomic.Int64          // when DiskReserve bytes were last free, in Unix nanoseconds
 }
 
 // NewDisk returns the disk of the data directory dir, not yet measured. If freeSpace is not
@@ -77,7 +78,7 @@ func (d *Disk) Measure() {
 	}
 }
 
-// Refresh is Measure for frequent callers. It does nothing while the disk is far from its reserve.
+// Refresh calls Measure only if free space is getting low, so it is cheap enough to call often.
 func (d *Disk) Refresh() {
 	if d.Below(2 * DiskWarning) {
 		d.Measure()
@@ -91,7 +92,7 @@ func (d *Disk) FreeSpace(dir string) (uint64, error) {
 }
 
 const (
-	diskShare    = 8 // DefaultShare is this fraction of the disk
+	diskShare    = 8 // DefaultShare is 1/diskShare of the disk.
 	minDiskShare = 16 << 20
 )
 
@@ -136,7 +137,7 @@ func (d *Disk) RefusesDeletes() bool { return d.Below(deleteReserve) }
 // Full reports whether even a follower must not write.
 func (d *Disk) Full() bool { return d.Below(HardReserve) }
 
-// Free returns the free bytes at the last measurement; 0 also if unknown.
+// Free returns the free bytes at the last measurement, or 0 if they are unknown.
 func (d *Disk) Free() uint64 { return d.free.Load() }
 
 // Total returns the size of the disk in bytes; 0 if unknown.
@@ -150,8 +151,8 @@ func (d *Disk) Reserve() uint64 {
 	return DiskReserve
 }
 
-// CheckSpace returns an error if a file of this size does not fit without using the
-// reserve. frees says that the file replaces a larger one; it may then use most of it.
+// CheckSpace returns an error if a file of the given size does not fit without using the reserve. If frees
+// is true, the file replaces a larger file and may use most of the reserve.
 func (d *Disk) CheckSpace(bytes int64, frees bool) error {
 	reserve := uint64(DiskReserve)
 	if frees {

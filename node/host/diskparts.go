@@ -25,7 +25,7 @@ const namedParts = 4
 // database. Explain reads all directories of the node.
 func (d *Disk) Explain(sqlPath string) string {
 	in := func(name string) string { return filepath.Join(d.dir, name) }
-	// A file with several links counts for the first part that has it.
+	// A file with several hard links is counted only in the first part that contains it.
 	parts := []diskPart{
 		{
 			name: "the SQL database and its copy", paths: []string{sqlPath, sqlPath + ".snapshot"},
@@ -60,8 +60,8 @@ func (d *Disk) Explain(sqlPath string) string {
 	return fmt.Sprintf("it uses %s: %s", strings.Join(sizes, ", "), strings.Join(advice[:min(2, len(advice))], ", "))
 }
 
-// allocatedUnder returns the space of the files under path that are not in seen, and adds them to it. It skips what
-// it cannot read.
+// allocatedUnder returns the disk space of the files under path whose inodes are not in seen, and adds
+// these inodes to seen. It skips files that it cannot read.
 func allocatedUnder(path string, seen map[uint64]bool) (total int64) {
 	_ = filepath.Walk(path, func(_ string, info fs.FileInfo, _ error) error {
 		if info == nil {

@@ -1,10 +1,11 @@
 // Package host measures and manages the machine that a node runs on. It knows nothing
 // about the store or the cluster.
 //
-//	disk.go     free space and its thresholds; spare.go reserves some for the next start
-//	memory.go   memory in use, and how it is divided between data, caches and vectors
-//	datadir.go  the data directory and its lock
-//	clock.go    waiting; clock_linux.go has the boot id and the time since boot
+//	disk.go         free disk space and its thresholds
+//	spare.go        disk space that is reserved for the next start
+//	memory.go       memory in use, and how it is divided between data, caches and vectors
+//	datadir.go      the data directory and its lock
+//	clock_linux.go  the boot id and the time since boot
 package host
 
 // Check is the result of one health check. The check has passed if Err is nil.

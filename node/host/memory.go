@@ -15,28 +15,41 @@ import (
 // that changes meanwhile, and for the next start, which holds a snapshot and the newest
 // log entries. Data outside of Go's heap causes no garbage, so it needs no reserve.
 const (
-	memoryWarning = 60 // operators are warned
-	memoryReserve = 70 // writes that make the store larger are refused
-	memoryResume  = 65 // they are accepted again; caches may fill the memory up to here
-	memoryTables  = 3  // tombstones and idempotency keys get this much even if the data leaves less
-	// Vectors that are also in files stay in memory up to this share. At a start
-	// they are loaded before the size of the other data is known, so the share is smaller.
+	// memoryWarning is the usage above which operators are warned.
+	memoryWarning = 60
+	// memoryReserve is the usage above which writes that make the store larger are refused.
+	memoryReserve = 70
+	// memoryResume is the usage below which writes are accepted again. Caches may fill the memory up to
+	// this level.
+	memoryResume = 65
+	// memoryTables is the share that tombstones and idempotency keys get even if the data leaves less.
+	memoryTables = 3
+	// Vectors that can be reloaded from files stay in memory while the usage is below memoryVectors. At
+	// startup they are loaded before the size of the other data is known, so the smaller share
+	// memoryVectorsAtStart applies.
 	memoryVectors        = 50
 	memoryVectorsAtStart = 12
 )
 
-// Refusing writes does not make running requests smaller. So memory becomes low only if the store
-// has grown since there last was room. And while requests make the heap swing, what is not stored
-// counts only up to an allowance. The shares are in percent of the limit.
+// Refusing writes does not reduce the memory of running requests. Memory is therefore declared low only if
+// the stored data has grown since memory was last sufficient. In addition, while requests make the heap
+// size fluctuate, memory other than stored data counts only up to an allowance. The shares below are in
+// percent of the limit.
 const (
-	memoryGrowth    = 2  // by which the store may grow while there is no room
-	memorySwing     = 2  // a change of the heap by more than this is a swing
-	memoryAllowance = 10 // what is not stored counts up to here
-	memoryCeiling   = 90 // above it, everything counts
+	// memoryGrowth is how much the stored data may still grow while the usage is above memoryReserve.
+	memoryGrowth = 2
+	// memorySwing is the change in heap size between two measurements above which the heap counts as
+	// fluctuating.
+	memorySwing = 2
+	// memoryAllowance caps how much memory other than stored data is counted while the heap fluctuates.
+	memoryAllowance = 10
+	// memoryCeiling is the usage above which all memory is counted, even while the heap fluctuates.
+	memoryCeiling = 90
 
-	settleTime = 3 * time.Second // without a swing, after which everything counts
-	// retention is the part of the replaced items that still counts as stored one measurement later.
-	// A snapshot that is being written may hold them.
+	// settleTime is how long the heap size must be stable before all memory is counted again.
+	settleTime = 3 * time.Second
+	// retention is the factor by which Memory.retained decays with each measurement. Replaced items count
+	// as stored data for a while, because a snapshot that is being written may still reference them.
 	retention = 0.9
 )
 
@@ -48,25 +61,25 @@ const collectPause = 5 * time.Second
 type Memory struct {
 	probe     func() (live, limit uint64)
 	live      atomic.Uint64 // bytes in use, without garbage and cached indexes
-	offHeap   atomic.Uint64 // those outside of Go's heap
-	limit     atomic.Uint64 // 0 = no limit
+	offHeap   atomic.Uint64 // the bytes in use outside of Go's heap
+	limit     atomic.Uint64 // the limit in bytes, or zero for no limit
 	low       atomic.Bool
-	tableRoom atomic.Uint64 // see ForTables
+	tableRoom atomic.Uint64 // the value that ForTables returns
 
 	heap      uint64     // bytes in use in Go's heap, at the last garbage collection
-	indexes   uint64     // those of cached indexes
-	data      uint64     // those that are neither caches nor tables
+	indexes   uint64     // heap bytes used by cached indexes
+	data      uint64     // heap bytes without caches, tombstones and idempotency keys
 	tables    uint64     // Held.Tables at the last measurement
-	budgeted  uint64     // heap when the memory for vectors was last determined
-	vectors   int64      // memory for vectors
-	state     storeState // at the last forced collection
-	collected time.Time  // when that was
+	budgeted  uint64     // the value of heap when ForVectors last computed a budget
+	vectors   int64      // the current memory budget for vectors, in bytes
+	state     storeState // the store's state at the last forced garbage collection
+	collected time.Time  // the time of the last forced garbage collection
 	lowSince  time.Time
 
 	stored   Stored
-	retained float64   // bytes of replaced items that count as stored
-	roomyAt  float64   // storedPercent when there last was room
-	swung    time.Time // when the heap last swung
+	retained float64   // bytes of replaced items that still count as stored data
+	roomyAt  float64   // the value of storedPercent when memory was last sufficient
+	swung    time.Time // when the heap size last changed by more than memorySwing
 }
 
 // storeState changes whenever the store may have released memory.
@@ -86,9 +99,9 @@ func HeapMemory() (live, limit uint64) {
 	return heap[0].Value.Uint64(), limit
 }
 
-// Held is the memory of the store that is not simply data in Go's heap, in bytes.
+// Held lists the store's memory, in bytes, that is accounted separately from ordinary data in Go's heap.
 type Held struct {
-	OffHeap uint64 // data outside of the heap, and so not in the limit of the runtime
+	OffHeap uint64 // data outside of the heap, which the runtime's limit does not cover
 	Indexes uint64 // cached indexes
 	Events  uint64 // cached events
 	Tables  uint64 // tombstones and idempotency keys
@@ -100,7 +113,9 @@ func (m *Memory) Measure(held Held) {
 	if change := max(heap, m.heap) - min(heap, m.heap); m.heap > 0 && change > limit/100*memorySwing {
 		m.swung = time.Now()
 	}
-	if heap != m.heap { // all sizes must be of the same moment
+	// The heap size changes only at a garbage collection. Update the derived sizes only then, so that they
+	// stay consistent with it.
+	if heap != m.heap {
 		m.heap, m.indexes = heap, min(held.Indexes, heap)
 		m.data = heap - min(held.Indexes+held.Events+held.Tables, heap)
 	}
@@ -114,19 +129,21 @@ func (m *Memory) Measure(held Held) {
 	m.limit.Store(limit)
 }
 
-// Stored is what the store knows of its own memory.
+// Stored is the store's own accounting of its memory.
 type Stored struct {
-	Bytes    int64 // that outlast the running requests
-	Released int64 // bytes of all items that were ever replaced or deleted; a restore may reset it
+	// Bytes is the memory that remains in use after the running requests have ended.
+	Bytes int64
+	// Released is the total size of all items that were ever replaced or deleted. A restore may reset it.
+	Released int64
 }
 
-// SetStored is called once for each call of UpdateLow.
+// SetStored records the store's own accounting. It must be called once before each call of UpdateLow.
 func (m *Memory) SetStored(s Stored) {
 	m.retained = m.retained*retention + float64(max(s.Released-m.stored.Released, 0))
 	m.stored = s
 }
 
-// storedPercent returns the share of the store in the memory that Go's heap may take.
+// storedPercent returns the stored data in Go's heap as a percentage of the heap's limit.
 func (m *Memory) storedPercent() float64 {
 	limit, offHeap := float64(m.limit.Load()), float64(m.offHeap.Load())
 	if limit == 0 {
@@ -135,16 +152,17 @@ func (m *Memory) storedPercent() float64 {
 	return 100 * (float64(m.stored.Bytes) + m.retained - offHeap) / (limit - offHeap)
 }
 
-// tableRoom returns what data leaves of a heap with this limit before operators are warned.
+// tableRoom returns the memory available for tombstones and idempotency keys: the gap between data and the
+// warning threshold, but at least memoryTables percent of limit.
 func tableRoom(data, limit uint64) uint64 {
 	usable := limit / 100 * memoryWarning
 	return max(usable-min(data, usable), limit/100*memoryTables)
 }
 
-// ForTables returns how much memory tombstones and idempotency keys may take; 0 = no limit.
+// ForTables returns how much memory tombstones and idempotency keys may take. Zero means no limit.
 func (m *Memory) ForTables() uint64 { return m.tableRoom.Load() }
 
-// Usage returns the bytes in use and their limit at the last measurement; 0 = no limit.
+// Usage returns the bytes in use and their limit at the last measurement. A limit of zero means no limit.
 func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Load() }
 
 // Limit returns the bytes that the process may use, or 0 if that is unknown.
@@ -178,7 +196,7 @@ func (m *Memory) transient() bool {
 	return !m.exceeds(uint64(m.stored.Bytes), memoryReserve-memoryAllowance)
 }
 
-// ForCaches returns how much of Go's heap the data leaves to caches.
+// ForCaches returns how many bytes of Go's heap are available for caches.
 func (m *Memory) ForCaches() int64 {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
 	if limit == 0 {
@@ -187,18 +205,18 @@ func (m *Memory) ForCaches() int64 {
 	return max(0, (limit-offHeap)/100*memoryResume-(int64(m.live.Load())-offHeap))
 }
 
-// above reports whether more than this share is in use of the memory that Go's heap may
-// take.
+// above reports whether Go's heap uses more than the given percentage of its limit.
 func (m *Memory) above(percent int) bool { return m.exceeds(m.live.Load(), percent) }
 
-// exceeds is like above for a number of bytes, which include those outside of the heap.
+// exceeds is like above, but tests bytes instead of the measured usage. bytes includes the memory outside
+// of the heap.
 func (m *Memory) exceeds(bytes uint64, percent int) bool {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
 	return limit > 0 && int64(bytes)-offHeap > (limit-offHeap)/100*int64(percent)
 }
 
-// Headroom returns how much more data there may be outside of Go's heap while writes are accepted.
-// The result is positive unless memory is low: until then, the heap may contain caches and running
+// Headroom returns how many more bytes can be allocated outside of Go's heap before writes are refused. The
+// result is positive unless memory is low, because until then the heap may contain caches and running
 // requests, which are no reason to drop a vector index.
 func (m *Memory) Headroom() int64 {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
@@ -216,8 +234,8 @@ func (m *Memory) reserve() uint64 {
 	return (m.limit.Load() - m.offHeap.Load()) / 100 * (100 - memoryReserve)
 }
 
-// Shortage describes the shortage, to follow this node's id. It is empty if there is
-// none.
+// Shortage describes a memory shortage, as a phrase to append to this node's id. It returns "" if memory is
+// not low.
 func (m *Memory) Shortage() string {
 	if !m.low.Load() {
 		return ""
@@ -227,15 +245,16 @@ func (m *Memory) Shortage() string {
 		m.live.Load()>>20, limit>>20, m.reserve()>>20)
 }
 
-// ForVectorsAtStart is ForVectors before the first measurement; 0 = no limit.
+// ForVectorsAtStart returns how many bytes of vectors may stay in memory before the first measurement. Zero
+// means no limit.
 func (m *Memory) ForVectorsAtStart() int64 {
 	_, limit := m.probe()
 	return int64(limit / 100 * memoryVectorsAtStart)
 }
 
-// ForVectors returns how many bytes of vectors may stay in memory, given that resident
-// bytes do now. Indexes have priority, because a scan costs more than reading some vectors.
-// ok is false if the result has hardly changed.
+// ForVectors returns how many bytes of vectors may stay in memory. resident is how many bytes are in memory
+// now. Indexes have priority, because a scan costs more than reading some vectors from disk. ok is false if
+// the result has hardly changed.
 func (m *Memory) ForVectors(resident int64) (bytes int64, ok bool) {
 	limit := int64(m.limit.Load())
 	if limit == 0 || m.heap == m.budgeted {
@@ -270,9 +289,10 @@ func (m *Memory) Check() Check {
 	return c
 }
 
-// CollectionDue reports whether to force a garbage collection: before memory is declared low,
-// and at intervals while it is. Otherwise deleted data and finished requests could count as in
-// use for minutes. The intervals double while the store, which is at offset, stays the same.
+// CollectionDue reports whether to force a garbage collection. A collection is due before memory is
+// declared low, and at intervals while it is low. Otherwise deleted data and finished requests could count
+// as in use for minutes. offset is the store's current offset. The intervals double as long as the store
+// does not change.
 func (m *Memory) CollectionDue(offset uint64) bool {
 	pause := collectPause
 	if m.state == (storeState{offset, m.tables}) {
@@ -281,7 +301,8 @@ func (m *Memory) CollectionDue(offset uint64) bool {
 	return m.short() && (!m.low.Load() || time.Since(m.collected) >= pause)
 }
 
-// Collect forces a garbage collection after the vectors were evicted, at an offset of the store.
+// Collect forces a garbage collection. The caller must have evicted the vectors. offset is the store's
+// current offset.
 func (m *Memory) Collect(offset uint64) {
 	runtime.GC()
 	m.vectors, m.state, m.collected = 0, storeState{offset, m.tables}, time.Now()

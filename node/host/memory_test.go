@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestMemoryForVectors: the budget for vectors is half the memory minus other data, as of the
-// last garbage collection.
+// TestMemoryForVectors checks that the budget for vectors is half the memory minus the other data, as of
+// the last garbage collection.
 func TestMemoryForVectors(t *testing.T) {
 	const mib = 1 << 20
 	var live uint64
@@ -18,8 +18,8 @@ func TestMemoryForVectors(t *testing.T) {
 		ok                    bool
 	}{
 		{300, 100, 300, true},
-		{300, 200, 0, false}, // no collection since then
-		{290, 100, 0, false}, // hardly more
+		{300, 200, 0, false}, // There was no garbage collection since the previous step.
+		{290, 100, 0, false}, // The budget would grow too little to be updated.
 		{200, 100, 400, true},
 		{700, 400, 200, true},
 		{900, 200, 0, true},
@@ -32,7 +32,7 @@ func TestMemoryForVectors(t *testing.T) {
 	}
 }
 
-// TestMemoryOffHeap: off-heap data needs no reserve, but reduces the memory left for the heap.
+// TestMemoryOffHeap checks that off-heap data needs no reserve, but reduces the memory left for the heap.
 func TestMemoryOffHeap(t *testing.T) {
 	m := &Memory{probe: func() (uint64, uint64) { return 300 << 20, 500 << 20 }}
 	for outside, low := range map[uint64]bool{0: false, 1500 << 20: false} {
@@ -59,7 +59,8 @@ func TestNextCollection(t *testing.T) {
 	}
 }
 
-// TestMemoryForTables: the room follows the data alone, and not the size of the tables or caches.
+// TestMemoryForTables checks that the budget for tombstones and idempotency keys depends only on the size
+// of the data, not on their own size or on the caches.
 func TestMemoryForTables(t *testing.T) {
 	const mib = 1 << 20
 	var live uint64
@@ -82,7 +83,8 @@ func TestMemoryForTables(t *testing.T) {
 	}
 }
 
-// TestCollectionAfterTablesShrink: that causes no event, but may end a long shortage.
+// TestCollectionAfterTablesShrink checks that a garbage collection is due after tombstones or idempotency
+// keys were evicted. The eviction does not change the store's offset, but may end a long memory shortage.
 func TestCollectionAfterTablesShrink(t *testing.T) {
 	m := &Memory{probe: func() (uint64, uint64) { return 90 << 20, 100 << 20 }}
 	m.SetStored(Stored{Bytes: 80 << 20})
@@ -98,14 +100,17 @@ func TestCollectionAfterTablesShrink(t *testing.T) {
 	}
 }
 
-// TestRunningRequests: while the store grows, a swinging heap is short only if it is nearly full, or what is stored is large.
+// TestRunningRequests checks that while the store grows and the heap size fluctuates, memory counts as low
+// only if the heap is nearly full or the stored data is large.
 func TestRunningRequests(t *testing.T) {
 	const mib = 1 << 20
 	for _, c := range []struct {
 		name         string
 		stored, live uint64
-		since        time.Duration // the swing; negative, so that the test does not depend on its speed
-		low          bool
+		// since is the time since the heap size last fluctuated. A negative value keeps the fluctuation
+		// recent however slowly the test runs.
+		since time.Duration
+		low   bool
 	}{
 		{"large requests", 200, 850, -time.Hour, false},
 		{"much data and large requests", 590, 850, -time.Hour, false},
@@ -120,7 +125,7 @@ func TestRunningRequests(t *testing.T) {
 		live = c.live
 		m.Measure(Held{})
 		m.swung = m.swung.Add(-c.since)
-		live++ // no swing
+		live++ // This change is too small to count as a fluctuation.
 		m.Measure(Held{})
 		if m.UpdateLow(); m.low.Load() != c.low {
 			t.Errorf("%s: low is %v", c.name, !c.low)
@@ -128,7 +133,8 @@ func TestRunningRequests(t *testing.T) {
 	}
 }
 
-// TestOnlyTheStoreMakesMemoryLow: each step is a measurement, in MiB of 1000.
+// TestOnlyTheStoreMakesMemoryLow checks that memory is declared low only if the stored data grows. Each
+// step is one measurement in MiB, with a limit of 1000 MiB.
 func TestOnlyTheStoreMakesMemoryLow(t *testing.T) {
 	const mib = 1 << 20
 	type step struct {
