@@ -15,11 +15,11 @@ const (
 	// checksumShare is the ratio between the pause after a checksum and the time it
 	// took: a large store uses at most one percent of a core for checksums.
 	checksumShare = 100
-	// comparePause is the first pause before the others are asked again for a checksum
-	// that they have not computed yet. It doubles each time.
+	// comparePause is the initial pause before the other members are asked again for a checksum that they
+	// have not computed yet. It doubles each time.
 	comparePause = 100 * time.Millisecond
-	// compareRounds is how often they are asked, which takes about a quarter of an
-	// hour.
+	// compareRounds is the maximum number of times that the members are asked for one checksum. The last
+	// round begins after about a quarter of an hour.
 	compareRounds = 14
 )
 
@@ -53,8 +53,8 @@ func (c *comparer) changedSinceChecksum() bool {
 	return len(sums) == 0 || sums[len(sums)-1].Offset != c.Store.Offset()
 }
 
-// compare compares each checksum of this node with the checksums of the others, until ctx ends. It halts
-// the node if a majority has other data.
+// compare compares each checksum of this node with the other members' checksums, until ctx ends. It halts
+// the node if a majority agrees on a different checksum.
 func (c *comparer) compare(ctx context.Context) {
 	var last uint64
 	for {
@@ -133,7 +133,7 @@ func (c *comparer) voterHashes(ctx context.Context, index uint64) (hashes []stri
 	return hashes
 }
 
-// comparison is how this node's hash relates to those of the voters.
+// comparison is the result of comparing this node's hash with the voters' hashes.
 type comparison int
 
 const (

@@ -9,7 +9,7 @@ import (
 func TestCompareHashes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		votes []string // of all voters; this node has "a"
+		votes []string // the hashes of all voters; this node's hash is "a"
 		want  comparison
 	}{
 		{"all equal", []string{"a", "a", "a"}, sameHash},

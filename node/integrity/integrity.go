@@ -1,9 +1,9 @@
 // Package integrity finds damage in the data of a node, and replaces that data with a copy from the
-// other members. Data that is whole but differs is replaced only at the request of an operator.
+// other members. Data that is intact but has diverged is replaced only at the request of an operator.
 //
 //	integrity.go   the Monitor, which decides on a rebuild
-//	compare.go     checksums of all members
-//	scrub.go       reading the files again
+//	compare.go     comparing the checksums of all members
+//	scrub.go       verifying the files periodically
 //	rebuild.go     setting the data aside, across a restart
 package integrity
 
@@ -22,8 +22,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// ErrDamaged is wrapped by the error of a node that stopped because its data is
-// damaged, or was given up by an operator. Opening the node again starts the rebuild.
+// ErrDamaged is wrapped by the error of a node that stopped because its data is damaged, or because an
+// operator requested a rebuild. Opening the node again starts the rebuild.
 var ErrDamaged = errors.New("the data of this node is damaged")
 
 // IsDamage reports whether err means that a file does not contain what was written.
@@ -33,7 +33,7 @@ func IsDamage(err error) bool {
 		errors.Is(err, vector.ErrCorrupt)
 }
 
-// Config has what an Integrity works with.
+// Config holds the dependencies and settings of a Monitor.
 type Config struct {
 	Store     *fsm.FSM
 	Replica   *replication.Replica
@@ -41,15 +41,19 @@ type Config struct {
 	Rebuilder *Rebuilder
 	Logger    *slog.Logger
 
-	Version  string        // of the program
+	Version  string        // the version of the program
 	NonVoter bool          // this node was configured as a read replica
-	Interval time.Duration // between two comparisons, and between two checks of the files
+	Interval time.Duration // how often checksums are compared and files are checked
 
-	Checksum        func(context.Context) (fsm.Checksum, error) // makes all members hash their data
-	OnChecksumError func(error)                                 // of this node's part in that
+	// Checksum makes all members hash their data.
+	Checksum func(context.Context) (fsm.Checksum, error)
+	// OnChecksumError is called when computing the local checksum fails.
+	OnChecksumError func(error)
 
-	Damaged task.ErrorSlot // has errors of damaged files that the node does not need to serve
-	Stop    task.ErrorSlot // stops the node
+	// Damaged receives errors about damaged files that do not keep the node from serving.
+	Damaged task.ErrorSlot
+	// Stop receives an error to make the node stop.
+	Stop task.ErrorSlot
 }
 
 // Monitor finds damage in the data of a node and has the data rebuilt.
@@ -65,17 +69,20 @@ func NewMonitor(cfg Config) *Monitor {
 	return &Monitor{cfg: &cfg, comparer: comparer{Config: &cfg}, scrubber: scrubber{Config: &cfg}}
 }
 
-// HasDamage reports whether a file is damaged, and the rebuild waits for a quorum of the others.
+// HasDamage reports whether a damaged file has been found. The rebuild then waits until the other members
+// have a quorum without this node.
 func (in *Monitor) HasDamage() bool { return in.hasDamage.Load() }
 
 // Status is the known condition of a node's data.
 type Status struct {
-	Checked    time.Time // when all files were last found intact; zero = not since the start
-	Verified   uint64    // the newest offset at which a majority had the same data
-	Differs    bool      // the members have different data, and there is no majority
-	Rebuilding bool      // damaged data is being replaced with a copy from the others
-	Halted     bool      // the data differs, and the node waits for an operator
-	HaltedAt   uint64    // the offset at which it has found that
+	// Checked is when all files were last found intact. It is zero if that has not happened since the node
+	// started.
+	Checked    time.Time
+	Verified   uint64 // the newest offset at which a majority had the same data
+	Differs    bool   // the members have different data, and there is no majority
+	Rebuilding bool   // damaged data is being replaced with a copy from the others
+	Halted     bool   // this node's data has diverged, and it waits for an operator
+	HaltedAt   uint64 // the offset at which the node detected the divergence
 }
 
 // Status returns the known condition of the data.
@@ -92,7 +99,7 @@ func (in *Monitor) Status() Status {
 	return s
 }
 
-// Loops returns the background work.
+// Loops returns the Monitor's background loops. The caller runs each in its own goroutine.
 func (in *Monitor) Loops() []func(context.Context) {
 	return []func(context.Context){
 		in.comparer.requestChecksums,
@@ -115,9 +122,9 @@ func (in *Monitor) ReportDamage(err error) error {
 // quorum without it.
 const quorumPollInterval = 2 * time.Second
 
-// watchDamagedFiles rebuilds a member with damaged files as soon as the others have a
-// majority without it. Until then it serves its data, but does not lead, because new
-// members copy the files of the leader. A single node continues.
+// watchDamagedFiles rebuilds a member with damaged files as soon as the other members have a majority
+// without it. Until then the member keeps serving, but hands over the leadership, because new members copy
+// the leader's files. A single node keeps running.
 func (in *Monitor) watchDamagedFiles(ctx context.Context) {
 	var damage error
 	select {
@@ -140,7 +147,7 @@ func (in *Monitor) watchDamagedFiles(ctx context.Context) {
 	}
 }
 
-// ScheduleRebuild is Rebuilder.Schedule for a running node.
+// ScheduleRebuild calls Rebuilder.Schedule with the current members as contacts.
 func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
 	others := contacts(in.cfg.Members.Poll(ctx), in.cfg.Members.Self())
 	return in.cfg.Rebuilder.Schedule(others, staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter), reason)
@@ -175,8 +182,8 @@ func contacts(members []replication.MemberStatus, self string) (addresses []stri
 	return addresses
 }
 
-// staysNonVoter reports whether a node will have no vote. Before its membership is
-// settled, this is what its configuration says.
+// staysNonVoter reports whether the node should rejoin as a non-voter after a rebuild. It returns
+// configured if the node's membership is not settled yet.
 func staysNonVoter(s replication.Status, configured bool) bool {
 	if !s.Settled {
 		return configured

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// TestRebuildNeedsOthers: a node discards its data only if the others can
-// admit it again, and damaged events alone never stop a cluster.
+// TestRebuildNeedsOthers checks that a node discards its data only if the other members can admit it again,
+// and that damaged events alone never stop a cluster.
 func TestRebuildNeedsOthers(t *testing.T) {
 	member := func(id string, voter, reachable bool) replication.MemberStatus {
 		return replication.MemberStatus{Member: replication.Member{ID: id, Address: id + ":1"}, Voter: voter, Reachable: reachable}
@@ -36,8 +36,8 @@ func TestRebuildNeedsOthers(t *testing.T) {
 	}
 }
 
-// TestVoteOfARebuiltNode: a node whose data is corrupted again before it is promoted still
-// regains its vote.
+// TestVoteOfARebuiltNode checks that a node regains its vote even if its data is corrupted again before it
+// is promoted.
 func TestVoteOfARebuiltNode(t *testing.T) {
 	for _, c := range []struct {
 		name       string

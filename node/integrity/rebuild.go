@@ -28,9 +28,11 @@ import (
 // continues after a crash.
 
 const (
-	rebuildFile  = "REBUILD"
-	asidePrefix  = "damaged-"
-	haltedPrefix = "halted-" // such a directory may have acknowledged writes, so only an operator removes it
+	rebuildFile = "REBUILD"
+	asidePrefix = "damaged-"
+	// haltedPrefix names the directory for the old data of a halted node. That data may contain
+	// acknowledged writes, so only an operator removes it.
+	haltedPrefix = "halted-"
 )
 
 // asideName returns the name of a directory for the data that is replaced.
@@ -82,7 +84,7 @@ type Rebuilder struct {
 // NewRebuilder returns the Rebuilder of a data directory.
 func NewRebuilder(dir string, log *slog.Logger) *Rebuilder { return &Rebuilder{dir: dir, log: log} }
 
-// Running returns the plan of the rebuild in progress; nil = the node has its data.
+// Running returns the plan of the rebuild in progress, or nil if there is no rebuild.
 func (r *Rebuilder) Running() *Plan { return r.plan.Load() }
 
 // FreeSpace removes the damaged data of earlier rebuilds, unless one is in progress.
@@ -184,7 +186,8 @@ func (r *Rebuilder) finish(ctx context.Context, replica *replication.Replica) {
 	}
 	err := os.Remove(filepath.Join(r.dir, rebuildFile))
 	if err == nil {
-		err = r.removeSetAside(p.Aside) // of earlier rebuilds
+		// Remove the data that earlier rebuilds have set aside.
+		err = r.removeSetAside(p.Aside)
 	}
 	if err != nil {
 		r.log.Warn("cannot remove a file of the rebuild", "error", err)

@@ -11,8 +11,8 @@ import (
 const (
 	// scrubStep is how long files are read before a pause.
 	scrubStep = 5 * time.Millisecond
-	// scrubPause is the longest pause. After a step that waited for a busy disk or
-	// processor, a proportional one would be far too long.
+	// scrubPause caps the pause between two steps. The pause is proportional to the duration of the step,
+	// and would be far too long after a step that waited for a busy disk or CPU.
 	scrubPause = 2 * time.Second
 )
 
@@ -21,7 +21,9 @@ const (
 type scrubber struct {
 	*Config
 
-	intactAt atomic.Int64 // when all files were last found intact, in Unix ns; 0 = not yet
+	// intactAt is when all files were last found intact, in Unix nanoseconds. It is zero before the first
+	// successful check.
+	intactAt atomic.Int64
 }
 
 func (s *scrubber) run(ctx context.Context) {
