@@ -29,7 +29,8 @@ func Open(t testing.TB, change func(*Settings)) *node.Node {
 	t.Helper()
 	cfg := Settings{Config: node.Config{
 		ID: "n1", URL: "http://n1", Version: "test", Dir: t.TempDir(), PeerAddress: ports.Addresses(t, 1)[0],
-		LogBytes: 64 << 20, // by default, each node preallocates 64 MiB
+		// With the default limit, each node would preallocate 64 MiB for its log.
+		LogBytes: 64 << 20,
 		Events:   event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
 	}}
 	if change != nil {
@@ -86,8 +87,8 @@ type Written struct {
 	keys map[string]uint64
 }
 
-// Fill writes keys from many goroutines, so that entries hold several records, and
-// transactions among them.
+// Fill writes keys from many goroutines, so that log entries hold several records. Some of the writes are
+// transactions.
 func Fill(t *testing.T, n *node.Node) *Written {
 	t.Helper()
 	w := &Written{keys: map[string]uint64{}}
