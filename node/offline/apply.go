@@ -17,7 +17,7 @@ func (r *restore) overshot() bool { return r.to.Offset != 0 && r.Offset() > r.to
 
 // Apply implements replication.StateMachine. It returns errReached at the restore point.
 func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
-	e, err := record.DecodeEntry(entry) // the store reports an error
+	e, err := record.DecodeEntry(entry) // If decoding fails, the store reports the error below.
 	if r.reached() || err == nil && r.to.before(0, e.Time+e.Lag) {
 		return nil, r.stopBefore(&e)
 	}
@@ -38,11 +38,13 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 		}
 	}
 	r.cutIndex = index
-	return results, nil // the stamp in the next entry covers this entry
+	// Continue to the next entry, whose stamp (the leader's checksum) verifies this entry.
+	return results, nil
 }
 
-// stopBefore returns errReached, unless the stamp in the entry after the restore point contradicts the replay. A
-// snapshot alone is restored as it is.
+// stopBefore ends the replay before next, the first entry after the restore point. It returns errReached,
+// or an error if the stamp (the leader's checksum) in next contradicts the replayed state. The stamp is not
+// checked if only a snapshot was restored.
 func (r *restore) stopBefore(next *record.Entry) error {
 	if r.entries == 0 {
 		return errReached
@@ -81,7 +83,8 @@ func (r *restore) endLog(p *replay.Replay, err error) error {
 	if cause == nil {
 		cause = r.checkCompleted()
 	} else if r.SQLTransactions().MeteredSince() != 0 {
-		certain = true // the missing changes wait for that request
+		// The missing changes are queued behind a slow SQL request that never completed.
+		certain = true
 	}
 	switch {
 	case cause == nil, r.reached() && r.to.Offset <= r.lastVerified():

@@ -7,7 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
-// rapidWindowMS is how long a cluster that has written two entries in one millisecond is expected to do so again.
+// rapidWindowMS is how long a cluster counts as busy after it has written two entries in the same
+// millisecond. See offsetCheck.end.
 const rapidWindowMS = 1000
 
 // A position is the offset and the time of a store after some entry. Neither ever decreases.
@@ -21,7 +22,7 @@ func (r *restore) position() (at position) {
 	return at
 }
 
-// offsetError means that a replay has missed a position that its source has recorded.
+// offsetError means that a replay did not pass through an offset and time that the backup has recorded.
 type offsetError struct{ recorded, replayed uint64 }
 
 // Error implements error.
@@ -29,18 +30,23 @@ func (e *offsetError) Error() string {
 	return fmt.Sprintf("the cluster had offset %d where the replay has offset %d", e.recorded, e.replayed)
 }
 
-// offsetCheck compares a replay with the positions in the runs of a log. A run does not name the entry after which
-// the cluster had its position, so the check requires that the replay passes through that position.
+// offsetCheck compares a replay with the positions recorded in an archived log. Each archive.Run records a
+// position but not the entry that it belongs to, so the check only requires that the replay passes through
+// that position.
 type offsetCheck struct {
 	at       position
 	expected []position // the recorded positions that the replay has yet to reach
-	verified position   // the last position that matched, or the snapshot's
+	verified position   // the last position that matched, initially the snapshot's position
 
-	loose   bool  // see archive.Run.Offset
-	rapidMS int64 // the last time that two entries have shared
+	// loose is true if the current run's position may belong to the entry after the run; see
+	// archive.Run.Offset.
+	loose bool
+	// rapidMS is the latest timestamp that two consecutive entries had in common.
+	rapidMS int64
 }
 
-// expect is called before the entries of a run.
+// expect adds the position recorded in run to the expected positions. It is called before the run's entries
+// are replayed.
 func (c *offsetCheck) expect(run *archive.Run) {
 	c.loose = run.SQLite == ""
 	if run.TimeMS > c.at.timeMS || run.TimeMS == c.at.timeMS && run.Offset > c.at.offset {
@@ -48,7 +54,8 @@ func (c *offsetCheck) expect(run *archive.Run) {
 	}
 }
 
-// advance is called after each entry.
+// advance is called with the new position after each entry. It returns an error if the replay has skipped
+// an expected position.
 func (c *offsetCheck) advance(to position) error {
 	from := c.at
 	c.at = to
@@ -64,9 +71,10 @@ func (c *offsetCheck) advance(to position) error {
 	return nil
 }
 
-// end is called where the log ends. certain is false if the missed position may instead belong to the next entry,
-// which the cluster would have written within the same millisecond. That explanation is not accepted if the replay
-// may have lost SQL since the last match; see sqltx.Audit.LastRiskMS.
+// end is called at the end of the log, and returns an error if an expected position was not reached.
+// certain is false if that position may belong to a following entry that was written in the same
+// millisecond but not archived. This explanation is ruled out if the replay may have lost SQL changes since
+// the last matching position; see sqltx.Audit.LastRiskMS.
 func (c *offsetCheck) end(lastRiskMS int64) (certain bool, err error) {
 	if len(c.expected) == 0 {
 		return false, nil

@@ -38,7 +38,8 @@ func alterLog(t *testing.T, source string, alter func(*archive.Run)) {
 	}
 }
 
-// checkRefused checks that the tools refuse a source for a reason, and that their advice gives a working cluster.
+// checkRefused checks that the offline tools reject source with an error that contains reason, and that
+// restoring to the offset they suggest gives a working cluster.
 func checkRefused(t *testing.T, source string, verified uint64, reason string) {
 	t.Helper()
 	checkRefusedWith(t, nil, source, verified, reason)

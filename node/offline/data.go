@@ -17,7 +17,7 @@ import (
 // Data is the state of a store at a restore point.
 type Data struct {
 	Contents
-	SQLFile string // the SQLite database; read only
+	SQLFile string // the path of the SQLite database, which must not be modified
 
 	store *fsm.FSM
 	view  fsm.View
@@ -26,9 +26,9 @@ type Data struct {
 // An Item is a key with its value, or a vector with its metadata.
 type Item struct {
 	ID        string
-	JSON      string // empty = a vector without metadata
+	JSON      string // the value or metadata; empty for a vector without metadata
 	Vector    []float32
-	ExpiresAt uint64 // Unix ms; 0 = never
+	ExpiresAt uint64 // the expiry in Unix milliseconds, or zero for no expiry
 }
 
 // Read restores source to cfg.Dir, a temporary directory, and calls fn with its data, which
@@ -50,7 +50,8 @@ func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 			Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{},
 		}
 		d.store = r.FSM
-		r.View(func(v *fsm.View) { d.view = *v }) // nothing is applied any more
+		// Keeping the view is safe, because no more entries are applied.
+		r.View(func(v *fsm.View) { d.view = *v })
 		if err := d.read(ctx, r.FSM); err != nil {
 			return err
 		}
@@ -58,8 +59,8 @@ func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 	})
 }
 
-// Items returns the keys that begin with prefix, in byte order. Those of documents are among them
-// only if prefix begins with doc:.
+// Items returns the keys that begin with prefix, in byte order. Document keys are included only if prefix
+// begins with "doc:".
 func (d *Data) Items(prefix string) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		for item := range d.view.State.All(prefix) {

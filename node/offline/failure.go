@@ -15,7 +15,7 @@ import (
 type entryError struct {
 	source  string
 	failure *fsm.ApplyError
-	applied bool // the source has applied the entry
+	applied bool // true if the original cluster had applied the entry
 }
 
 // Error implements error.
@@ -34,12 +34,13 @@ func (e *entryError) Error() string {
 // Unwrap returns the error of the store.
 func (e *entryError) Unwrap() error { return e.failure }
 
-// contradiction means that a replay has other results than its source has recorded.
+// contradiction is the error for a replay whose results differ from the results recorded in the backup.
 type contradiction struct {
-	source   string
-	cause    error
-	index    uint64 // the replay went wrong at this entry or before
-	certain  bool   // false = a log that ends during a write would also explain it
+	source string
+	cause  error
+	index  uint64 // the replay went wrong at this entry or before
+	// certain is false if the difference could also result from a log that ends in the middle of a write.
+	certain  bool
 	verified uint64 // the last offset at which the replay agreed with the source
 	snapshot uint64 // the offset with which the replay began
 }
@@ -48,7 +49,7 @@ type contradiction struct {
 func (c *contradiction) Error() string {
 	advice := fmt.Sprintf("the last verified offset is %d, and --to %[1]d restores up to it", c.verified)
 	if c.verified == 0 {
-		advice = "the last verified offset is 0, so no --to has verified data"
+		advice = "the last verified offset is 0, so no value of --to restores verified data"
 	}
 	if c.verified < c.snapshot {
 		advice += fmt.Sprintf(". The snapshot itself differs from the log, as on a node that has halted: "+
@@ -57,14 +58,15 @@ func (c *contradiction) Error() string {
 	return fmt.Sprintf("%s: the replay contradicts the log: %v; %s", c.source, c.cause, advice)
 }
 
-// Unwrap returns what has differed.
+// Unwrap returns the error that describes the difference.
 func (c *contradiction) Unwrap() error { return c.cause }
 
 // lastVerified returns the last offset up to which the replay has agreed with its source.
 func (r *restore) lastVerified() uint64 { return max(r.Verified(), r.beforeStamps) }
 
-// noteVerified is called after the snapshot and after each entry. A matching offset says nothing about the values,
-// so it counts only until the log has stamps.
+// noteVerified updates r.beforeStamps after the snapshot and after each entry. A matching offset says
+// nothing about the stored values, so it counts as verification only until the log has stamps (the leader's
+// checksums).
 func (r *restore) noteVerified() {
 	r.View(func(v *fsm.View) {
 		if v.Format < record.FormatStamps {
@@ -78,14 +80,15 @@ func (r *restore) contradict(p *replay.Replay, cause error, certain bool) *contr
 		source: r.source.Name, cause: cause, index: p.Index() + 1, certain: certain,
 		verified: r.lastVerified(), snapshot: r.snapshot,
 	}
-	if r.entries > 0 || !errors.As(cause, new(*fsm.Disagreement)) { // nothing contradicts the snapshot
+	// The snapshot counts as verified, unless the very first entry after it disagrees with it.
+	if r.entries > 0 || !errors.As(cause, new(*fsm.Disagreement)) {
 		c.verified = max(c.verified, r.snapshot)
 	}
 	r.locate(c)
 	return c
 }
 
-// noteSQLite is called with the version that a part of the source names.
+// noteSQLite remembers the SQLite version of a backup or log run if it differs from this program's version.
 func (r *restore) noteSQLite(version string) {
 	if version != "" && version != fsm.SQLiteVersion {
 		r.otherSQLite = version

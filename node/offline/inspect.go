@@ -18,17 +18,18 @@ import (
 
 // Contents describes a backup or a data directory.
 type Contents struct {
-	Offset    uint64         `json:"offset"` // of the newest change
+	Offset    uint64         `json:"offset"` // the offset of the newest change
 	Time      time.Time      `json:"time"`
 	Snapshot  uint64         `json:"snapshot"`    // offset of the newest snapshot
-	Entries   int            `json:"log_entries"` // after the snapshot
-	Segments  int            `json:"segments"`    // of the event log
-	Oldest    uint64         `json:"oldest"`      // offset of the oldest event there
-	Keys      int            `json:"keys"`        // without documents
+	Entries   int            `json:"log_entries"` // the number of log entries after the snapshot
+	Segments  int            `json:"segments"`    // the number of segments in the event log
+	Oldest    uint64         `json:"oldest"`      // the offset of the oldest event in the event log
+	Keys      int            `json:"keys"`        // the number of keys, not counting documents
 	Documents map[string]int `json:"documents"`
 	Vectors   []VectorCount  `json:"vectors"`
-	Tables    map[string]int `json:"tables"`   // rows
-	Complete  bool           `json:"complete"` // false = the source has later changes after a gap in its log
+	Tables    map[string]int `json:"tables"` // the number of rows in each table
+	// Complete is false if the source has later changes that a gap in its log makes unreachable.
+	Complete bool `json:"complete"`
 }
 
 // VectorCount is the size of a vector collection.

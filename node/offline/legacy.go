@@ -13,37 +13,46 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// This file is needed only for logs from before record.FormatScheduled. They do not record whether an SQL request
-// was quick or slow, and the meter of a replay may guess otherwise than the leader's. The later log shows a wrong
-// guess: it completes a request that is not running, never completes a running request, or has other offsets.
+// This file is needed only for logs from before record.FormatScheduled. Such logs do not record whether an
+// SQL request was quick (run within its entry) or slow (run in the background and completed by a later
+// entry). A replay has to guess this from SQLite's step count, the meter, and may decide differently than
+// the leader did. The later log reveals a wrong guess: it completes a request that is not running, never
+// completes a running request, or has different offsets.
 //
-// A restore therefore stops at its first guess, and probes the log: it replays it, and after a contradiction
-// replays it again with one recent guess reversed. It keeps the reversal that gets furthest. A log without a
-// contradiction is applied as the meter says.
+// A restore therefore stops at its first guess and probes the log with trial replays. After a
+// contradiction, it replays the log again with one recent guess reversed, and keeps the reversal that gets
+// furthest. If there is no contradiction, all guesses stand.
 //
-// Sometimes the log shows that a request was slow, but not which one. The requests run in the same order either way,
-// so the restore goes on with a warning, unless they have drawn random numbers, which would all differ.
+// Sometimes the log shows that some request was slow, but not which request. The requests run in the same
+// order either way, so the restore continues with a warning. It fails if the requests used random numbers,
+// because these would all differ.
 
-// maxSuspects limits the probes for each group of guesses.
+// maxSuspects limits how many guesses findings.suspects returns. Each suspect costs one trial replay.
 const maxSuspects = 6
 
-// errGuessed ends a replay that has made a guess before the log was probed.
+// errGuessed aborts a replay that had to guess whether an SQL request was slow, so that trial replays can
+// check the guesses first.
 var errGuessed = errors.New("the replay has guessed whether an SQL request was slow")
 
-// corrections are what a replay does otherwise than its meter says.
+// corrections override a replay's guesses about which SQL requests were slow.
 type corrections struct {
-	overrides map[uint64]sqlite.Override // by waiter
-	excused   uint64                     // see sqltx.Audit.Excused
-	doubts    []uint64                   // the offsets after which the log does not show which request was slow
+	// overrides maps the id of a request (its record.Header.Waiter) to the decision to use for it.
+	overrides map[uint64]sqlite.Override
+	// excused is the index of the last entry for which the log may complete a slow request that the replay
+	// never began.
+	excused uint64
+	// doubts lists the offsets after which the log does not show which request was slow.
+	doubts []uint64
 }
 
-// findings is the result of probing a log.
+// findings is the result of one trial replay of a log.
 type findings struct {
 	corrections
-	remaining  *contradiction // what the corrections do not resolve, or nil
-	guesses    []sqltx.Guess  // the last guesses before it
-	stuckAt    uint64         // the number of the slow request that the log never completes, or 0
-	lastRandom uint64         // see sqltx.Audit.LastRandom
+	remaining *contradiction // the contradiction that remains despite the corrections, or nil
+	guesses   []sqltx.Guess  // the most recent guesses before the contradiction
+	stuckAt   uint64         // the number of the slow request that the log never completes, or 0
+	// lastRandom is the index of the last entry in which an SQL request used random numbers.
+	lastRandom uint64
 }
 
 // compare orders findings by how far their replays have got.
@@ -54,7 +63,7 @@ func (f *findings) compare(other *findings) int {
 	return cmp.Compare(f.reach(), other.reach())
 }
 
-// reach returns the first entry that the replay has got wrong.
+// reach returns the index of the first entry that the replay got wrong, or math.MaxUint64 if there is none.
 func (f *findings) reach() uint64 {
 	if f.remaining == nil {
 		return math.MaxUint64
@@ -62,7 +71,9 @@ func (f *findings) reach() uint64 {
 	return f.remaining.index
 }
 
-// suspects returns the cold or the other guesses that may have caused the contradiction, the latest first.
+// suspects returns the guesses that may have caused the contradiction, latest first. If cold is true, it
+// returns only guesses about the first execution of a statement, and otherwise only guesses about later
+// executions.
 func (f *findings) suspects(cold bool) (list []sqltx.Guess) {
 	for _, g := range slices.Backward(f.guesses) {
 		if g.Cold == cold && g.Index <= f.reach() && len(list) < maxSuspects {
@@ -72,7 +83,7 @@ func (f *findings) suspects(cold bool) (list []sqltx.Guess) {
 	return list
 }
 
-// reversing returns the corrections with another that reverses a guess.
+// reversing returns a copy of c with an additional override that reverses g.
 func (c corrections) reversing(g sqltx.Guess) corrections {
 	overrides := map[uint64]sqlite.Override{g.Waiter: sqlite.OverrideSlow}
 	if g.Slow {
@@ -83,8 +94,9 @@ func (c corrections) reversing(g sqltx.Guess) corrections {
 	return c
 }
 
-// doubt returns the offset before the requests of which the log shows only that one was slow. ok is false if the
-// contradiction is of another kind, or if the choice would change random numbers.
+// doubt handles a contradiction in which the log shows that some request was slow, but not which request.
+// It returns the offset before the requests in question. ok is false for other kinds of contradiction, and
+// if the choice would change the random numbers that SQL has used.
 func (f *findings) doubt() (offset uint64, ok bool) {
 	unknown, ok := errors.AsType[*sqltx.UnknownTransaction](f.remaining.cause)
 	if !ok || !unknown.End {
@@ -98,14 +110,16 @@ func (f *findings) doubt() (offset uint64, ok bool) {
 	return 0, false
 }
 
-// A prober is a state machine that applies a log until a position after the restore point is verified.
+// A prober is the state machine for trial replays. It applies the log until it has verified a position
+// after the restore point.
 type prober struct {
 	*restore
 	until RestorePoint
 	play  func(*replay.Replay) error
 }
 
-// settleGuesses probes the log that play replays, and sets r.findings.
+// settleGuesses calls play for trial replays to find out which SQL requests were slow, and stores the best
+// result in r.findings.
 func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) error) error {
 	p := &prober{restore: r, until: until, play: play}
 	best, err := p.probe(corrections{})
@@ -124,7 +138,8 @@ func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) er
 	return err
 }
 
-// improve returns findings that get further than f, or nil if there are none.
+// improve looks for corrections with which the replay gets further than it did for f. It returns nil if
+// there are none.
 func (p *prober) improve(f *findings) (*findings, error) {
 	best, unique, err := p.bestReversal(f)
 	if err != nil || unique {
@@ -149,8 +164,9 @@ func (p *prober) improve(f *findings) (*findings, error) {
 	return best, nil
 }
 
-// bestReversal returns the findings after the reversal that gets furthest, or nil if none gets further than f. If
-// several get equally far, it chooses the earliest request, because the requests behind it can still be slow later.
+// bestReversal replays the log once for each suspect guess in f, with that guess reversed. It returns the
+// findings of the replay that gets furthest, or nil if none gets further than f. In a tie, unique is false
+// and the earliest request wins, because the requests behind it can still be marked slow later.
 func (p *prober) bestReversal(f *findings) (best *findings, unique bool, err error) {
 	for _, cold := range []bool{true, false} {
 		for _, g := range f.suspects(cold) {
@@ -172,7 +188,7 @@ func (p *prober) bestReversal(f *findings) (best *findings, unique bool, err err
 	return best, unique, nil
 }
 
-// probe replays the log once.
+// probe runs one trial replay with the corrections c.
 func (p *prober) probe(c corrections) (*findings, error) {
 	f := &findings{corrections: c}
 	p.findings = f
@@ -181,7 +197,7 @@ func (p *prober) probe(c corrections) (*findings, error) {
 	}
 	p.probing = true
 	log := replay.New(p)
-	// The restore itself reports other errors, unless it ends before them.
+	// Only contradictions matter here. The final replay reports any other error, if it gets that far.
 	f.remaining, _ = errors.AsType[*contradiction](p.explain(log, p.play(log)))
 	f.guesses, f.lastRandom = p.audit.Guesses(), p.audit.LastRandom
 	if p.SQLTransactions().MeteredSince() == f.reach() {
@@ -208,13 +224,15 @@ func (r *restore) newAudit() *sqltx.Audit {
 	return audit
 }
 
-// needsProbing reports whether the replay has done something that only the later log can confirm.
+// needsProbing reports whether the replay has made a decision about SQL that trial replays of the later log
+// have yet to confirm.
 func (r *restore) needsProbing() bool {
 	stopsEarly := r.to.given() && r.audit.LastRiskMS != 0
 	return r.findings == nil && (stopsEarly || len(r.audit.Guesses()) > 0)
 }
 
-// checkFindings returns the contradiction that probing has left, if the next entry is not verified.
+// checkFindings returns the contradiction that the trial replays could not resolve, once the restore has
+// reached the last verified offset.
 func (r *restore) checkFindings() error {
 	if f := r.findings; f != nil && f.remaining != nil && f.remaining.certain && r.Offset() >= f.remaining.verified {
 		return f.remaining
@@ -222,8 +240,9 @@ func (r *restore) checkFindings() error {
 	return nil
 }
 
-// checkCompleted returns an error if the log has ended during a slow request, and no recorded position confirms that.
-// Either the request was quick on the leader, or the leader has stopped before it could complete the request.
+// checkCompleted returns an error if the log ends while a slow SQL request is running, unless a recorded
+// position confirms that state. Either the request was quick on the leader, or the leader stopped before it
+// could complete the request.
 func (r *restore) checkCompleted() error {
 	index := r.SQLTransactions().MeteredSince()
 	if index == 0 || r.offsets.verified == r.offsets.at {
@@ -232,11 +251,12 @@ func (r *restore) checkCompleted() error {
 	return fmt.Errorf("the log does not complete the slow SQL request of entry %d", index)
 }
 
-// locate sets the entry at which a contradiction began, if the SQL transactions show it.
+// locate uses the state of the SQL transactions to narrow down the entry at which the contradiction c
+// began.
 func (r *restore) locate(c *contradiction) {
 	if unknown, ok := errors.AsType[*sqltx.UnknownTransaction](c.cause); ok {
 		c.index = unknown.Index
-		// The log has agreed with all transactions before, so only the recent guesses are in doubt.
+		// All earlier transactions matched the log, so only the recent guesses are in doubt.
 		if guesses := r.audit.Guesses(); len(guesses) > 0 && guesses[0].Index <= c.index {
 			c.verified = max(c.verified, guesses[0].Offset)
 		}

@@ -16,15 +16,15 @@ import (
 // sample returns a copy of a continuous backup that version 0.4.0 wrote. In each, an UPDATE scans 2,000 rows with a
 // long parameter at offset 4. It runs again with a short parameter, and inserts follow. All store random numbers.
 //
-//	quick       the node restarted between the updates, so only a replay finds the second slow
-//	slow        a full backup lies between the updates, so only the node found the second slow
-//	concurrent  as slow, beside 12 clients that update, insert and put
-//	ambiguous   as slow, but another scan precedes the second update in its entry
+//	quick       the node restarted between the updates, so only a replay treats the second update as slow
+//	slow        a full backup lies between the updates, so only the node treated the second update as slow
+//	concurrent  like "slow", with 12 concurrent clients that update, insert and put
+//	ambiguous   like "slow", but another scan precedes the second update in its entry
 //
 // These samples store no random numbers:
 //
-//	stuck       as quick, with eight different updates that arrive together
-//	ties        as slow, with those eight updates
+//	stuck       like "quick", with eight different updates that arrive together
+//	ties        like "slow", with the same eight updates
 //	view        a stale temporary view made the node accept an insert that a replay refuses; 400 rapid puts follow
 func sample(t *testing.T, name string) string {
 	t.Helper()
@@ -35,7 +35,7 @@ func sample(t *testing.T, name string) string {
 	return dir
 }
 
-// randomValues returns the numbers of a restored sample, one per line.
+// randomValues returns the random numbers stored in a restored sample backup, one per line.
 func randomValues(t *testing.T, n *node.Node) string {
 	t.Helper()
 	const sql = `SELECT group_concat(r || char(10), '') FROM (SELECT r FROM t UNION ALL SELECT r FROM pages)`
@@ -98,7 +98,8 @@ func TestOldLogWithAnotherOffset(t *testing.T) {
 	checkRefused(t, source, 4, "the cluster had offset 9")
 }
 
-// TestOldRunMayNameTheNextEntry covers a writer that has read the position of an entry before the log had it.
+// TestOldRunMayNameTheNextEntry covers log runs from older versions, whose recorded offset and time may
+// belong to the entry after the run.
 func TestOldRunMayNameTheNextEntry(t *testing.T) {
 	t.Parallel()
 	source := sample(t, "quick")

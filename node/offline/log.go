@@ -17,16 +17,18 @@ import (
 // A Change is an event in a continuous backup.
 type Change struct {
 	*event.Event
-	// Before is the last restore point that has nothing of the request that caused the event.
+	// Before is the offset to restore to in order to get the state just before the request that caused the
+	// event.
 	Before uint64
 	// Dropped names what the request has dropped, such as sql/orders. It is set in the first event
 	// of each drop.
 	Dropped []string
 }
 
-// A Selection chooses changes.
+// A Selection specifies which changes Log reports.
 type Selection struct {
-	Since, To RestorePoint // after Since, up to and with To; To has the cluster
+	// Since (exclusive) and To (inclusive) bound the range of changes. To.Cluster selects the cluster.
+	Since, To RestorePoint
 	Filter    event.Filter
 }
 
@@ -90,10 +92,10 @@ type lister struct {
 	yield func(*Change) bool
 
 	cluster       string
-	index, offset uint64 // at which the log has ended
+	index, offset uint64 // the position at which the last replay ended
 
-	tables []string           // see readTables; nil = not read yet
-	drops  map[string]docDrop // unfinished ones, by collection
+	tables []string           // the tables that readTables last found, or nil before its first call
+	drops  map[string]docDrop // the drops in progress, keyed by collection
 }
 
 // list replays a backup and its log. It returns errReached if no more changes are wanted.
@@ -128,7 +130,8 @@ func (l *lister) listOnce(play func(*replay.Replay) error) error {
 func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	start := l.Offset()
 	if l.To.Offset != 0 && start >= l.To.Offset {
-		next, _ := record.DecodeEntry(entry) // an entry that cannot be decoded has no stamp
+		// The error can be ignored, because an entry that cannot be decoded has no stamp to check.
+		next, _ := record.DecodeEntry(entry)
 		return nil, l.stopBefore(&next)
 	}
 	if l.tables == nil && start > 0 {
@@ -161,7 +164,8 @@ func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return results, nil
 }
 
-// changes returns those of the last entry, which began after the offset start.
+// changes returns the changes caused by the entry that was just applied. start is the store's offset before
+// that entry.
 func (l *lister) changes(start uint64) (changes []Change, err error) {
 	requests := l.RequestOffsets()
 	for cursor := l.Events().Cursor(start); cursor.Position() < l.Offset(); {
@@ -179,10 +183,10 @@ func (l *lister) changes(start uint64) (changes []Change, err error) {
 	return changes, nil
 }
 
-// docDrop is the drop of a collection of documents, which takes several records if it is large.
+// docDrop tracks the drop of a document collection. Dropping a large collection takes several records.
 type docDrop struct {
-	before uint64 // see Change
-	timeMS int64  // of its latest record
+	before uint64 // the offset before the drop began
+	timeMS int64  // the time of the drop's latest record
 }
 
 // dropTimeoutMS is the pause after which a drop counts as abandoned.
@@ -223,7 +227,7 @@ func (l *lister) markCollections(changes []Change, entry []byte, results [][]byt
 
 // droppedCollection returns the collection whose documents a record deletes without a filter.
 func droppedCollection(rec []byte) (name string, ok bool) {
-	// The errors are those of apply, which has succeeded.
+	// Decoding cannot fail, because the record has already been applied successfully.
 	r, _ := record.Unwrap(rec)
 	if r.Rules != nil || record.KindOf(r.Operation) != record.KindDocDelete {
 		return "", false
@@ -232,15 +236,16 @@ func droppedCollection(rec []byte) (name string, ok bool) {
 	return string(d.Collection), len(d.Filter) == 0
 }
 
-// markTables marks the drops of tables among the changes of an entry. Events do not tell a drop
-// from other changes of a table, so it compares the schema.
+// markTables sets Dropped in the changes that have dropped a table. Events do not distinguish a drop from
+// other changes to a table, so it compares the schema before and after the entry.
 func (l *lister) markTables(changes []Change) error {
 	if !slices.ContainsFunc(changes, func(c Change) bool { return c.Type == record.SQLExecuted }) {
 		return nil
 	}
 	gone, err := l.readTables()
 	for _, name := range gone {
-		// If several requests have changed the table, the drop is the first that lists no row of it.
+		// If several requests have changed the table, attribute the drop to the first request that lists no
+		// changed row in it.
 		at := -1
 		for i, c := range changes {
 			if c.Type != record.SQLExecuted || c.Changes != nil && !slices.Contains(c.Changes.Tables, name) {
@@ -252,15 +257,16 @@ func (l *lister) markTables(changes []Change) error {
 				break
 			}
 		}
-		if at >= 0 { // not a shadow table
+		// No change matches if the table is a shadow table of a virtual table.
+		if at >= 0 {
 			changes[at].Dropped = append(changes[at].Dropped, "sql/"+name)
 		}
 	}
 	return err
 }
 
-// readTables sets l.tables, and returns the names of the tables that are gone. Each is identified
-// by its place in the schema too, to notice one that was replaced by another.
+// readTables updates l.tables and returns the names of the tables that have disappeared. A table is
+// identified by its name and its rowid in the schema, to detect a table that was dropped and created again.
 func (l *lister) readTables() (gone []string, err error) {
 	const query = "SELECT rowid || ' ' || name AS id FROM sqlite_schema WHERE type = 'table' ORDER BY id"
 	tables, err := column(l.ctx, l.FSM, query)

@@ -4,7 +4,7 @@
 //	restore.go, repository.go    replaying a source, and founding a cluster with the result
 //	apply.go                     applying entries up to the restore point
 //	check.go, failure.go         comparing a replay with the recorded offsets; its errors
-//	legacy.go                    recovering the leader's decisions from logs without schedules
+//	legacy.go                    inferring which SQL requests were slow in logs of older versions
 //	data.go, inspect.go, log.go  reading the data and the changes in a source
 //	vacuum.go                    removing dead vectors
 package offline
@@ -18,9 +18,9 @@ import (
 // Config holds the settings of a tool.
 type Config struct {
 	Dir              string       // the data directory that the tool writes to
-	Events           event.Config // as for the node; only for Restore and Vacuum
+	Events           event.Config // the node's event log settings, used only by Restore and Vacuum
 	IncrementalBytes int64        // see fsm.Config
-	Logger           *slog.Logger // nil = nothing is logged
+	Logger           *slog.Logger // nil disables logging
 
 	ApplyFailpoint func(entry []byte) error // see fsm.Config.Failpoint
 }

@@ -30,7 +30,8 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil && !gap {
 		return err
 	}
-	if next != nil { // the log must lead there, if the cluster wrote one
+	// If the cluster archived its log, the log must reach the next backup.
+	if next != nil {
 		gap = next.Offset > r.Offset() && (gap || e.Continuous || p.Index() > base)
 	}
 	if p.Index() == 0 {
@@ -59,7 +60,7 @@ func (r *restore) replayFrom(
 	if r.reached() {
 		return base, errReached
 	}
-	var stopped error // by the replay, not by the repository
+	var stopped error // an error from the replay, as opposed to the repository
 	err = repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
 		r.noteSQLite(run.SQLite)
 		if !r.reached() {
@@ -69,7 +70,8 @@ func (r *restore) replayFrom(
 		return stopped
 	})
 	if r.reached() && (stopped == nil || errors.Is(stopped, replay.ErrOtherHistory)) {
-		// What follows was read only for its stamp, and may be missing or damaged.
+		// The log after the restore point was read only to verify the replay, so it may be missing or
+		// damaged.
 		return base, cmp.Or(r.ctx.Err(), r.endLog(p, nil), errReached)
 	}
 	return base, r.endLog(p, err)
@@ -89,8 +91,8 @@ func (r *restore) endAtGap() error {
 		r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
 }
 
-// choose returns the newest backup that is not past the restore point, and the next one if
-// its cluster existed at that point.
+// choose returns the newest backup that is not past the restore point. It also returns the following
+// backup, if that backup's cluster already existed at the restore point.
 func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
 	list, err := r.lineage(repository)
 	if err != nil {
@@ -100,7 +102,8 @@ func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry
 		if r.to.before(e.Offset, e.TimeMS) {
 			continue
 		}
-		// The offsets of a restored cluster begin with the time of the restore in microseconds.
+		// An offset can be compared with a time here, because the offsets of a restored cluster start at
+		// the time of the restore in microseconds.
 		if i+1 < len(list) && (list[i+1].Cluster == e.Cluster || r.to.Time.UnixMicro() > int64(list[i+1].Offset)) {
 			next = &list[i+1]
 		}

@@ -25,15 +25,18 @@ import (
 
 // RestorePoint is where a restore stops; the zero value means the latest state.
 type RestorePoint struct {
-	Offset  uint64    // of the last change
-	Time    time.Time // of the store; what was written at that millisecond is included
-	Cluster string    // a prefix of the cluster's id, if a repository has backups of several
+	// Offset is the offset of the last change to restore.
+	Offset uint64
+	// Time is the store's time up to which changes are restored, including the writes of that millisecond.
+	Time time.Time
+	// Cluster is a prefix of the cluster's id. It selects a cluster if a repository has backups of several.
+	Cluster string
 }
 
-// given reports whether the restore point is another than the latest state.
+// given reports whether p specifies an offset or a time, as opposed to the latest state.
 func (p RestorePoint) given() bool { return p.Offset != 0 || !p.Time.IsZero() }
 
-// before reports whether the restore point precedes a state of the store.
+// before reports whether p precedes the state with the given offset and time.
 func (p RestorePoint) before(offset uint64, timeMS int64) bool {
 	return p.Offset != 0 && p.Offset < offset || !p.Time.IsZero() && p.Time.UnixMilli() < timeMS
 }
@@ -41,11 +44,12 @@ func (p RestorePoint) before(offset uint64, timeMS int64) bool {
 // Restored describes the result of a restore.
 type Restored struct {
 	Cluster string    `json:"cluster"` // the id of the new cluster
-	Offset  uint64    `json:"offset"`  // of the last restored change
-	Time    time.Time `json:"time"`    // of that change
-	Next    uint64    `json:"next"`    // new offsets start after this one
+	Offset  uint64    `json:"offset"`  // the offset of the last restored change
+	Time    time.Time `json:"time"`    // the time of the last restored change
+	Next    uint64    `json:"next"`    // the offset after which the new cluster's offsets start
 
-	Complete bool `json:"complete"` // false = the source has later changes after a gap in its log
+	// Complete is false if the source has later changes that a gap in its log makes unreachable.
+	Complete bool `json:"complete"`
 }
 
 // Restore creates the data directory of a new cluster from source: a backup, a repository, or
@@ -74,37 +78,45 @@ type restore struct {
 	ctx      context.Context
 	cfg      Config
 	sql      sqlite.Config
-	spill    bool // see fsm.Config
+	spill    bool // keep the keys in a temporary file; see fsm.Config.Spill
 	source   archive.Target
 	fromNode bool // the source is a data directory
 	to       RestorePoint
 
-	// The restore point may lie within an entry. Which of its requests precede that point is
-	// known only after it was applied, so the restore is repeated with the entry cut there.
+	// The restore point may lie within an entry. Which of the entry's requests precede that point is known
+	// only after applying it, so the restore is repeated with only the first cutRequests requests of the
+	// entry at cutIndex.
 	cutIndex    uint64
 	cutRequests int
 
-	findings *findings // nil until the log is probed
+	findings *findings // the result of settleGuesses, or nil if it has not run
 }
 
 // pass is the state of one replay of the source.
 type pass struct {
 	*fsm.FSM
 
-	offsets      offsetCheck
-	beforeStamps uint64 // see noteVerified
+	offsets offsetCheck
+	// beforeStamps is the last offset that was verified while the log had no stamps (the leader's
+	// checksums).
+	beforeStamps uint64
 	audit        *sqltx.Audit
-	probing      bool   // the replay continues after the restore point, and its result is discarded
-	term         uint64 // the term of the last entry
-	otherSQLite  string // the version that wrote the source, if it differs from this program's
+	// probing is true for a trial replay, which continues past the restore point and whose data is
+	// discarded.
+	probing bool
+	term    uint64 // the term of the last entry
+	// otherSQLite is the SQLite version that wrote the source, if it differs from this program's version.
+	otherSQLite string
 
-	applied    uint64 // index of the newest entry of which something was applied
-	cluster    string // id of the source's cluster
-	chosen     bool   // the snapshot is of a backup that was chosen for the restore point
-	incomplete bool   // a part of the log is missing
+	applied uint64 // the index of the entry that was applied in part, if any
+	cluster string // id of the source's cluster
+	// chosen is true if the snapshot was selected from a repository, so it need not be checked against the
+	// restore point.
+	chosen     bool
+	incomplete bool // a part of the log is missing
 
 	snapshot uint64 // offset of the snapshot with which the source begins
-	entries  int    // log entries after it
+	entries  int    // the number of log entries applied after the snapshot
 }
 
 // ErrNotEmpty is wrapped by the error of Restore if its directory has data.
@@ -118,7 +130,7 @@ var (
 // tooEarlyError means that the source begins after the restore point.
 type tooEarlyError struct {
 	source string
-	offset uint64 // with which it begins
+	offset uint64 // the offset at which the source begins
 	timeMS int64
 }
 
@@ -145,7 +157,8 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 			os.Remove(r.cfg.Dir)
 		}
 	}()
-	// The directory of a node looks like a repository by its name.
+	// IsRepository is true for any directory, so recognize a node's data directory by its raft
+	// subdirectory.
 	_, statErr := os.Stat(filepath.Join(r.source.Name, "raft"))
 	r.fromNode = statErr == nil
 	if r.fromNode {
@@ -170,7 +183,7 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 	var early *tooEarlyError
 	switch {
 	case errors.As(err, &early):
-		return early // the path to it means nothing to the user
+		return early // The wrapping errors would mean nothing to the user.
 	case errors.As(err, new(*entryError)), errors.As(err, new(*contradiction)):
 		return err
 	case integrity.IsDamage(err), errors.Is(err, record.ErrCorrupt):
@@ -267,7 +280,8 @@ func (r *restore) replayFile(p *replay.Replay) error {
 	if early := (*tooEarlyError)(nil); err == nil || errors.As(err, &early) {
 		return errors.Join(err, b.Close())
 	}
-	return cmp.Or(b.Verify(), err) // damage to the file explains more than the error it caused
+	// If the file is damaged, report the damage instead of the error that it caused.
+	return cmp.Or(b.Verify(), err)
 }
 
 // Restore implements replication.StateMachine. It refuses a snapshot that is past the restore point.
@@ -286,6 +300,7 @@ func (r *restore) Restore(content io.Reader) error {
 	r.snapshot = at.Offset
 	r.offsets = offsetCheck{at: r.position(), verified: r.position()}
 	r.noteVerified()
-	_, err = io.Copy(io.Discard, content) // its checksum is at its end
+	// Read the snapshot to its end, so that its checksum is verified.
+	_, err = io.Copy(io.Discard, content)
 	return err
 }

@@ -56,7 +56,7 @@ func TestRestore(t *testing.T) {
 	first := n.Offset()
 	backup := filepath.Join(t.TempDir(), "backup")
 	writeBackup(t, n, backup)
-	nodetest.Fill(t, n) // overwrites all of it, after the snapshot
+	nodetest.Fill(t, n) // Overwrite all keys after the snapshot.
 	sum, err := n.Checksum(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestRestore(t *testing.T) {
 	if err := n.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := filepath.Join(t.TempDir(), "raft") // like a separate mount
+	elsewhere := filepath.Join(t.TempDir(), "raft") // This simulates a separate mount for the log.
 	if err := errors.Join(os.Rename(filepath.Join(dir, "raft"), elsewhere), os.Symlink(elsewhere, filepath.Join(dir, "raft"))); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestBackupOfMemory: the data of an in-memory node can be restored to a data directory.
+// TestBackupOfMemory checks that the data of an in-memory node can be restored to a data directory.
 func TestBackupOfMemory(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = "", true })
@@ -118,7 +118,8 @@ func TestBackupOfMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := nodetest.Fill(t, n)
-	for range 2 { // the second without a write since the first
+	// The second backup follows the first without a write in between.
+	for range 2 {
 		writeBackup(t, n, backup)
 	}
 	if left, err := os.ReadDir(os.Getenv("TMPDIR")); err != nil || len(left) > 0 {
@@ -156,7 +157,7 @@ func writeBackup(t *testing.T, n *node.Node, path string) {
 	}
 }
 
-// TestDamagedBackup: after any corruption or truncation, nothing is restored and no files
+// TestDamagedBackup checks that after any corruption or truncation, nothing is restored and no files
 // remain.
 func TestDamagedBackup(t *testing.T) {
 	t.Parallel()
@@ -181,7 +182,7 @@ func TestDamagedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if lines := bytes.SplitAfterN(good, []byte("\n"), 3); i%2 == 1 && at >= len(lines[0]) && at < len(lines[0])+len(lines[1]) {
-			continue // only metadata
+			continue // This byte is only metadata.
 		}
 		if _, err := offline.Restore(t.Context(), offline.Config{Dir: dir}, archive.Target{Name: path}, offline.RestorePoint{}); err == nil {
 			t.Fatalf("byte %d of %d, cut %v: it was restored", at, len(good), i%2 == 0)
@@ -194,7 +195,7 @@ func TestDamagedBackup(t *testing.T) {
 	}
 }
 
-// TestRestoreUpToAGap: a restore point after a gap in the log is refused. Without a restore
+// TestRestoreUpToAGap checks that a restore point after a gap in the log is refused. Without a restore
 // point, the restore stops at the gap and reports it.
 func TestRestoreUpToAGap(t *testing.T) {
 	t.Parallel()
@@ -206,7 +207,8 @@ func TestRestoreUpToAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer repository.Close()
-	save := func() (index uint64) { // as the continuous backup does
+	// save takes a full backup in the same way as the continuous backup.
+	save := func() (index uint64) {
 		t.Helper()
 		_, _, err := repository.Save(t.Context(), func(stored archive.Stored) (*archive.Backup, error) {
 			b, err := n.Backups.Changes(t.Context(), stored)
@@ -268,8 +270,8 @@ func lastWrite(t *testing.T, n *node.Node) int64 {
 	return b.Events[0].Time
 }
 
-// TestRestoreAmongWaitingSQL: writes that have waited for a transaction take effect in one entry.
-// A restore can stop between them, and does not run the others later.
+// TestRestoreAmongWaitingSQL covers writes that waited for a transaction and then took effect in a single
+// entry. A restore can stop between them, and must not run the remaining writes later.
 func TestRestoreAmongWaitingSQL(t *testing.T) {
 	t.Parallel()
 	dir, ctx := t.TempDir(), nodetest.Timeout(t)

@@ -31,8 +31,8 @@ func Vacuum(ctx context.Context, cfg Config, collection string) (reclaimed int64
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	// The SQL database of the node may be ahead of the snapshot. So it is left alone,
-	// and the one in the snapshot is restored to a temporary directory.
+	// The node's SQL database may be ahead of the snapshot, so it is left alone. The snapshot's database is
+	// restored to a temporary directory instead.
 	temp := filepath.Join(cfg.Dir, "vacuum")
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 	store, err := fsm.Open(fsm.Config{
@@ -48,7 +48,9 @@ func Vacuum(ctx context.Context, cfg Config, collection string) (reclaimed int64
 		return err
 	})
 	if errors.Is(err, replication.ErrNoSnapshot) {
-		return 0, nil // the next start writes the files again, from the log
+		// Without a snapshot there is nothing to vacuum, because the next start rewrites the files from the
+		// log.
+		return 0, nil
 	}
 	return reclaimed, err
 }
