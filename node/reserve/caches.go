@@ -9,20 +9,22 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// What a node can rebuild or read again gets only the memory that its data leaves, and is
-// evicted before a write is refused:
+// Caches hold what a node can rebuild or read again. They get only the memory that the data leaves free,
+// and are evicted before a write is refused:
 //
-//	indexes of reads       fsm/cache   Memory.ForCaches
-//	indexes of updates     indexer     a fixed share, which comes first
-//	the newest events      fsm/event   a part of that
-//	idle SQL connections   fsm/sqlite  a part of that
-//	vectors with codes     fsm/vector  Memory.ForVectors
+//	cache                  owner       budget
+//	indexes for updates    indexer     a fixed share of the memory limit
+//	indexes for reads      fsm/cache   Memory.ForCaches minus the indexes for updates
+//	the newest events      fsm/event   a fraction of the budget for read indexes
+//	idle SQL connections   fsm/sqlite  a fraction of the budget for read indexes
+//	quantized vectors      fsm/vector  Memory.ForVectors, for their full-precision values
 //
-// Only the indexes are subtracted from the memory in use; the others reduce their limit.
+// Only the indexes are subtracted from the memory in use. The other caches reduce the budget that is
+// left for indexes.
 
 const (
-	// smallCacheShare: events and SQL connections may each take a quarter of the memory for
-	// caches, and always minSmallCache.
+	// The event cache and the idle SQL connections may each take 1/smallCacheShare of the cache budget, but
+	// at least minSmallCache bytes.
 	smallCacheShare = 4
 	minSmallCache   = 2 << 20
 )
@@ -57,8 +59,8 @@ func (c *caches) limit() {
 	c.store.SQL().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 }
 
-// balance divides the memory, and decides whether it is low. It becomes low only if
-// a garbage collection finds so after the caches were evicted.
+// balance distributes the memory among the caches, and decides whether memory is low. Memory is declared
+// low only if it is still short after evicting the caches and forcing a garbage collection.
 func (c *caches) balance() {
 	vectors, offset := c.store.Vectors(), c.store.Offset()
 	c.offHeap = vectors.OffHeapBytes()

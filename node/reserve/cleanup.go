@@ -10,28 +10,29 @@ import (
 )
 
 const (
-	// cleanupInterval is how often the free space is checked. While there is ampleSpace, it
-	// is reserveInterval: a node cannot write that much between two checks.
+	// cleanupInterval is how often the free space is checked while less than ampleSpace is free. Otherwise
+	// the longer Interval is enough, because a node cannot write that much between two checks.
 	cleanupInterval = time.Second / 8
 	ampleSpace      = 8 * host.DiskReserve
-	// cleanupPause is the minimum time between a snapshot and one that is taken to free
-	// space. After one of those, cleanupShare times its duration is added.
+	// cleanupPause is the minimum time after any snapshot before the cleaner takes a snapshot to free
+	// space.
 	cleanupPause = time.Second
-	// See cleanupPause.
+	// cleanupShare extends the pause after the cleaner's own snapshot by this multiple of the snapshot's
+	// duration.
 	cleanupShare = 10
 	// cleanupRetry is the pause after a failure.
 	cleanupRetry = 10 * time.Second
 )
 
-// cleaner removes, while the disk is nearly full, what the node does not need: damaged data
-// that was kept, all snapshots but one, half of the log, and finally the oldest events.
-// Streams that need those report a gap.
+// cleaner frees space while the disk is nearly full. It removes the damaged data that rebuilds have set
+// aside, all snapshots but one, half of the log, and finally the oldest events. Streams that need the
+// removed events report a gap.
 type cleaner struct {
 	*Config
 
 	saved          uint64    // offset of the newest event in a snapshot
-	heldBySnapshot bool      // removed events are still in that snapshot
-	nextSnapshot   time.Time // no snapshot is taken before
+	heldBySnapshot bool      // true if a snapshot still holds the files of removed events
+	nextSnapshot   time.Time // the earliest time for the next snapshot
 }
 
 func (c *cleaner) run(ctx context.Context) {
@@ -61,7 +62,8 @@ func (c *cleaner) clean(ctx context.Context) error {
 	}
 	events := c.Store.Events()
 	if saved := events.Saved(); saved > c.saved {
-		c.Disk.Measure() // events that were removed earlier are no longer in a snapshot
+		// Measure again, because the new snapshot no longer holds the events that were removed earlier.
+		c.Disk.Measure()
 		c.saved = saved
 		c.heldBySnapshot = events.Shrink(int64(host.DiskWarning)-int64(c.Disk.Free())) > 0
 		c.nextSnapshot = time.Now().Add(cleanupPause)
@@ -75,7 +77,8 @@ func (c *cleaner) clean(ctx context.Context) error {
 		return nil
 	}
 	if !written {
-		_, _ = c.Checksum(ctx) // a snapshot needs a new entry
+		// A snapshot needs a new log entry, which Checksum adds.
+		_, _ = c.Checksum(ctx)
 	}
 	err := c.Replica.Snapshots.Trim(ctx)
 	c.heldBySnapshot = c.heldBySnapshot && err != nil

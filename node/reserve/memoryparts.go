@@ -12,20 +12,24 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// MemoryParts is the memory of a node in bytes, by the name of what takes it.
+// MemoryParts maps the name of each component of a node to its memory use in bytes.
 type MemoryParts map[string]int64
 
-// A memoryPart is something that grows with requests. It is either data, or is given up before a
-// write is refused.
+// A memoryPart is a component whose memory grows with requests. It is either data, or a cache that is
+// evicted before writes are refused.
 type memoryPart struct {
-	name    string
-	advice  string // what makes it smaller; empty = it is a cache, and was evicted
-	outside bool   // it is subtracted from the limit, not counted as in use
-	index   bool   // it gives way to the data, and is not counted as in use
+	name string
+	// advice tells an operator how to shrink the part. It is empty for caches, which are evicted
+	// automatically.
+	advice string
+	// outside is true if the part is subtracted from the memory limit instead of being counted as in use.
+	outside bool
+	// index is true for indexes, which are evicted in favor of data and are not counted as in use.
+	index   bool
 	measure func(s memorySources) int64
 }
 
-// memorySources has what holds the memory of a node.
+// memorySources holds the components whose memory is measured.
 type memorySources struct {
 	store   *fsm.FSM
 	replica *replication.Replica
@@ -88,7 +92,7 @@ func (s memorySources) indexes() int64 { return s.store.Cache().Stats().Bytes }
 func (s memorySources) events() int64  { return s.store.Events().CacheBytes() }
 func (s memorySources) sql() int64     { return s.store.SQL().CacheBytes() }
 
-// measure returns all parts. used is the memory in use, with the cached indexes.
+// measure returns the sizes of all parts. used is the total memory in use, including cached indexes.
 func (s memorySources) measure(used int64) MemoryParts {
 	parts := MemoryParts{}
 	for _, p := range memoryParts() {
@@ -111,11 +115,11 @@ func (p MemoryParts) InUse() (bytes uint64) {
 	return bytes
 }
 
-// namedParts is how many parts a refusal names at most.
+// namedParts is the maximum number of parts that the error for a refused write lists.
 const namedParts = 3
 
-// largest returns the names of the largest parts, the largest first. It omits those with less than
-// a tenth of the first.
+// largest returns the names of up to namedParts parts, largest first. It omits parts that are smaller than
+// a tenth of the largest part.
 func (p MemoryParts) largest() []string {
 	names := slices.SortedFunc(maps.Keys(p), func(a, b string) int {
 		return cmp.Or(cmp.Compare(p[b], p[a]), cmp.Compare(a, b))
@@ -127,8 +131,8 @@ func (p MemoryParts) largest() []string {
 	return names
 }
 
-// explain names the largest parts and says what helps, to follow the description of a shortage.
-// There are no parts if the member is of version 0.3.
+// explain returns a phrase to append to the description of a memory shortage. It names the largest parts
+// and says how to shrink them. p is empty for a member of version 0.3.
 func (p MemoryParts) explain() string {
 	if len(p) == 0 {
 		return ": delete data, or give it more memory"
@@ -144,7 +148,8 @@ func (p MemoryParts) explain() string {
 	return fmt.Sprintf("; the largest parts are %s: %s", strings.Join(sizes, ", "), strings.Join(advice, ", or "))
 }
 
-// adviceFor returns what makes a part smaller. A newer member may have parts that are not known.
+// adviceFor returns advice on how to shrink the named part. It returns "" for an unknown part, which a
+// newer member may report.
 func adviceFor(name string) string {
 	if name == otherPart {
 		return adviceOther

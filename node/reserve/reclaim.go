@@ -28,17 +28,19 @@ func (r *Reserves) ReclaimSQL(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			r.cfg.Logger.Warn("cannot return the free space of the SQL database yet", "error", err)
+			r.cfg.Logger.Warn("cannot reclaim the free space of the SQL database yet", "error", err)
 			task.Sleep(ctx, cleanupRetry)
 		}
 	}
 }
 
-// replaceSnapshots takes a snapshot, which needs a new entry, and removes the others. All members of a cluster whose
-// database shrinks understand that entry.
+// replaceSnapshots takes a snapshot and removes the older snapshots. A snapshot needs a new log entry, so
+// it first proposes a record.Noop. A database shrinks only in clusters whose members all understand that
+// record.
 func (r *Reserves) replaceSnapshots(ctx context.Context) error {
 	proposing, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	_, _ = r.cfg.Replica.Propose(proposing, record.Noop{}.Append(nil)) // any other entry serves as well
+	// The error is ignored, because any other new entry serves as well.
+	_, _ = r.cfg.Replica.Propose(proposing, record.Noop{}.Append(nil))
 	return r.cfg.Replica.Snapshots.Trim(ctx)
 }

@@ -6,8 +6,8 @@
 // data, and disk space on a majority. Writes that free space are accepted for longer: a
 // part of the reserve is kept for them.
 //
-//	reserve.go       measuring, and the leader's refusals
-//	memoryparts.go   what takes the memory, by name
+//	reserve.go       measuring, and deciding which writes the leader refuses
+//	memoryparts.go   the memory use of each component
 //	caches.go        the limits of the caches
 //	cleanup.go       freeing disk space
 //	reclaim.go       returning the space of deleted SQL rows
@@ -39,7 +39,8 @@ const Interval = time.Second
 // reactionPause is the minimum time between two updates by React.
 const reactionPause = 25 * time.Millisecond
 
-// UrgencyOf returns the urgency with which Reserves.Admit is asked about a record.
+// UrgencyOf classifies rec for Reserves.Admit: it either ends running SQL, frees space, or may make the
+// store larger.
 func UrgencyOf(rec []byte) write.Urgency {
 	switch {
 	case record.EndsSQL(rec):
@@ -60,9 +61,9 @@ func (r *refusals) admit(urgency write.Urgency) error {
 	return nil
 }
 
-// update decides from the infos of the members which writes node self refuses
-// as the leader. It refuses none while it cannot reach a majority, as right after a
-// restart: no write is confirmed then, and members that did not answer may have space.
+// update decides from the members' reports which writes this node, whose id is self, refuses as the leader.
+// It refuses no writes for lack of disk space while it cannot reach a majority, as right after a restart.
+// No write can be confirmed then anyway, and the unreachable members may have space.
 func (r *refusals) update(members []replication.MemberStatus, self string) {
 	var voters, reachable, withSpace, writable, appending int
 	var diskShort, diskUse, memoryShort string
@@ -116,7 +117,7 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 	r[write.Ending].Store(ending)
 }
 
-// Config has what Reserves work with.
+// Config holds the dependencies of Reserves.
 type Config struct {
 	Store     *fsm.FSM
 	Replica   *replication.Replica
@@ -126,8 +127,10 @@ type Config struct {
 	Memory    *host.Memory
 	Logger    *slog.Logger
 
-	Checksum func(context.Context) (fsm.Checksum, error) // adds an entry to the log
-	// OnMeasured is called after each measurement, with the members if this node has polled them.
+	// Checksum is called to add an entry to the log when a snapshot needs a new entry.
+	Checksum func(context.Context) (fsm.Checksum, error)
+	// OnMeasured is called after each measurement. Its argument is nil unless this node has polled the
+	// members.
 	OnMeasured func([]replication.MemberStatus)
 }
 
@@ -137,10 +140,10 @@ type Reserves struct {
 	caches   caches
 	refusals refusals
 	sources  memorySources
-	parts    atomic.Pointer[MemoryParts] // nil = not measured yet
+	parts    atomic.Pointer[MemoryParts] // nil before the first measurement
 	diskUse  atomic.Value                // holds the string that DiskUse returns
 
-	overdrawn task.Signal // wakes React
+	overdrawn task.Signal // wakes React when a write is admitted despite a low disk
 }
 
 // New returns Reserves that refuse nothing until Run is called.
@@ -166,8 +169,9 @@ func (r *Reserves) Admit(urgency write.Urgency) error {
 	return err
 }
 
-// React updates the refusals as soon as this node admits a write although its disk is low, until ctx ends. Short SQL
-// statements can write enough within one Interval to use up the room for deletes.
+// React runs until ctx ends. Whenever this node admits a write although its disk is low, React immediately
+// reevaluates which writes to refuse. Waiting for the next Interval would let short SQL statements use up
+// the space reserved for deletes.
 func (r *Reserves) React(ctx context.Context) {
 	r.overdrawn.Serve(ctx, reactionPause, func(ctx context.Context) {
 		r.measureDiskUse()
@@ -178,8 +182,8 @@ func (r *Reserves) React(ctx context.Context) {
 // Clean frees disk space whenever it runs short, until ctx ends.
 func (r *Reserves) Clean(ctx context.Context) { (&cleaner{Config: &r.cfg}).run(ctx) }
 
-// Run measures disk and memory, and updates the refusals. If this node leads and its disk is
-// low, it hands over to a member with more space.
+// Run periodically measures disk and memory, and decides which writes to refuse. If this node is the leader
+// and its disk is low, it hands over to a member with more space.
 func (r *Reserves) Run(ctx context.Context) {
 	for ok := true; ok; ok = r.caches.followCollections(ctx, Interval) {
 		r.cfg.Disk.Measure()
@@ -195,7 +199,8 @@ func (r *Reserves) Run(ctx context.Context) {
 		if low && leads {
 			r.cfg.Members.HandOver(ctx, "low disk")
 		}
-		var members []replication.MemberStatus // none = no refusals
+		// If members stays empty, no writes are refused.
+		var members []replication.MemberStatus
 		if low || leads {
 			members = r.cfg.Members.Poll(ctx)
 		}
@@ -218,14 +223,15 @@ func (r *Reserves) DiskUse() string {
 	return use
 }
 
-// stored measures the parts that outlast the running requests, without the cached indexes.
+// stored measures the memory that remains in use after the running requests have ended, excluding cached
+// indexes.
 func (s memorySources) stored() (stored host.Stored) {
 	stored.Bytes = s.keys() + s.vectors() + s.tombstones() + s.answers() + s.sqlTransactions() + s.events()
 	s.store.View(func(v *fsm.View) { stored.Released = v.State.Size().Released() })
 	return stored
 }
 
-// Resources is the disk space and memory of a node in bytes; 0 = unknown.
+// Resources holds the disk space and memory of a node in bytes. Zero means unknown.
 type Resources struct {
 	DiskFree, DiskTotal, DiskReserve uint64
 	MemoryLive, MemoryLimit          uint64
@@ -234,7 +240,8 @@ type Resources struct {
 // Resources returns the values of the last measurement.
 func (r *Reserves) Resources() Resources {
 	live, limit := r.cfg.Memory.Usage()
-	live = max(live, r.MemoryParts().InUse()) // they are newer than the last garbage collection
+	// The sum of the parts can be more recent than live, which dates from the last garbage collection.
+	live = max(live, r.MemoryParts().InUse())
 	return Resources{
 		DiskFree: r.cfg.Disk.Free(), DiskTotal: r.cfg.Disk.Total(), DiskReserve: r.cfg.Disk.Reserve(),
 		MemoryLive: live, MemoryLimit: limit,

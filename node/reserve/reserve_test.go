@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
-// TestRefusals: a leader refuses writes for lack of space only if it knows that too many
-// members lack it.
+// TestRefusals checks that a leader refuses writes for lack of space only if it knows that too many members
+// are short of space.
 func TestRefusals(t *testing.T) {
 	member := func(id string, i *cluster.Info) replication.MemberStatus {
 		m := replication.MemberStatus{Member: replication.Member{ID: id}, Voter: true, Reachable: i != nil}
@@ -20,7 +20,7 @@ func TestRefusals(t *testing.T) {
 	ample, low, full := &cluster.Info{}, &cluster.Info{DiskLow: true}, &cluster.Info{DiskLow: true, DiskFull: true}
 	for _, c := range []struct {
 		name             string
-		infos            [3]*cluster.Info // nil = not reachable
+		infos            [3]*cluster.Info // nil for an unreachable member
 		growing, freeing bool
 	}{
 		{"all have space", [3]*cluster.Info{ample, ample, ample}, false, false},
