@@ -15,19 +15,21 @@ import (
 	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
-// A node that was started without the API key would give everybody access to data that
-// the other members protect. So members report whether they require a key, and a node
-// without one serves only while no majority of the others requires one. This way a key
-// can be introduced or removed one node at a time, while most nodes serve.
+// A node that was started without the API key would give everybody access to data that the other members
+// protect. Members therefore report whether they require a key, and a node without a key refuses to serve
+// while most of the other members require one. This way a key can be introduced or removed one node at a
+// time, while most nodes keep serving.
 
-// keyedFile exists in the data directory of a node that requires a key, or knows that
-// the others do. It protects the data if the node restarts without the key and cannot
-// reach the others.
+// keyedFile exists in the data directory if this node requires an API key, or knows that the other members
+// do. It protects the data if the node restarts without the key and cannot reach the other members.
 const keyedFile = "KEYED"
 
 const (
-	keyPollInterval  = 2 * time.Second        // how often the others are asked
-	keyRetryInterval = 100 * time.Millisecond // while this node is blocked, or no member has answered
+	// keyPollInterval is how often the other members are asked whether they require an API key.
+	keyPollInterval = 2 * time.Second
+	// keyRetryInterval replaces keyPollInterval while this node refuses to serve, or no member has answered
+	// yet.
+	keyRetryInterval = 100 * time.Millisecond
 )
 
 var errNoKey = fault.New(fault.NoLeader,
@@ -36,13 +38,16 @@ var errNoKey = fault.New(fault.NoLeader,
 
 // apiKeyGuard decides whether a node without an API key may serve.
 type apiKeyGuard struct {
-	dir     string
-	log     *slog.Logger
-	keyed   map[string]bool // the last answer of each other member
-	missing atomic.Bool     // the other members require a key, and this node has none
+	dir string
+	log *slog.Logger
+	// keyed maps the id of each other member to whether it required an API key when it last answered.
+	keyed map[string]bool
+	// missing is true if the other members require an API key and this node has none.
+	missing atomic.Bool
 }
 
-// load restores the state of the last run. hasKey is whether this node requires a key.
+// load restores the decision that was saved before the node restarted. hasKey is true if this node requires
+// an API key.
 func (g *apiKeyGuard) load(hasKey bool) {
 	if hasKey {
 		g.save(true)
@@ -93,7 +98,7 @@ func (g *apiKeyGuard) poll(ctx context.Context, ms *cluster.Members) time.Durati
 	return keyPollInterval
 }
 
-// save saves whether the cluster requires a key, for the next start.
+// save records on disk whether the cluster requires an API key, so that the next start knows it.
 func (g *apiKeyGuard) save(keyed bool) {
 	path := filepath.Join(g.dir, keyedFile)
 	var err error

@@ -18,20 +18,20 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// Tombstones and idempotency keys are not data, but they decide results, so all members must give
-// them up at the same place in the log. Each member reports how much memory its data leaves for these
-// tables, and the leader sets their bounds by a record, from the smallest report. It does so before
-// they are reached, because the tables can grow faster than memory is measured.
+// Tombstones and idempotency keys are not user data, but they affect the results of writes, so all members
+// must evict them at the same position in the log. Each member reports how much memory it has left for
+// these two tables, and the leader proposes size limits (a record.Bounds) based on the smallest report. The
+// leader sets the limits in advance, because the tables can outgrow the memory between two measurements.
 
 const (
-	// boundsTimeout limits one proposal.
+	// boundsTimeout is the time limit for proposing one record.
 	boundsTimeout = 5 * time.Second
 	// shortInterval is how often a node that is short of memory adds an entry to an idle log.
 	shortInterval = 5 * time.Second
 )
 
-// boundsFor divides room among the tables. It leaves half of it to the caches, except during a burst
-// of large answers.
+// boundsFor divides room bytes of memory between tombstones and idempotency keys. It leaves half of room to
+// the caches, except while a burst of large responses is stored in the idempotency table.
 func boundsFor(room uint64) record.Bounds {
 	return record.Bounds{
 		Tombstones: min(room/6, state.MaxTombstoneBytes),
@@ -40,17 +40,19 @@ func boundsFor(room uint64) record.Bounds {
 	}
 }
 
-// worthChanging reports whether bounds differ by more than the measurement fluctuates.
+// worthChanging reports whether current and wanted differ by more than the normal fluctuation of the memory
+// measurement.
 func worthChanging(current, wanted record.Bounds) bool {
 	if wanted == boundsFor(math.MaxUint64) {
 		return current != wanted
 	}
 	differs := func(current, wanted uint64) bool { return wanted < current/8*7 || wanted > current/4*5 }
-	// The tombstones lag behind if a leader has ended while it lowered their bound.
+	// The tombstone bound is compared too, because it lags behind if a leader stopped while lowering it.
 	return differs(current.Keys, wanted.Keys) || differs(current.Tombstones, wanted.Tombstones)
 }
 
-// bounder keeps the replicated tables within the memory of all members.
+// bounder limits the size of the tombstone and idempotency tables so that they fit in every member's
+// memory.
 type bounder struct {
 	store     *fsm.FSM
 	members   *cluster.Members
@@ -59,13 +61,19 @@ type bounder struct {
 	log       *slog.Logger
 	replicate replicateFunc
 
-	room       atomic.Uint64             // the smallest report; 0 = this node does not lead
-	observed   task.Signal               // room was set
-	outdatedAt atomic.Pointer[time.Time] // when a member last did not understand the record
-	advancedAt time.Time                 // when run last added an entry because memory was short
+	// room is the smallest amount of memory that any member has left for the tables. It is zero unless this
+	// node is the leader.
+	room atomic.Uint64
+	// observed is signaled whenever room has been set.
+	observed task.Signal
+	// outdatedAt is the last time that a member was found not to support record.Bounds.
+	outdatedAt atomic.Pointer[time.Time]
+	// advancedAt is the last time that run added a log entry because memory was short.
+	advancedAt time.Time
 }
 
-// observe is called after each measurement, with the members if this node has polled them.
+// observe is called after each memory measurement. members is empty unless this node has polled the
+// cluster.
 func (b *bounder) observe(members []replication.MemberStatus) {
 	var room uint64
 	if len(members) > 0 && b.members.Leads() {
@@ -75,7 +83,8 @@ func (b *bounder) observe(members []replication.MemberStatus) {
 	b.observed.Notify()
 }
 
-// smallestRoom includes the last report of a member that is down, because it must be able to return.
+// smallestRoom returns the smallest amount of memory that any member has left for the tables. A member that
+// is down counts with its last report, because it must be able to rejoin.
 func (b *bounder) smallestRoom(members []replication.MemberStatus) uint64 {
 	room := uint64(math.MaxUint64)
 	for _, m := range members {
@@ -98,8 +107,9 @@ func (b *bounder) run(ctx context.Context) {
 	})
 }
 
-// adjust sets the bounds on the leader. If they stay, it lets the tables give up what is due, which
-// only an entry can do.
+// adjust runs on the leader and proposes the wanted bounds. If the bounds need no change but idempotency
+// keys are due for eviction, it adds an entry to an idle log, because eviction happens only when an entry
+// is applied.
 func (b *bounder) adjust(ctx context.Context, wanted record.Bounds) {
 	current, table, storeTime := b.state()
 	now := b.store.Now()
@@ -114,7 +124,8 @@ func (b *bounder) adjust(ctx context.Context, wanted record.Bounds) {
 	}
 }
 
-// state returns the bounds that are in effect, the idempotency table and the store's time.
+// state returns the bounds that are in effect, the statistics of the idempotency table and the store's
+// time.
 func (b *bounder) state() (bounds record.Bounds, table idempotency.Stats, storeTime int64) {
 	b.store.View(func(v *fsm.View) { bounds, table, storeTime = v.Bounds, v.Idempotency, v.Time })
 	if bounds.Keys == 0 {
@@ -123,19 +134,21 @@ func (b *bounder) state() (bounds record.Bounds, table idempotency.Stats, storeT
 	return bounds, table, storeTime
 }
 
-// set proposes bounds until the tables have given up what they can.
+// set proposes bounds repeatedly until the tables have nothing more to evict. One record evicts only a
+// limited amount.
 func (b *bounder) set(ctx context.Context, bounds record.Bounds) {
 	for more := true; more; {
 		more = b.propose(ctx, bounds.Append(nil)).More
 	}
 }
 
-// advance adds an entry without an effect of its own, which members of all versions understand. It
-// moves the store's time, and releases the results of this node's last writes.
+// advance proposes a no-op record that members of all versions understand. Applying it advances the store's
+// time and releases the results of this node's most recent writes.
 func (b *bounder) advance(ctx context.Context) { b.propose(ctx, new(record.StateExpire).Append(nil)) }
 
-// begin is called before a write with an idempotency key. It makes sure that the log has a
-// record.Bounds, if all members understand it, so that the key is charged to its principal.
+// begin is called before a write with an idempotency key. It ensures that the log contains a record.Bounds,
+// provided that all members support it. Only after that record is the memory of an idempotency key
+// accounted to the client (the principal) that sent it.
 func (b *bounder) begin(ctx context.Context) {
 	if !b.begun() && b.supported(ctx) {
 		b.propose(ctx, new(record.Bounds).Append(nil))
@@ -148,8 +161,8 @@ func (b *bounder) begun() (begun bool) {
 	return begun
 }
 
-// supported reports whether all members understand record.Bounds. After a no, it does not ask them
-// again for a while.
+// supported reports whether all members understand record.Bounds. A negative answer is cached for
+// formatPollInterval.
 func (b *bounder) supported(ctx context.Context) bool {
 	if at := b.outdatedAt.Load(); at != nil && time.Since(*at) < formatPollInterval {
 		return false
@@ -161,7 +174,8 @@ func (b *bounder) supported(ctx context.Context) bool {
 	return false
 }
 
-// propose returns the zero result after an error. The next measurement or write tries again.
+// propose replicates rec and returns its result. An error is only logged, because the next measurement or
+// write retries.
 func (b *bounder) propose(ctx context.Context, rec []byte) record.Result {
 	ctx, cancel := context.WithTimeout(ctx, boundsTimeout)
 	defer cancel()

@@ -15,13 +15,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// smallNode has simulated memory, which holds its tables and a given amount of data, and a clock
-// that can be advanced.
+// smallNode is a node with a clock that can be advanced and with simulated memory. Its memory use is a
+// given amount of data plus its tombstones and idempotency keys.
 type smallNode struct {
 	*Node
 	t           *testing.T
 	data, limit atomic.Uint64
-	skipped     atomic.Int64 // a time.Duration
+	skipped     atomic.Int64 // how far the clock was advanced, as a time.Duration
 }
 
 func openSmall(t *testing.T, limit uint64, change func(*settings)) *smallNode {
@@ -67,7 +67,8 @@ func (s *smallNode) patch(principal string, times, size int) {
 	}
 }
 
-// add sends the same add each time, and reports whether it was replayed.
+// add increments a counter, always with the same idempotency key, and reports whether the stored result was
+// returned.
 func (s *smallNode) add() bool {
 	s.t.Helper()
 	w := s.keyed("ann", "add")
@@ -107,7 +108,8 @@ func TestLargeAnswersOfOthersRepeatNoWrite(t *testing.T) {
 	}
 }
 
-// TestTablesStayWithinMemory: tombstones and answers, each enough to fill the node, refuse no write.
+// TestTablesStayWithinMemory checks that no write is refused, although tombstones and stored responses
+// would each be enough to fill the node's memory.
 func TestTablesStayWithinMemory(t *testing.T) {
 	t.Parallel()
 	const limit, room = 10_000_000, 6_000_000
@@ -130,7 +132,8 @@ func TestTablesStayWithinMemory(t *testing.T) {
 	s.waitForBounds(boundsFor(math.MaxUint64))
 }
 
-// TestTablesShrinkWhileWritesAreRefused: no client moves the store's time then.
+// TestTablesShrinkWhileWritesAreRefused checks that eviction continues although no client write advances
+// the store's time.
 func TestTablesShrinkWhileWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	s, ctx := openSmall(t, 0, func(*settings) {}), timeout(t)
@@ -155,7 +158,8 @@ func TestTablesShrinkWhileWritesAreRefused(t *testing.T) {
 	testenv.WaitFor(t, write)
 }
 
-// TestNoBoundsBesideAnOlderMember: it would not understand the record, nor the snapshots after it.
+// TestNoBoundsBesideAnOlderMember checks that no record.Bounds is written while a member is outdated. That
+// member would understand neither the record nor later snapshots.
 func TestNoBoundsBesideAnOlderMember(t *testing.T) {
 	t.Parallel()
 	s := openSmall(t, 10<<20, func(c *settings) { c.FirstFormat = true })

@@ -25,7 +25,7 @@ func usage(dir string) (bytes uint64, err error) {
 			info, err = entry.Info()
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // removed concurrently
+			return nil // The file was removed concurrently.
 		}
 		if err != nil {
 			return err
@@ -39,15 +39,15 @@ func usage(dir string) (bytes uint64, err error) {
 	return bytes, err
 }
 
-// TestOverwritesDoNotFillTheDisk: overwritten data is released before a write is
-// refused, however many times the disk's capacity is written.
+// TestOverwritesDoNotFillTheDisk checks that overwritten data is released before a write is refused, even
+// if several times the disk's capacity is written.
 func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 200 MB, which takes a minute with the race detector")
 	}
 	t.Parallel()
 	const (
-		room    = 96 << 20 // in addition to the reserve
+		room    = 96 << 20 // the disk space in addition to the reserve
 		clients = 16
 		size    = 60_000
 	)
@@ -66,7 +66,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 			random := rand.NewChaCha8([32]byte{byte(c)})
 			for i := range 2 * room / size / clients {
 				value := make([]byte, size+2)
-				_, _ = random.Read(value) // never fails
+				_, _ = random.Read(value) // Read never fails.
 				for i, b := range value {
 					value[i] = 'a' + b%26
 				}

@@ -24,8 +24,8 @@ import (
 const (
 	// clockFile holds this node's last reading of the clocks.
 	clockFile = "CLOCK"
-	// clockSaveInterval is how often the file is written. If a clock was set, it is
-	// written within a second.
+	// clockSaveInterval is how often clockFile is written. If a clock jumps, the file is written within a
+	// second.
 	clockSaveInterval = 30 * time.Second
 )
 
@@ -41,13 +41,14 @@ type savedClock struct {
 // sum returns the checksum of all other fields.
 func (c savedClock) sum() uint64 {
 	c.Sum = 0
-	b, _ := json.Marshal(c) // numbers and a string
+	b, _ := json.Marshal(c) // Marshaling these plain fields cannot fail.
 	return xxhash.Sum64(b)
 }
 
-// clock provides the sources of the store's time, and carries its reading over a restart.
+// clock provides the clocks from which the store derives its time, and preserves the last reading across
+// restarts.
 type clock struct {
-	dir    string // empty = in memory
+	dir    string // the data directory, or empty for an in-memory node
 	log    *slog.Logger
 	wall   func() time.Time
 	boot   string
@@ -90,8 +91,8 @@ func (c *clock) sources() fsm.Clocks {
 	}
 }
 
-// votersAgree reports whether all voters have reported their clocks and these agree
-// with the one of this machine.
+// votersAgree reports whether all voters have reported their clocks, and each clock is within
+// clockTolerance of this machine's clock.
 func (c *clock) votersAgree() bool {
 	r := c.replica.Load()
 	if r == nil {
@@ -107,8 +108,8 @@ func (c *clock) votersAgree() bool {
 	return all
 }
 
-// load returns what the last run saved. If the machine has not restarted since,
-// its monotonic clock shows how long ago that was, and the reading stays reliable.
+// load returns the reading that was saved before the node restarted. If the machine has not rebooted since,
+// its monotonic clock shows how much time has passed, and the reading remains reliable.
 func (c *clock) load() fsm.Reading {
 	if c.dir == "" {
 		return fsm.Reading{}
@@ -158,8 +159,8 @@ func (c *clock) run(ctx context.Context, read func() fsm.Reading) {
 	}
 }
 
-// due reports whether c should be written, given that last was written before: the
-// interval has passed, or a clock was set.
+// due reports whether c should replace last in clockFile. That is the case if clockSaveInterval has passed,
+// a clock has jumped, or the reliability of the reading has changed.
 func (c *savedClock) due(last *savedClock) bool {
 	r, l := c.Reading, last.Reading
 	set := time.Duration((r.Wall-r.Store)-(l.Wall-l.Store)) * time.Microsecond

@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSavedClock: a node measures the elapsed time across a restart, regardless of the wall
-// clock. A corrupt file is ignored.
+// TestSavedClock checks that a node measures the elapsed time across a restart regardless of the wall
+// clock, and ignores a corrupt clock file.
 func TestSavedClock(t *testing.T) {
 	t.Parallel()
 	var ahead, up time.Duration

@@ -10,7 +10,7 @@ import (
 
 const (
 	trimPause     = 10 * time.Second // minimum time between two calls of Trim
-	snapshotPause = 30 * time.Second // minimum time between two snapshots for new graphs
+	snapshotPause = 30 * time.Second // minimum time between snapshots that save new vector graphs
 )
 
 // snapshots takes and removes the snapshots of the replicated log.
@@ -19,26 +19,27 @@ type snapshots interface {
 	Trim(ctx context.Context) error
 }
 
-// compactor takes the snapshots that background work of the vector store calls for.
+// compactor takes a snapshot after the vector store has vacuumed a collection or saved a search graph.
 type compactor struct {
-	log        *slog.Logger
-	vacuumed   task.Signal // a vacuum has replaced files that older snapshots still hold
+	log *slog.Logger
+	// vacuumed is signaled when a vacuum has replaced files that older snapshots still reference.
+	vacuumed   task.Signal
 	graphSaved task.Signal
 }
 
 func (c *compactor) loops(s snapshots) []func(context.Context) {
 	trim := func(ctx context.Context) {
 		if err := s.Trim(ctx); err != nil && ctx.Err() == nil {
-			// For example, a membership change is not applied yet.
+			// Trim can fail temporarily, for example while a membership change is not yet applied.
 			c.log.Warn("cannot free the space of a vacuumed collection yet", "error", err)
 			c.vacuumed.Notify()
 		}
 	}
-	// With new graphs in a snapshot, the next start loads them instead of building them
-	// again. The snapshot shares the files of the points.
+	// Once a snapshot contains the new search graphs, the next start loads them instead of rebuilding them.
+	// The snapshot shares the vector files with the store.
 	take := func(ctx context.Context) {
 		if err := s.Take(ctx); err != nil && ctx.Err() == nil {
-			c.log.Info("cannot take a snapshot of new graphs", "error", err)
+			c.log.Info("cannot take a snapshot of new vector search graphs", "error", err)
 		}
 	}
 	return []func(context.Context){

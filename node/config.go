@@ -23,56 +23,82 @@ type Peer = replication.Member
 // trusts.
 type Credentials = replication.Credentials
 
-// ContinuousBackup holds the settings of the backup that the cluster keeps of itself.
+// ContinuousBackup holds the settings of the cluster's continuous backup.
 type ContinuousBackup = backup.Config
 
 // Check is the result of one health check.
 type Check = host.Check
 
-// Config holds the settings of a node. ID is required; with Peers or Join, so are Dir
-// and PeerAddress.
+// Config holds the settings of a node. ID is required. If Peers or Join is set, Dir and PeerAddress are
+// required too.
 type Config struct {
-	ID      string   // this member's id
-	Dir     string   // data directory; empty = in memory, for a single node
-	URL     string   // address for clients, reported to the other members
-	URLs    []string // all addresses for clients, if there are several; URL is the first
-	Version string   // version of the program, reported to the other members
-	Keyed   bool     // the API requires a key; reported to the other members
+	// ID identifies this member in the cluster.
+	ID string
+	// Dir is the data directory. If it is empty, the data is kept in memory, which works only for a single
+	// node.
+	Dir string
+	// URL is the address for clients. It is reported to the other members.
+	URL string
+	// URLs lists all addresses for clients if there are several. The first address replaces URL.
+	URLs []string
+	// Version is the version of the program. It is reported to the other members.
+	Version string
+	// Keyed is true if the API requires a key. It is reported to the other members.
+	Keyed bool
 
-	PeerAddress string   // address at which the other members reach the peer port
-	PeerBind    string   // address on which the peer port listens; empty = PeerAddress
-	Peers       []Peer   // founding members, including this one; empty = a single node
-	Join        []string // peer addresses of a running cluster to join
-	NonVoter    bool     // with Join: remain a read replica
-	Priority    int      // the leadership moves to a voter with a higher priority
-	Permanent   []string // ids of the members that remain while they are down; empty = all
+	// PeerAddress is the address at which the other members reach the peer port.
+	PeerAddress string
+	// PeerBind is the address on which the peer port listens. It defaults to PeerAddress.
+	PeerBind string
+	// Peers lists the founding members, including this node. It is empty for a single node.
+	Peers []Peer
+	// Join lists peer addresses of a running cluster to join.
+	Join []string
+	// NonVoter makes a node that uses Join remain a read replica.
+	NonVoter bool
+	// Priority ranks this node as a leader. A leader hands over to a voter with a higher priority.
+	Priority int
+	// Permanent lists the ids of the nodes that remain members while they are down. Empty means all nodes.
+	Permanent []string
 
-	// Credentials returns the credentials for the peer port. It is called for each
-	// connection. nil = no TLS: connections are neither encrypted nor authenticated.
+	// Credentials returns the credentials for the peer port. It is called for each connection. If it is
+	// nil, TLS is disabled, and connections are neither encrypted nor authenticated.
 	Credentials func() Credentials
 
-	// Checks returns further checks of this machine, which are reported with those of
-	// the node. It is called often, from any goroutine. It may be nil.
+	// Checks returns additional health checks, which are reported along with the node's own checks. It is
+	// called often, from any goroutine. It may be nil.
 	Checks func() []Check
 
-	// ApplyFailpoint is fsm.Config.Failpoint, for the tests of the whole program.
+	// ApplyFailpoint is passed on as fsm.Config.Failpoint. It is used by end-to-end tests.
 	ApplyFailpoint func(entry []byte) error
 
-	MaxPeerConns int // limit of incoming connections on the peer port; 0 = 1024
+	// MaxPeerConns limits the incoming connections on the peer port. Zero means 1024.
+	MaxPeerConns int
 
-	RequestTimeout   time.Duration // time limit of a write on its way to the leader; 0 = 30 s
-	SnapshotInterval time.Duration // how often a snapshot is due by SnapshotEntries; 0 = never
-	LogBytes         uint64        // size limit of the Raft log; 0 = depends on the size of the disk
-	ChecksumInterval time.Duration // how often members compare their data and check their files; 0 = 10 min
-	Events           event.Config  // Dir and Logger are set by Open
-	Vectors          vector.Config // Dir, Logger and OnVacuum are set by Open
-	SQL              sqlite.Config // Logger is set by Open, and Path if empty; Open = this node accepts SQL
-	Backup           ContinuousBackup
-	Logger           *slog.Logger
-	Tracer           trace.Tracer // of writes; nil = they are not traced
+	// RequestTimeout is the time limit for forwarding a write to the leader. Zero means 30 seconds.
+	RequestTimeout time.Duration
+	// SnapshotInterval is how often the node checks whether the log has grown by enough entries for a
+	// snapshot; see Hooks.SnapshotEntries. Zero disables this check.
+	SnapshotInterval time.Duration
+	// LogBytes is the size limit of the Raft log. Zero selects a limit based on the size of the disk.
+	LogBytes uint64
+	// ChecksumInterval is how often members compare their data and check their files. Zero means 10
+	// minutes.
+	ChecksumInterval time.Duration
+	// Events configures the event log. Open sets its Dir and Logger.
+	Events event.Config
+	// Vectors configures the vector store. Open sets its Dir, Logger and OnVacuum.
+	Vectors vector.Config
+	// SQL configures the SQL database. Open sets its Logger, and its Path if that is empty. The node
+	// accepts SQL requests only if SQL.Open is true.
+	SQL    sqlite.Config
+	Backup ContinuousBackup
+	Logger *slog.Logger
+	// Tracer traces writes. Nil disables tracing.
+	Tracer trace.Tracer
 }
 
-// contacts returns the peer addresses of the other nodes that the settings name.
+// contacts returns the peer addresses of the other nodes in Join and Peers.
 func (c *Config) contacts() []string {
 	addresses := slices.Clone(c.Join)
 	for _, p := range c.Peers {

@@ -28,8 +28,8 @@ var corruptions = map[string]func([]byte) []byte{
 	"end":        func(b []byte) []byte { return b[:len(b)-min(len(b), 100)] },
 }
 
-// TestEveryFileDamaged: whichever file of a data directory is corrupt, a node either has all
-// data or reports the corruption, upon which a cluster member rebuilds from its peers.
+// TestEveryFileDamaged corrupts each file of a data directory in turn. The node must either have all data
+// or report the corruption, which makes a cluster member rebuild from its peers.
 func TestEveryFileDamaged(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
@@ -69,8 +69,8 @@ func TestEveryFileDamaged(t *testing.T) {
 	}
 }
 
-// TestCopyOfRunningNode: the log was copied before the other files, which contain later
-// changes.
+// TestCopyOfRunningNode opens a copy of a data directory in which the log was copied first, so the other
+// files contain later changes.
 func TestCopyOfRunningNode(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open = true })

@@ -11,15 +11,17 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// The index of documents can be read under docidx: keys. They are not stored, but
-// computed when they are read, at one offset and without blocking writes.
+// Clients can read the document index through keys with the prefix "docidx:". These index keys are not
+// stored. They are computed on each read, at a single offset and without blocking writes.
 
-// initialCollections is how many collections a list first searches for index keys. This is
-// nearly always enough.
+// initialCollections is how many collections State.list searches for index keys in its first attempt. This
+// is nearly always enough.
 const initialCollections = 32
 
-// indexRoom returns the memory for the index keys among so many keys: a third of what the data leaves, because
-// caches and other requests need the rest. A single key has no limit, since it is smaller than its documents.
+// indexRoom returns the memory budget for computing index keys in a request for the given number of keys.
+// The budget is a third of the free memory, because caches and other requests need the rest, but at least
+// 1/16 of the memory limit. A request for a single key has no budget (nil), because an index key is smaller
+// than its documents.
 func (s *State) indexRoom(keys int) *doc.Room {
 	live, limit := s.memory.Usage()
 	if keys == 1 || limit == 0 {
@@ -28,8 +30,8 @@ func (s *State) indexRoom(keys int) *doc.Room {
 	return &doc.Room{Bytes: int64(max((limit-min(live, limit))/3, limit/16))}
 }
 
-// list returns the first items whose key starts with prefix and is greater than after,
-// including index keys. It searches only the spans in within.
+// list returns up to limit items whose key starts with prefix and is greater than after, including index
+// keys. It searches only the spans in within.
 func (s *State) list(
 	ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope,
 ) ([]*state.Item, uint64, error) {
@@ -46,7 +48,8 @@ func (s *State) list(
 			if scope == nil {
 				items = v.State.List(prefix, after, limit, now, within)
 			} else {
-				stored = v.State.Copy() // it may take long to find enough
+				// Finding enough items in scope may take long, so search a copy outside the lock.
+				stored = v.State.Copy()
 			}
 			if len(items) < limit || limit > 0 && items[limit-1].Key() > doc.KeyPrefix {
 				keys = v.Docs.Keys(prefix, after, collections, offset, v.Time, within)
@@ -82,7 +85,8 @@ func (s *State) list(
 	}
 }
 
-// merge inserts the index keys, which are contiguous, into items.
+// merge inserts derived, a contiguous range of index keys, into the sorted items. It returns at most limit
+// items.
 func merge(items, derived []*state.Item, limit int) []*state.Item {
 	at := sort.Search(len(items), func(i int) bool { return items[i].Key() > doc.KeyPrefix })
 	merged := make([]*state.Item, 0, len(items)+len(derived))

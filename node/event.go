@@ -9,9 +9,8 @@ import (
 // Events returns the ordered log of all changes that this node has applied.
 func (n *Node) Events() *event.Log { return n.fsm.Events() }
 
-// LeaderHead returns an offset that is not lower than any offset that the cluster has
-// returned before the call. A higher one has never existed. The error is fault.NoLeader
-// if no leader confirms it.
+// LeaderHead returns an offset that is at least as high as every offset that the cluster returned before
+// the call. The error is fault.NoLeader if no leader confirms the offset.
 func (n *Node) LeaderHead(ctx context.Context) (uint64, error) {
 	if err := n.replica.ReadIndex(ctx); err != nil {
 		return 0, n.readFault(err)

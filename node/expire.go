@@ -14,14 +14,15 @@ const (
 	// expireBatch is how many items one record deletes at most, so that a million items
 	// with the same deadline do not block other writes.
 	expireBatch = 1000
-	// expireTimeout limits one proposal.
+	// expireTimeout is the time limit for proposing one record.
 	expireTimeout = 5 * time.Second
 	// expireRetry is the pause after a proposal that has failed or had no effect.
 	expireRetry = 50 * time.Millisecond
 	// expireMaxSleep is how long the loop sleeps at most. The store's clock may advance
 	// faster than the timer, for example while the machine is suspended.
 	expireMaxSleep = 5 * time.Second
-	// lagPollTimeout limits how long expiry waits for the formats of the members.
+	// lagPollTimeout limits how long enableLag waits for the members to report the record formats they
+	// support.
 	lagPollTimeout = 100 * time.Millisecond
 )
 
@@ -53,7 +54,8 @@ func (e *expirer) run(ctx context.Context) {
 			return
 		case leading = <-e.replica.Leadership():
 			if _, ok := e.store.NextExpiry(); leading && ok {
-				e.expireOnce(ctx, 0) // advances the store's clock: the whole cluster may have been down
+				// Advance the store's clock with an entry, because the whole cluster may have been down.
+				e.expireOnce(ctx, 0)
 			}
 		case <-e.store.ExpiryChanged():
 		case <-timer.C:
@@ -79,16 +81,18 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 	}
 }
 
-// expireOnce reports whether something was deleted, or the entry had a time before deadline, because
-// it contained an older write.
+// expireOnce proposes the deletion of one batch of expired items, and reports whether to repeat that at
+// once. It returns true if something was deleted, or if the log entry got a time before deadline because it
+// also contained an older write.
 func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
 	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
 	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })
 	return again
 }
 
-// enableLag puts a record of record.FormatLag into the log once all members understand it. Only then
-// do entries protect the renewals that wait; see fsm.FSM.EncodeEntry.
+// enableLag puts a record of record.FormatLag into the log once all members understand that format. From
+// then on, an item does not expire while a write that renews it is queued on the leader; see
+// fsm.FSM.EncodeEntry.
 func (e *expirer) enableLag(ctx context.Context) {
 	if usedFormat(e.store) >= record.FormatLag || time.Since(e.polledAt) < formatPollInterval {
 		return

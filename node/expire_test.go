@@ -16,7 +16,7 @@ import (
 
 // waitingContext reports when a write begins to wait, which is after it was queued.
 type waitingContext struct {
-	context.Context //nolint:containedctx // it is one
+	context.Context //nolint:containedctx // the type is itself a context
 	waits           func()
 }
 
@@ -25,12 +25,13 @@ func (c waitingContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// TestRenewalThatWaitsCounts stops apply while a renewal waits in the queue and its key falls due.
+// TestRenewalThatWaitsCounts checks that a key survives if its deadline passes while its renewal waits in
+// the write queue. It stalls the state machine to make the renewal wait.
 func TestRenewalThatWaitsCounts(t *testing.T) {
 	t.Parallel()
 	const ttl = 10
 	var (
-		elapsed atomic.Int64 // of the store's clock, which moves only when the test says so
+		elapsed atomic.Int64 // time on the store's clock, which only the test advances
 		stall   atomic.Bool
 		writes  sync.WaitGroup
 	)

@@ -27,8 +27,8 @@ func (f *failure) err() error {
 	return nil
 }
 
-// watch waits for a fatal error of the log or one sent to stop, and publishes it. If the log
-// reports damaged data, it first schedules a rebuild.
+// watch waits for a fatal error from the replicated log or from f.stop, and publishes it. If the log
+// reports damaged data, watch first schedules a rebuild.
 func (f *failure) watch(
 	ctx context.Context, log <-chan error, disk *host.Disk, scheduleRebuild func(context.Context, error) error,
 ) {

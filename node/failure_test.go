@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
-// TestCorruptDatabaseInApplyIsDamage: the node then restarts by itself, which restores the
-// database. After other errors of the disk it exits.
+// TestCorruptDatabaseInApplyIsDamage checks that SQLite corruption counts as damage, so that the node
+// restarts by itself and restores the database. After other disk errors the node exits.
 func TestCorruptDatabaseInApplyIsDamage(t *testing.T) {
 	t.Parallel()
 	for cause, damaged := range map[error]bool{sqlite3.IOERR_DATA: true, sqlite3.CORRUPT: true, sqlite3.IOERR_WRITE: false} {

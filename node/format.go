@@ -15,21 +15,20 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// During an update of the cluster, some members do not understand all records that the
-// others can write. Such a record would stop them. So each member reports the newest
-// record format that it understands, and a write that needs a newer one is refused
-// until all members are updated. Once the log contains a record of a format, nodes that
-// do not understand it cannot join.
+// During a rolling upgrade, old members do not understand all records that new members can write, and such
+// a record would stop them. Each member therefore reports the newest record format that it understands, and
+// a write that needs a newer format is refused until all members are upgraded. Once the log contains a
+// record of some format, nodes that do not understand that format cannot join.
 
-// oldestChosen is the oldest format that a write is wrapped in while members are outdated. Beside even older
-// members, legacyCheck decides whether a write can do without a format.
-const oldestChosen = 7
+// oldestFallbackFormat is the oldest record format that formats.choose falls back to while some members are
+// outdated. If a member is older still, legacyCheck decides whether the write can be sent without a format.
+const oldestFallbackFormat = 7
 
-// formatPollInterval is how often the members are asked, until all of them support the format
-// of this node.
+// formatPollInterval is how often the members are asked for their record format, until all of them support
+// this node's format.
 const formatPollInterval = 5 * time.Second
 
-// slowPoll is the duration of a poll that suggests that a request timed out.
+// slowPoll is the duration from which a poll of the members is assumed to have timed out.
 const slowPoll = 900 * time.Millisecond
 
 var errStarting = fault.New(fault.NoLeader, "this node has just started, and has not caught up with a leader yet")
@@ -40,9 +39,12 @@ type formats struct {
 	members *cluster.Members
 	legacy  legacyCheck
 
-	recovered <-chan struct{} // closed when this node has applied what was committed at its start
+	// recovered is closed once this node has applied the entries that were committed when it started.
+	recovered <-chan struct{}
 
-	slowAt atomic.Pointer[time.Time] // when the last poll timed out with a member outdated; nil = it did not
+	// slowAt is the last time that a poll timed out while a member was outdated. It is nil if the last poll
+	// was fast.
+	slowAt atomic.Pointer[time.Time]
 }
 
 // usedFormat returns the newest format of the records in the log so far.
@@ -51,10 +53,10 @@ func usedFormat(store *fsm.FSM) (used uint64) {
 	return used
 }
 
-// used is usedFormat of this node.
+// used returns the newest record format in this node's log.
 func (f *formats) used() uint64 { return usedFormat(f.store) }
 
-// require returns an error if a member does not understand a record format.
+// require returns an error unless all members understand the given record format.
 func (f *formats) require(ctx context.Context, format uint64) error {
 	if format == 0 || format <= f.used() {
 		return nil
@@ -67,9 +69,9 @@ func (f *formats) require(ctx context.Context, format uint64) error {
 		"a member does not support this operation yet: update %s first", strings.Join(names, ", "))
 }
 
-// choose returns the format by whose rules a write is applied: the newest one that matters for it and
-// that all members understand. It refuses a write that a member does not understand, or that older
-// rules would get wrong. guarded is set if the write has a token's rules.
+// choose returns the record format that determines how p is applied: the newest format that affects p and
+// that all members understand. It returns an error if a member cannot decode p, or if an older format would
+// give a wrong result. guarded is true if the write carries the access rules of a token.
 func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64, error) {
 	oldest := record.FormatOf(p.encoded)
 	if guarded {
@@ -93,13 +95,14 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
-	// After a start, only the log tells the format of a member that is down.
+	// Wait for recovery, because after a restart only the log shows which format an unreachable member
+	// supports.
 	select {
 	case <-f.recovered:
 	case <-ctx.Done():
 		return 0, errStarting
 	}
-	for format := uint64(record.FormatVersioned - 1); format >= oldestChosen; format-- {
+	for format := uint64(record.FormatVersioned - 1); format >= oldestFallbackFormat; format-- {
 		if f.allSupport(ctx, format) {
 			return max(format, f.used()), nil
 		}
@@ -111,15 +114,16 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	case err != nil:
 		return 0, fault.From(err)
 	case differs:
-		return oldestChosen, f.require(ctx, oldestChosen)
+		return oldestFallbackFormat, f.require(ctx, oldestFallbackFormat)
 	case record.HasSQL(p.encoded) && f.allSupport(ctx, record.FormatCaptureRowChanges):
 		return record.FormatCaptureRowChanges, nil
 	}
 	return 0, nil
 }
 
-// keepsAsGroup reports whether p is to be written in record.FormatGroups. Until the stamper has found that all
-// members are updated, they are not asked, so that these frequent writes stay fast during an update.
+// keepsAsGroup reports whether to write p in record.FormatGroups, which keeps the result of a transaction
+// of small writes for as long as its idempotency key. The members are not polled until the log has reached
+// record.FormatStamps, so that these frequent writes stay fast during a rolling upgrade.
 func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
 	if len(p.operations) < idempotency.MinGroup || f.used() < record.FormatStamps {
 		return false
@@ -127,8 +131,8 @@ func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
 	return f.allSupport(ctx, record.FormatGroups)
 }
 
-// allSupport reports whether all members understand a record format. It is for records
-// that can also be written without it, so it does not wait for a member that was slow lately.
+// allSupport reports whether all members understand the given record format. It is meant for records that
+// can fall back to an older format, so it returns false without polling if a recent poll timed out.
 func (f *formats) allSupport(ctx context.Context, format uint64) bool {
 	if format <= f.used() {
 		return true
@@ -145,7 +149,7 @@ func (f *formats) outdated(ctx context.Context, format uint64) (names []string, 
 	start := time.Now()
 	members := f.members.Poll(ctx)
 	now := time.Now()
-	for ; len(members) == 0; members = f.members.Poll(ctx) { // this node has just started
+	for ; len(members) == 0; members = f.members.Poll(ctx) { // The list is empty just after a start.
 		if !task.Sleep(ctx, cluster.StartPollInterval) {
 			return nil, fault.New(fault.NoLeader, "this node does not know the members yet")
 		}
@@ -175,8 +179,8 @@ func versionOf(m replication.MemberStatus) string {
 	return "unknown"
 }
 
-// discover asks the members until all are known to support the format of this node,
-// so that require succeeds even if one is down later.
+// discover polls the members until all are known to support this node's record format, so that require
+// succeeds even if a member goes down later.
 func (f *formats) discover(ctx context.Context) {
 	for {
 		names, err := f.outdated(ctx, record.Format)
@@ -186,7 +190,8 @@ func (f *formats) discover(ctx context.Context) {
 	}
 }
 
-// checkJoiningFormat returns an error if a node with this info would not understand the log.
+// checkJoiningFormat returns an error if the joining node that sent encodedInfo would not understand the
+// log.
 func checkJoiningFormat(store *fsm.FSM, encodedInfo []byte) error {
 	joining := cluster.DecodeInfo(encodedInfo)
 	if used := usedFormat(store); joining.Format < used {

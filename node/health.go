@@ -28,7 +28,7 @@ type Health struct {
 	rebuilder *integrity.Rebuilder
 	apiKey    *apiKeyGuard
 	backups   *backup.Service
-	extra     func() []Check // Config.Checks
+	extra     func() []Check // additional checks from Config.Checks
 }
 
 // Live reports whether this process can still work. If not, only a restart helps.
@@ -46,13 +46,14 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	}
 	ctx, cancel := h.replica.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	if h.replica.Status().Leader.ID == "" { // there is no distance to allow for
+	// Without a known leader, the timeout need not be extended for network latency.
+	if h.replica.Status().Leader.ID == "" {
 		defer time.AfterFunc(readyTimeout, cancel).Stop()
 	}
 	err := h.replica.ReadIndex(ctx)
 	if err == nil {
 		select {
-		case <-h.replica.Recovered(): // closes shortly after the first read index
+		case <-h.replica.Recovered(): // This channel closes shortly after the first ReadIndex.
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -78,7 +79,8 @@ func (h *Health) Ready(ctx context.Context) []Check {
 // LocalChecks returns the checks of this machine, without asking other members.
 func (h *Health) LocalChecks() []Check {
 	if halt, halted := errors.AsType[*fault.Error](h.replica.Halter.Err()); halted {
-		return []Check{{Name: "data", Err: errors.New(halt.Message)}} // nothing else is measured any more
+		// A halted node takes no more measurements, so the other checks are omitted.
+		return []Check{{Name: "data", Err: errors.New(halt.Message)}}
 	}
 	voters := Check{Name: "voters", Warning: h.replica.Members.MissingVotes()}
 	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
@@ -112,7 +114,7 @@ func (h *Health) checkLeader(status replication.Status) Check {
 			why = append(why, status.Waits)
 		}
 		c.Err = errors.New(strings.Join(why, "; "))
-	} else if status.Joining { // it cannot stand in for a voter that is stopped next
+	} else if status.Joining { // A joining node could not replace a voter that is stopped next.
 		c.Err = fmt.Errorf("this node is not a full member yet: %s", cmp.Or(status.Waits, "it is joining"))
 	}
 	return c
@@ -122,7 +124,7 @@ func (h *Health) checkStore() Check {
 	return Check{Name: "store", Detail: fmt.Sprintf("offset %d", h.store.Offset()), Err: h.failure.err()}
 }
 
-// checkMember reports whether this node is a member of the cluster it belongs to.
+// checkMember fails if this node was removed from its cluster, or must not serve it; see contested.
 func (h *Health) checkMember() Check {
 	c := Check{Name: "member", Warning: h.replica.Trouble()}
 	var removed *fault.Error
@@ -134,8 +136,9 @@ func (h *Health) checkMember() Check {
 	return c
 }
 
-// contested returns an error if the peers in this node's settings may serve another cluster, and this
-// one was restored. Both would take writes from the same clients, so this one yields.
+// contested returns an error if this node was restored from a backup and its configured peers may still
+// serve another cluster. Both clusters would accept writes from the same clients, so the restored cluster
+// refuses them. contested also returns the error of Replica.Withheld.
 func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
 	if withheld := (*fault.Error)(nil); errors.As(replica.Withheld(), &withheld) {
 		return withheld
@@ -152,7 +155,8 @@ func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
 	return fault.New(fault.NoLeader, "this restored node takes no writes: %s", rivals)
 }
 
-// A log is slow if a typical write takes slowSync. This needs at least minSyncs writes.
+// The disk counts as slow if a typical write to the log takes slowSync or longer, judging by at least
+// minSyncs recent writes.
 const (
 	slowSync = 100 * time.Millisecond
 	minSyncs = 5

@@ -14,19 +14,22 @@ import (
 // Hooks lets a test replace a node's environment and shrink its internal limits. A zero
 // field means the default, or the real machine.
 type Hooks struct {
-	FirstFormat     bool          // report the first record format as the newest
+	// FirstFormat makes the node report that it supports only the first record format.
+	FirstFormat     bool
 	Heartbeat       time.Duration // heartbeat and election timeouts
 	SnapshotEntries uint64        // log entries after which a snapshot is due
 	TrailingLogs    uint64        // log entries kept before a snapshot
-	ManyKeys        int64         // total size of keys above which snapshots share the unchanged ones
+	// ManyKeys is the total size of the keys, in bytes, above which snapshots become incremental.
+	ManyKeys int64
 
 	Wall   func() time.Time     // the wall clock
 	Boot   string               // identifies the current boot of the machine; set it with Steady
 	Steady func() time.Duration // time since boot, including sleep
 
-	Failpoint failpoint.Hook                             // called at single steps of replication
+	Failpoint failpoint.Hook                             // callback at each instrumented step of replication
 	FreeSpace func(dir string) (bytes uint64, err error) // free space for the data directory
-	Memory    func() (live, limit uint64)                // memory in use and its limit; 0 = no limit
+	// Memory returns the bytes in use and their limit. A limit of zero means no limit.
+	Memory func() (live, limit uint64)
 
 	Machine func(*fsm.FSM) replication.StateMachine // wraps the store to which the log is applied
 

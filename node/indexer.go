@@ -22,25 +22,27 @@ import (
 )
 
 const (
-	// indexShare: the indexes of updates may take a quarter of the smallest member's memory. That is
-	// within the reserve, so that a queue which has filled the store can still have one.
+	// indexShare limits the update indexes to 1/indexShare of the smallest member's memory. That amount
+	// fits in the memory reserve, so a job queue that has filled the store can still get an index.
 	indexShare = 4
-	// indexInUse is for how many ms after its use an index is not dropped in favor of another.
-	indexInUse = 10_000
-	// indexRetry is the pause after an index could not be had, and indexTimeout limits an attempt.
+	// indexInUseMS is how long after its last use an index is protected from eviction by a new index.
+	indexInUseMS = 10_000
+	// indexRetry is the pause before a failed index build is retried. indexTimeout is the time limit of one
+	// build.
 	indexRetry   = 5 * time.Second
 	indexTimeout = 2 * time.Minute
 	// indexWait is how long a request without a deadline waits for its index.
 	indexWait = 15 * time.Second
-	// The indexer remembers up to maxWishes orders, for about wishAge after their first update.
-	maxWishes = 4096
-	wishAge   = time.Minute
+	// The indexer remembers up to maxIndexRequests missing indexes, each for about indexRequestTTL after
+	// the first update that needed it.
+	maxIndexRequests = 4096
+	indexRequestTTL  = time.Minute
 	// maxQueuedBuilds is how many indexes may wait to be built.
 	maxQueuedBuilds = 16
 )
 
-// indexer decides which ordered indexes all nodes keep for updates: those of updates that recur, as
-// far as memory allows. It builds one at a time.
+// indexer decides which ordered indexes all nodes keep to speed up updates by filter. It creates an index
+// when the same kind of update recurs and memory allows. It builds one index at a time.
 type indexer struct {
 	store     *fsm.FSM
 	members   *cluster.Members
@@ -48,30 +50,32 @@ type indexer struct {
 	log       *slog.Logger
 	replicate replicateFunc
 
-	builds chan *wish
+	builds chan *indexRequest
 
-	mu     sync.Mutex
-	wishes map[uint64]*wish // by a hash of the collection and the order; a collision only delays an index
+	mu sync.Mutex
+	// requests is keyed by a hash of the collection and the sort order. A hash collision only delays an
+	// index.
+	requests map[uint64]*indexRequest
 }
 
-// wish is an index that an update would have used. indexer.mu guards it.
-type wish struct {
+// indexRequest tracks a missing index that an update would have used. It is guarded by indexer.mu.
+type indexRequest struct {
 	firstAt time.Time
 	retryAt time.Time
 
-	// While it is queued or being built.
+	// The following fields are set only while the index is queued or being built.
 	collection string
 	order      *filter.Sort
 	done       chan struct{}
 }
 
-// indexes returns the indexes of a collection, or all if it is empty.
+// indexes returns the indexes of collection, or of all collections if the name is empty.
 func (x *indexer) indexes(collection string) (all []state.Index) {
 	x.store.View(func(v *fsm.View) { all = v.State.Indexes(collection) })
 	return all
 }
 
-// find returns an index, or nil.
+// find returns the index of collection with the given sort order, or nil.
 func (x *indexer) find(collection string, order *filter.Sort) *state.Index {
 	all := x.indexes(collection)
 	if i := slices.IndexFunc(all, func(in state.Index) bool { return in.Order.String() == order.String() }); i >= 0 {
@@ -80,16 +84,16 @@ func (x *indexer) find(collection string, order *filter.Sort) *state.Index {
 	return nil
 }
 
-// enabled reports whether apply uses an index.
+// enabled reports whether collection has an index with the given sort order that updates may already use.
 func (x *indexer) enabled(collection string, order *filter.Sort) bool {
 	in := x.find(collection, order)
 	return in != nil && in.Enabled
 }
 
-// request notes that an update lacks an index. If that is being built, it waits for it. The
-// update that starts the build pays for it.
+// request records that an update lacks an index, and waits for the index if it is being built. If this call
+// starts the build, the wait is charged to m.
 func (x *indexer) request(ctx context.Context, collection string, order *filter.Sort, m Meter) error {
-	done, started := x.wish(collection, order)
+	done, started := x.enqueue(collection, order)
 	if done == nil {
 		return nil
 	}
@@ -116,49 +120,51 @@ func awaitIndex(ctx context.Context, built <-chan struct{}) {
 	}
 }
 
-// wish returns a channel that is closed when the attempt to build an index ends; nil = there is none.
-func (x *indexer) wish(collection string, order *filter.Sort) (done <-chan struct{}, started bool) {
+// enqueue records a request for an index, and queues its build if the index was also requested recently.
+// done is closed when the build ends, and is nil if no build is pending. started is true if this call
+// queued the build.
+func (x *indexer) enqueue(collection string, order *filter.Sort) (done <-chan struct{}, started bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	name, now := xxhash.Sum64String(collection+order.String()), time.Now()
-	w := x.wishes[name]
+	req := x.requests[name]
 	switch {
-	case w != nil && w.done != nil:
-		return w.done, false
-	case w == nil || now.Sub(w.firstAt) > wishAge:
-		if len(x.wishes) >= maxWishes {
-			clear(x.wishes)
+	case req != nil && req.done != nil:
+		return req.done, false
+	case req == nil || now.Sub(req.firstAt) > indexRequestTTL:
+		if len(x.requests) >= maxIndexRequests {
+			clear(x.requests)
 		}
-		x.wishes[name] = &wish{firstAt: now}
+		x.requests[name] = &indexRequest{firstAt: now}
 		return nil, false
-	case now.Before(w.retryAt) || len(x.builds) == cap(x.builds):
+	case now.Before(req.retryAt) || len(x.builds) == cap(x.builds):
 		return nil, false
 	}
-	w.collection, w.order, w.done = collection, order, make(chan struct{})
-	x.builds <- w
-	return w.done, true
+	req.collection, req.order, req.done = collection, order, make(chan struct{})
+	x.builds <- req
+	return req.done, true
 }
 
-// run builds the indexes that are wished for.
+// run builds the queued indexes until ctx ends.
 func (x *indexer) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case w := <-x.builds:
-			if err := x.build(ctx, w.collection, w.order); err != nil {
-				x.log.Debug("cannot build an index for updates", "collection", w.collection, "error", err)
+		case req := <-x.builds:
+			if err := x.build(ctx, req.collection, req.order); err != nil {
+				x.log.Debug("cannot build an index for updates", "collection", req.collection, "error", err)
 			}
 			x.mu.Lock()
-			close(w.done)
-			*w = wish{firstAt: time.Now(), retryAt: time.Now().Add(indexRetry)}
+			close(req.done)
+			*req = indexRequest{firstAt: time.Now(), retryAt: time.Now().Add(indexRetry)}
 			x.mu.Unlock()
 		}
 	}
 }
 
-// build has all members build an index, if there is room for it, and enables it when they have. So
-// apply does not wait for it.
+// build makes all members build an index if there is enough memory. It waits for the members before it
+// enables the index, so that applying an update does not have to wait for the build.
 func (x *indexer) build(ctx context.Context, collection string, order *filter.Sort) error {
 	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
@@ -171,10 +177,11 @@ func (x *indexer) build(ctx context.Context, collection string, order *filter.So
 			}
 		})
 		if documents == nil {
-			return nil // their size is not known
+			// A snapshot is being installed, so the size of the documents is unknown.
+			return nil
 		}
 		bytes := documents.IndexBytes(order)
-		victims, fits := makeRoom(x.indexes(""), collection, x.share(ctx)-bytes, x.store.Now()-indexInUse)
+		victims, fits := makeRoom(x.indexes(""), collection, x.share(ctx)-bytes, x.store.Now()-indexInUseMS)
 		if !fits {
 			return nil
 		}
@@ -211,29 +218,30 @@ func (x *indexer) share(ctx context.Context) int64 {
 	return int64(smallest / indexShare)
 }
 
-// makeRoom returns the least recently used indexes without which the others take at most some bytes,
-// and a collection may have another. It spares those that were used after a time.
-func makeRoom(all []state.Index, collection string, bytes, usedAfter int64) (victims []state.Index, fits bool) {
+// makeRoom selects the least recently used indexes to evict so that the rest fit in maxBytes and collection
+// has a free slot for one more index. It never selects an index that was used after usedAfter. fits reports
+// whether evicting the victims is enough.
+func makeRoom(all []state.Index, collection string, maxBytes, usedAfter int64) (victims []state.Index, fits bool) {
 	slices.SortStableFunc(all, func(a, b state.Index) int { return cmp.Compare(a.UsedAt, b.UsedAt) })
-	slots := state.MaxIndexes - 1
+	free, slots := maxBytes, state.MaxIndexes-1
 	for _, in := range all {
-		bytes -= in.Bytes
+		free -= in.Bytes
 		if in.Collection == collection {
 			slots--
 		}
 	}
 	for _, in := range all {
 		own := in.Collection == collection
-		if in.UsedAt > usedAfter || bytes >= 0 && (slots >= 0 || !own) {
+		if in.UsedAt > usedAfter || free >= 0 && (slots >= 0 || !own) {
 			continue
 		}
 		victims = append(victims, in)
-		bytes += in.Bytes
+		free += in.Bytes
 		if own {
 			slots++
 		}
 	}
-	return victims, bytes >= 0 && slots >= 0
+	return victims, free >= 0 && slots >= 0
 }
 
 func (x *indexer) drop(ctx context.Context, victims []state.Index) error {

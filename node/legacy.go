@@ -11,10 +11,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// While a member does not understand record.Versioned, requests are applied by the legacy rules.
-// Most have the same result by them. The others are refused until the update is complete.
+// While any member does not understand record.Versioned, requests are applied with the legacy semantics.
+// Most requests have the same result either way. A request whose result would differ is refused until the
+// upgrade is complete.
 
-// legacyCheck finds the requests that must be refused.
+// legacyCheck detects requests that the legacy semantics would apply incorrectly.
 type legacyCheck struct {
 	docs    *Docs
 	vectors *Vectors
@@ -37,14 +38,15 @@ func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (
 
 func readsCounters(s record.SQLStatement) bool { return syntax.ReadsCounters(string(s.SQL)) }
 
-// deleteDiffers reports whether a delete by $text would select other items than a find,
-// among those that are stored and those that the earlier operations of its transaction write.
+// deleteDiffers reports whether a delete with a $text filter would, under the legacy semantics, select
+// different items than a find. It considers the stored items and the items written by earlier, the
+// preceding operations of the transaction.
 func (l *legacyCheck) deleteDiffers(ctx context.Context, q *plan.Query, earlier []record.Record) (bool, error) {
 	if q.Update != nil || !q.Filter.HasText() {
 		return false, nil
 	}
 	legacy, invalid := filter.ParseStored(q.Where, true)
-	// A record with $id is never legacy.
+	// The id can be empty here, because a filter that uses $id is never applied with the legacy semantics.
 	differs := func(value string) bool { return q.Filter.Match("", value) != legacy.Match("", value) }
 	if invalid != nil || slices.ContainsFunc(earlier, func(op record.Record) bool { return mayWrite(op, differs) }) {
 		return true, nil //nolint:nilerr // a filter that apply cannot parse would stop all nodes
@@ -63,7 +65,8 @@ func mayWrite(op record.Record, match func(value string) bool) bool {
 	case *record.VectorPut:
 		return match(string(op.Meta))
 	case *record.DocPatch:
-		return true // its result is only known in apply
+		// The patched value is not known until the record is applied.
+		return true
 	}
 	return false
 }

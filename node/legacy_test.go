@@ -7,7 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestLegacyDiffers: during an update, only requests with a wrong result have to wait.
+// TestLegacyDiffers checks that a rolling upgrade holds back only the requests that the legacy semantics
+// would apply incorrectly.
 func TestLegacyDiffers(t *testing.T) {
 	t.Parallel()
 	n, ctx := open(t, nil), timeout(t)

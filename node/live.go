@@ -17,8 +17,8 @@ import (
 // pageItems is how many items of a snapshot are collected at a time.
 const pageItems = 4096
 
-// LiveSnapshot is everything that the filter of a stream selects, at one offset. The
-// events after Offset continue from there.
+// LiveSnapshot holds all items that a stream's filter selects at a single offset. The stream sends these
+// items first, and then continues with the events after Offset.
 type LiveSnapshot struct {
 	Offset uint64
 
@@ -28,21 +28,24 @@ type LiveSnapshot struct {
 	reader  LiveReader
 	now     int64
 	items   *state.Store // nil if the filter selects a collection
-	docs    *doc.Reader  // of that collection
+	docs    *doc.Reader  // the documents of the selected collection, if any
 	vectors []*vector.Reader
 }
 
 // LiveReader holds the permissions of the client that reads a snapshot.
 type LiveReader struct {
-	Keys []state.Span               // the keys it may read, in order and without overlap
-	Sees func(e *record.Event) bool // reports whether it may read the subject of an event
-	// Pacer is told of the work of filters and finds. Whoever receives the events of a snapshot must let
-	// it rest before blocking.
+	// Keys lists the key ranges that the client may read, sorted and without overlap.
+	Keys []state.Span
+	// Sees reports whether the client may read the item that e is about.
+	Sees func(e *record.Event) bool
+	// Pacer throttles the CPU time spent on filters and finds. The consumer of a snapshot's events must
+	// call Pacer.Rest before it blocks.
 	Pacer event.Pacer
 }
 
-// LiveSnapshot returns the store as the filter selects it for a reader. Reading it does
-// not block writes. by is the order of its Window; nil = by id, as for its Events.
+// LiveSnapshot returns a snapshot of the items that f selects and reader may see. Reading it does not block
+// writes. The parameter by sets the sort order for LiveSnapshot.Window. If it is nil, documents are ordered
+// by id, as in LiveSnapshot.Events.
 func (n *Node) LiveSnapshot(
 	ctx context.Context, f *event.Filter, by *filter.Sort, reader LiveReader,
 ) (*LiveSnapshot, error) {
@@ -63,8 +66,8 @@ func (n *Node) LiveSnapshot(
 	return s, err
 }
 
-// CheckWork returns an error if the filter exceeds the limit of work on a document, so that reading the
-// snapshot would fail.
+// CheckWork returns an error if evaluating the filter on some document exceeds the work limit, which would
+// make reading the snapshot fail.
 func (s *LiveSnapshot) CheckWork(ctx context.Context) error {
 	if s.docs == nil {
 		return nil
@@ -75,9 +78,9 @@ func (s *LiveSnapshot) CheckWork(ctx context.Context) error {
 	return nil
 }
 
-// Events returns an event for each selected item: keys in byte order, then vector
-// collections with their points. An event is valid until the next one. An error is that
-// of ctx, of CheckWork, or of damaged data.
+// Events yields an event for each selected item: keys in byte order, then vector collections with their
+// points. An event is valid only until the next iteration. The iteration fails if ctx ends, the filter
+// exceeds its work limit (see CheckWork), or data is damaged.
 func (s *LiveSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error] {
 	return func(yield func(*event.Event, error) bool) {
 		defer s.reader.Pacer.Rest()
@@ -87,11 +90,12 @@ func (s *LiveSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error
 	}
 }
 
-// emitter passes on an item of a snapshot if it is selected. An error ends the snapshot.
+// emitter delivers an item of a snapshot to the consumer if the filter selects it. An error ends the
+// iteration.
 type emitter func(item record.Event) error
 
 // errStopped reports that the receiver of a snapshot wants no more items.
-var errStopped = errors.New("node: the snapshot is not read further")
+var errStopped = errors.New("node: the consumer stopped reading the snapshot")
 
 // emitter returns the emitter that calls yield.
 func (s *LiveSnapshot) emitter(ctx context.Context, yield func(*event.Event, error) bool) emitter {
@@ -124,7 +128,7 @@ func (s *LiveSnapshot) emitAll(ctx context.Context, emit emitter) error {
 	return nil
 }
 
-// emitKeys emits the keys with a prefix, or the documents of the collection.
+// emitKeys emits the keys that start with prefix or, if the filter selects a collection, its documents.
 func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter) error {
 	for after := ""; ; {
 		page, more, err := s.page(ctx, prefix, after)
@@ -147,7 +151,7 @@ func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter
 	}
 }
 
-// page returns the next items after a key, and whether there may be more.
+// page returns the next items whose key is greater than after, and whether more may follow.
 func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state.Item, bool, error) {
 	if err := errors.Join(ctx.Err(), s.reader.Pacer.Work(ctx, event.UnknownWork)); err != nil {
 		return nil, false, err

@@ -12,9 +12,10 @@ const maxLogBytes = 4 << 30
 
 // Log describes the Raft log on disk.
 type Log struct {
-	Bytes            uint64
-	Syncs            replication.SyncTimes // how long writes take
-	Replay           time.Duration         // to apply what follows the last snapshot, after a restart
+	Bytes uint64
+	Syncs replication.SyncTimes // how long writes take
+	// Replay is the estimated time that a restart needs to apply the entries after the last snapshot.
+	Replay           time.Duration
 	SnapshotFailures uint64
 }
 
@@ -25,13 +26,13 @@ func (n *Node) Log() Log {
 	return l
 }
 
-// Progress is how far this node has followed the log.
+// Progress is this node's position in the Raft log.
 type Progress struct {
 	Term                                 uint64
 	AppliedIndex, CommitIndex, LastIndex uint64
 }
 
-// Progress returns how far this node has followed the log, without asking the others.
+// Progress returns this node's position in the Raft log, without contacting other members.
 func (n *Node) Progress() Progress {
 	s := n.replica.Status()
 	return Progress{Term: s.Term, AppliedIndex: s.AppliedIndex, CommitIndex: s.CommitIndex, LastIndex: s.LastIndex}

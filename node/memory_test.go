@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestLowMemory: once the store has grown near the limit, only writes that free space are accepted,
-// until usage is clearly lower.
+// TestLowMemory checks that once the store has grown close to the limit, only writes that free space are
+// accepted until the usage is clearly lower.
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
 	var live atomic.Uint64
@@ -75,8 +75,8 @@ func TestLowMemory(t *testing.T) {
 	testenv.WaitFor(t, write)
 }
 
-// TestCachesBeforeRefusals: growing data evicts cached indexes, events and idle SQL
-// connections, and writes are refused only when the data itself does not fit.
+// TestCachesBeforeRefusals checks that growing data evicts cached indexes, events and idle SQL connections,
+// and that writes are refused only when the data itself does not fit.
 func TestCachesBeforeRefusals(t *testing.T) {
 	t.Parallel()
 	const limit = 100 << 20
@@ -123,7 +123,8 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= 2<<20 {
 		t.Fatalf("the caches are too small for the test: %+v", c)
 	}
-	data.Store(limit / 100 * 69) // with the indexes, more than memoryReserve
+	// Together with the indexes, this exceeds the 70 percent at which writes are refused.
+	data.Store(limit / 100 * 69)
 	testenv.WaitFor(t, func() error {
 		if err := write(0); err != nil {
 			t.Fatal(err)

@@ -9,15 +9,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Meter is told what a request costs beyond its own size, and may delay it.
+// Meter accounts for the scan time, apply time and storage that a request uses. It may throttle the
+// request.
 type Meter interface {
-	// BeginScan is called before the request searches the data, once it waits for nothing else. It may
-	// block. After an error, the request fails with it and has written nothing.
+	// BeginScan is called just before the request searches the data, after all other waits. It may block.
+	// If it returns an error, the request fails with that error and writes nothing.
 	BeginScan(ctx context.Context) error
 	// EndScan ends the scan, if there is one.
 	EndScan()
-	// Applied is the fsm.Report of each record of a write. It may be called after the request has
-	// ended with an unknown outcome.
+	// Applied reports how many bytes a record of the write has stored and how long applying it took; see
+	// fsm.Report. It may be called after the request has ended with an unknown outcome.
 	Applied(stored int64, took time.Duration)
 }
 
@@ -36,11 +37,12 @@ func endScan(m Meter) {
 	}
 }
 
-// chargeGrace is how long a record is still charged after its request has ended with an unknown outcome.
+// chargeGrace is how long the cost of a record is still reported to its Meter after the request has timed
+// out.
 const chargeGrace = time.Minute
 
-// watchCost reports to m, which may be nil, what the request with this body costs. forget is called with
-// the error of the request.
+// watchCost arranges that the cost of applying body is reported to m, which may be nil. The caller must
+// call forget with the request's error when the request ends.
 func watchCost(meters *fsm.Meters, body []byte, m Meter) (forget func(error)) {
 	if m == nil {
 		return func(error) {}
@@ -55,5 +57,6 @@ func watchCost(meters *fsm.Meters, body []byte, m Meter) (forget func(error)) {
 	}
 }
 
-// replicateFunc is Node.replicate, for the parts that propose records of their own.
+// replicateFunc has the signature of Node.replicate. It is passed to components that propose their own
+// records.
 type replicateFunc func(ctx context.Context, rec []byte) (record.Result, error)

@@ -1,33 +1,35 @@
-// Package node implements a member of the cluster. It turns calls on a model into
-// records in the log, and decides when a read may access the store. It connects the
-// replicated log and the state machine, which do not know each other.
+// Package node implements a member of the cluster. It turns writes to the data models (keys, documents,
+// vectors and SQL) into records in the log, and decides when a read may access the store. It connects
+// the replicated log and the state machine, which do not import each other.
 //
-// Node and its models serve requests:
+// Node and its data models serve requests:
 //
 //	node.go, config.go, hooks.go   the type and its settings
 //	open.go                        builds the parts, connects them and runs their loops
 //	propose.go                     the write path
-//	write.go                       the idempotency key and the rules of a write
-//	plan.go                        searches beside apply, for updates and deletes by filter
+//	write.go                       the idempotency key and the access rules of a write
+//	plan.go                        finds the matches of a write by filter before it is proposed
 //	read.go                        consistency levels of reads
-//	state.go, doc.go, docindex.go  keys and documents
+//	state.go                       keys
+//	documents.go, docindex.go      documents and their index
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
 //	sqltx.go                       SQL transactions over several requests
-//	event.go, live.go, window.go   the event log; snapshots and the first documents for streams
+//	sqllimits.go, sqlcolumns.go    timeouts and aborts of SQL statements; their result columns
+//	event.go, live.go, window.go   the event log; initial snapshots and sorted windows for streams
 //	checksum.go, log.go            checksums of the store; statistics of the Raft log
 //
-// All else is done by parts that own their state and do not refer to Node:
+// Everything else is done by components that own their state and do not refer to Node:
 //
-//	format.go, legacy.go           record formats during a rolling update
+//	format.go, legacy.go           record formats during a rolling upgrade
 //	apikey.go                      whether a node without an API key may serve
 //	health.go, warnings.go         Health: liveness, readiness and warnings
 //	failure.go                     the error that stops the node
-//	bounds.go                      keeps tombstones and idempotency keys within the memory
+//	bounds.go                      limits the memory of tombstones and idempotency keys
 //	compact.go                     snapshots after background work
 //	clock.go, skew.go              the sources of the store's time, and their skew
-//	indexer.go                     which indexes updates have
+//	indexer.go                     builds and evicts the indexes for updates by filter
 //	expire.go                      deletes expired items
-//	stamp.go                       adds the stamp of the last write to the log
+//	stamp.go                       lets followers verify the last write when the log is idle
 //	sqlqueue.go                    waits for the SQL write lock; ends idle transactions
 //
 // Package cluster observes the other members, integrity repairs damage, reserve refuses writes before
@@ -52,7 +54,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// Node is an open member. Its methods, and those of its fields, are safe for concurrent use.
+// Node is a running member of a cluster. Its methods and the methods of its fields are safe for concurrent
+// use.
 type Node struct {
 	State   *State   // the key-value model
 	Docs    *Docs    // the document model
@@ -67,7 +70,7 @@ type Node struct {
 
 	cfg      Config
 	log      *slog.Logger
-	dir      *host.DataDir // nil = in memory
+	dir      *host.DataDir // nil for an in-memory node
 	fsm      *fsm.FSM
 	replica  *replication.Replica
 	formats  *formats
@@ -92,8 +95,8 @@ func (n *Node) ID() string { return n.cfg.ID }
 // joined one.
 func (n *Node) ClusterID() string { return n.replica.Status().Cluster }
 
-// ServedCluster is ClusterID, but empty while a restored node waits for its peers. A client that
-// sees another id drops its session, which must not happen before that cluster serves.
+// ServedCluster is like ClusterID, but returns "" while a restored node waits for its peers. A client drops
+// its session when it sees a new cluster id, which must not happen before the new cluster serves requests.
 func (n *Node) ServedCluster() string {
 	if n.replica.Withheld() != nil {
 		return ""
@@ -104,15 +107,15 @@ func (n *Node) ServedCluster() string {
 // Offset returns the offset that this node has applied.
 func (n *Node) Offset() uint64 { return n.fsm.Offset() }
 
-// Idempotency returns statistics about the stored results.
+// Idempotency returns statistics about the results that are stored under idempotency keys.
 func (n *Node) Idempotency() (stats idempotency.Stats) {
 	n.fsm.View(func(v *fsm.View) { stats = v.Idempotency })
 	return stats
 }
 
-// Close stops the loops of the node, then closes the log and the store. Before that, within
-// the time of ctx, it flushes the continuous backup, and a leader hands over. Afterwards
-// all methods return errors.
+// Close stops the node's background goroutines, then closes the log and the store. Before closing them, and
+// until ctx ends, it flushes the continuous backup and hands over the leadership. Afterwards all methods
+// return errors.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closeOnce.Do(func() {
 		n.loops.Cancel()

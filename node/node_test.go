@@ -110,8 +110,7 @@ func offsetOf(err error) uint64 {
 	return 0
 }
 
-// TestRefusedBeforeLog: a request that is invalid regardless of the state never reaches the
-// log.
+// TestRefusedBeforeLog checks that a request that is invalid regardless of the state never reaches the log.
 func TestRefusedBeforeLog(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
@@ -192,7 +191,7 @@ func TestExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.fsm.WaitOffset(ctx, 7); err != nil { // four puts, three of them removed
+	if err := n.fsm.WaitOffset(ctx, 7); err != nil { // four puts and three expirations
 		t.Fatal(err)
 	}
 	items, offset, err := n.State.List(ctx, "", "", 10, state.AllKeys, Read{})
@@ -201,7 +200,7 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-// TestExpireMany: more keys expire at once than fit in one record.
+// TestExpireMany expires more keys at once than one record can delete.
 func TestExpireMany(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)

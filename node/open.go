@@ -28,7 +28,7 @@ import (
 // member of a cluster starts without it and copies the data of the others.
 func Open(cfg Config) (*Node, error) { return OpenWithHooks(cfg, Hooks{}) }
 
-// OpenWithHooks is Open for tests.
+// OpenWithHooks is like Open, but lets a test replace parts of the node's environment.
 func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -36,7 +36,8 @@ func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
 	hooks.setDefaults()
 	n, err := newBuilder(cfg, hooks).open()
 	if errors.Is(err, integrity.ErrDamaged) {
-		return newBuilder(cfg, hooks).open() // a rebuild is scheduled now
+		// The failed attempt has scheduled a rebuild, which the second attempt starts.
+		return newBuilder(cfg, hooks).open()
 	}
 	return n, err
 }
@@ -56,7 +57,7 @@ type builder struct {
 	compactor *compactor
 	damaged   task.ErrorSlot
 
-	dir   *host.DataDir // nil = in memory
+	dir   *host.DataDir // nil for an in-memory node
 	store *fsm.FSM
 	node  atomic.Pointer[Node] // nil until the log is open
 }
@@ -88,7 +89,8 @@ func (b *builder) open() (*Node, error) {
 	b.clock.replica.Store(replica)
 	b.node.Store(n)
 	if b.apiKey.missing.Load() {
-		b.apiKey.poll(context.Background(), n.Members) // otherwise a single node would refuse its first requests
+		// Poll right away, or a single node would refuse its first requests.
+		b.apiKey.poll(context.Background(), n.Members)
 	}
 	b.start(n)
 	return n, nil
@@ -125,8 +127,8 @@ func (b *builder) openData() (_ *replication.Replica, err error) {
 	return replica, nil
 }
 
-// openDir locks the data directory and resumes a scheduled rebuild. A rebuild overrides how
-// the node joins its cluster; configured is then the operator's setting.
+// openDir locks the data directory and resumes a scheduled rebuild. A rebuild overrides the settings for
+// joining the cluster. In that case openDir returns the operator's original settings, and otherwise nil.
 func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
 	if b.dir, err = host.OpenDataDir(b.cfg.Dir); err != nil {
 		return nil, err
@@ -140,8 +142,8 @@ func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
 		return nil, err
 	}
 	if plan != nil {
-		// The node must not found a cluster: two such nodes out of three would found one
-		// without the third one's data.
+		// A rebuilding node must not found a cluster. Otherwise two rebuilding nodes out of three would
+		// found a new cluster without the third node's data.
 		configured = &replication.JoinSetting{Join: b.cfg.Join, NonVoter: b.cfg.NonVoter}
 		b.cfg.Peers, b.cfg.Join, b.cfg.NonVoter = nil, plan.Contacts, plan.NonVoter
 	}
@@ -217,7 +219,8 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 	}
 }
 
-// rebuild is called when an operator gives up the data of this node, which has halted.
+// rebuild is called when an operator asks this halted node to replace its data with a copy from the other
+// members.
 func (b *builder) rebuild(ctx context.Context) error {
 	n := b.node.Load()
 	if n == nil {
@@ -282,7 +285,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
 	n.indexer = &indexer{
 		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate,
-		builds: make(chan *wish, maxQueuedBuilds), wishes: map[uint64]*wish{},
+		builds: make(chan *indexRequest, maxQueuedBuilds), requests: map[uint64]*indexRequest{},
 	}
 	n.bounds = &bounder{
 		store: store, members: members, formats: n.formats, memory: b.memory, log: log, replicate: n.replicate,

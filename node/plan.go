@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// cheapScanItems is the size up to which a collection is first left to apply to scan, where that
-	// costs less than a plan.
+	// cheapScanItems is the largest collection for which a write by filter is first tried without a plan (a
+	// precomputed list of matches). Scanning so few items during apply is cheaper than making a plan.
 	cheapScanItems = 2000
-	// unindexedItems is the size up to which a collection gets no index.
+	// unindexedItems is the number of items up to which a collection gets no update index.
 	unindexedItems = 32
 	// maxPlans is how many plans are tried for a request.
 	maxPlans = 8
 )
 
-// proposePlanned calls send for a request with updates or deletes by filter, until apply accepts its
-// encoded plan. The first attempt has none if the searches look cheap.
+// proposePlanned proposes a request that updates or deletes by filter. It computes a plan, which lists the
+// matching items, and passes it to send, retrying up to maxPlans times while the state machine asks for a
+// new plan. If the searches look cheap, the first attempt is sent without a plan.
 func (n *Node) proposePlanned(
 	ctx context.Context, p *plan.Planner, m Meter, send func(plan []byte) (record.Result, error),
 ) (res record.Result, err error) {
@@ -47,7 +48,7 @@ func (n *Node) proposePlanned(
 	return res, err
 }
 
-// plan returns the next plan of a request.
+// plan searches the current data for the matches of p's queries, and returns them as an encoded plan.
 func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, error) {
 	if err := beginScan(ctx, m); err != nil {
 		return nil, err
@@ -59,7 +60,8 @@ func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, erro
 	}
 	made, err := p.Plan(ctx, n.fsm.PlanSource())
 	if n.fsm.View(func(v *fsm.View) { after = v.State }); after != before {
-		return nil, fault.New(fault.Overloaded, installing) // the search may have seen empty stores
+		// A snapshot replaced the stores during the search, which may have seen them empty.
+		return nil, fault.New(fault.Overloaded, installing)
 	}
 	if err != nil {
 		return nil, scanFault(err)

@@ -19,7 +19,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// fillCollections writes the collection c of documents and that of points, with {"n":0} and so on.
+// fillCollections fills a document collection and a vector collection, both named c, with the values
+// {"n":0}, {"n":1} and so on.
 func fillCollections(t *testing.T, n *Node, documents, points int) {
 	t.Helper()
 	var docs record.StateBatch
@@ -52,7 +53,7 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 	matching := func(i int) *record.DocDelete {
 		return &record.DocDelete{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, i)}
 	}
-	for range 2 { // the second round is replayed
+	for range 2 { // The second round gets the stored idempotent results.
 		docs, err := n.write(timeout(t), matching(1), withKey(t, "docs"))
 		if err != nil || docs.Count != 1 {
 			t.Fatal(docs, err)
@@ -160,7 +161,7 @@ func claimBy(sort ...string) record.DocUpdate {
 	}
 }
 
-// claims expects a claim to take the jobs with some ids.
+// claims runs claim once for each of ids, and expects it to take the job with that id.
 func claims(t *testing.T, n *Node, claim record.DocUpdate, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
@@ -184,7 +185,8 @@ func TestRecurringUpdateGetsAnIndex(t *testing.T) {
 	}
 }
 
-// TestPlannedClaimsTakeEachJobOnce: all workers plan with the same first jobs.
+// TestPlannedClaimsTakeEachJobOnce checks that no job is claimed twice, although concurrent workers all
+// find the same jobs when they plan their claims.
 func TestPlannedClaimsTakeEachJobOnce(t *testing.T) {
 	t.Parallel()
 	n := open(t, func(s *settings) { s.Vectors.NoIndex = true })
@@ -192,7 +194,7 @@ func TestPlannedClaimsTakeEachJobOnce(t *testing.T) {
 	var workers sync.WaitGroup
 	for range 8 {
 		workers.Go(func() {
-			claim := claimBy() // no index helps
+			claim := claimBy() // No index can serve this claim.
 			claim.Limit = 100
 			for range 2 * cheapScanItems / claim.Limit / 8 {
 				if res, err := n.write(timeout(t), &claim, nil); err != nil || len(res.Documents) != claim.Limit {
@@ -233,8 +235,8 @@ func TestIndexesOfUpdatesAreNotData(t *testing.T) {
 	})
 }
 
-// TestClaimOnFullMemory: workers can drain a queue that has filled the memory. Indexes stay within
-// their share, and are given up beyond it.
+// TestClaimOnFullMemory checks that workers can drain a queue that has filled the memory, and that update
+// indexes are dropped when they exceed their share of the memory.
 func TestClaimOnFullMemory(t *testing.T) {
 	t.Parallel()
 	var limit atomic.Uint64
@@ -285,7 +287,7 @@ func TestMakeRoom(t *testing.T) {
 	full := slices.Repeat([]state.Index{{Collection: "c", UsedAt: 200}}, state.MaxIndexes-1)
 	for name, c := range map[string]struct {
 		all     []state.Index
-		victims []int64 // by the time of their use
+		victims []int64 // the UsedAt values of the evicted indexes
 		fits    bool
 	}{
 		"room":        {[]state.Index{{Bytes: 10, UsedAt: 1}}, nil, true},

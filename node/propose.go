@@ -11,15 +11,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// proposal is what a client writes: one operation, or those of a transaction.
+// proposal is a client's write: a single operation, or all operations of a transaction.
 type proposal struct {
-	operations []Operation // prepared
+	operations []Operation // the operations as returned by prepare
 	inTx       bool
 	encoded    []byte // the record, without a header
 }
 
-// prepare returns an operation as it is proposed, or the error that it has whatever the data is. All
-// operations pass through it, also those of transactions. SQL has further checks; see SQL.check.
+// prepare validates op without looking at the data, and returns it in the form in which it is proposed.
+// Every operation passes through prepare, including the operations of transactions. SQL has further checks;
+// see SQL.check.
 func prepare(op Operation, w *Write) (Operation, error) {
 	if err := record.Validate(op); err != nil {
 		return nil, err
@@ -67,8 +68,8 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 	return n.proposePlanned(ctx, planner, w.Meter, send)
 }
 
-// send makes one attempt at a write, and tells its meter what that costs. If it has SQL, it may wait for
-// the write lock.
+// send makes one attempt at a write and reports its cost to w.Meter. A write that contains SQL may wait for
+// the SQL write lock.
 func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *Write) (res record.Result, err error) {
 	if h.Format >= record.FormatQueued && record.HasSQL(operation) {
 		h.Waiter, h.WaitMS = newWaiter(), lockWaitMS(ctx, w.LockWaitMS)
@@ -105,7 +106,7 @@ func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error)
 	return decodeResult(n.log, out)
 }
 
-// decodeResult returns a result, and its refusal as an error.
+// decodeResult decodes a result. If the store refused the record, the refusal is returned as the error.
 func decodeResult(log *slog.Logger, encoded []byte) (record.Result, error) {
 	res, err := record.DecodeResult(encoded)
 	if err != nil {

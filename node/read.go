@@ -14,17 +14,24 @@ import (
 // DefaultWait is how long a read waits for MinOffset when Read.Wait is 0.
 const DefaultWait = 5 * time.Second
 
-// Read specifies how recent the data of a read must be. The zero value is a local read: it
-// returns what this node has applied, without waiting, except after a start, when the
-// node first reapplies what it had. If it finds no leader for several seconds, it answers
-// with what it knows to be committed. Both conditions can be combined.
+// Read specifies how recent the data of a read must be. Linearizable and MinOffset can be combined.
+//
+// The zero value is a local read, which returns what this node has applied. A local read waits after a
+// restart, until the node has reapplied its log. If the node finds no leader for several seconds, it
+// answers from the entries that it knows to be committed.
 type Read struct {
-	Linearizable bool          // reflect every write that any node has confirmed before this call
-	MinOffset    uint64        // reflect at least this offset
-	Wait         time.Duration // time limit for MinOffset, after a start and during an install; 0 = DefaultWait
+	// Linearizable makes the read reflect every write that any node confirmed before the call.
+	Linearizable bool
+	// MinOffset makes the read wait until this node has applied the offset.
+	MinOffset uint64
+	// Wait limits the wait for MinOffset, for recovery after a restart, and for a snapshot to be installed.
+	// Zero means DefaultWait.
+	Wait time.Duration
 
-	Scope *filter.Scope // the documents and vectors that exist for the reader
-	Meter Meter         // nil = none; the read begins a scan, which the caller must end
+	// Scope limits which documents and vectors are visible to the reader.
+	Scope *filter.Scope
+	// Meter is optional. The read calls its BeginScan, and the caller must call EndScan.
+	Meter Meter
 }
 
 // Await waits until this node may answer a read with the conditions of r. The caller
@@ -49,16 +56,17 @@ func (n *Node) awaitBackup(ctx context.Context) error {
 	return err
 }
 
-// installing is why a node cannot answer while its data is dropped; see fsm.View.Dropped.
+// installing is the error message for reads that fail while a snapshot replaces the data; see
+// fsm.View.Dropped.
 const installing = "this node is replacing its data with a snapshot from the leader"
 
-// view is fsm.View for all that answers with keys, documents or vectors. While a snapshot is
-// installed, it waits.
+// view calls fn with a view of the store, but first waits if a snapshot is being installed. All reads of
+// keys, documents and vectors use it.
 func (n *Node) view(ctx context.Context, fn func(*fsm.View)) error {
 	return n.viewWithin(ctx, DefaultWait, fn)
 }
 
-// viewWithin is view with a time limit; 0 = DefaultWait.
+// viewWithin is like view, but waits for at most limit. Zero means DefaultWait.
 func (n *Node) viewWithin(ctx context.Context, limit time.Duration, fn func(*fsm.View)) error {
 	var timeout <-chan time.Time
 	for {
@@ -114,7 +122,9 @@ func (n *Node) awaitLevel(ctx context.Context, r Read) error {
 				"this node has just started, and does not know yet which entries it lacks").At(n.fsm.Offset())
 		}
 	}
-	n.replica.RefreshCommit() // the client has seen the offset, so its entry is probably in the log
+	// The client has seen MinOffset, so the entry is probably in the log already and only the commit index
+	// is stale.
+	n.replica.RefreshCommit()
 	if err := n.fsm.WaitOffset(ctx, r.MinOffset); err != nil {
 		now := n.fsm.Offset()
 		return fault.New(fault.StaleRead, "this node has applied offset %d, asked for %d", now, r.MinOffset).At(now)

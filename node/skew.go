@@ -8,24 +8,27 @@ import (
 )
 
 const (
-	// clockTolerance is the skew between machines that is not reported. NTP keeps
-	// clocks within a few milliseconds, and reading them over the network adds a few
-	// more.
+	// clockTolerance is the largest clock skew between machines that causes no warning. NTP keeps clocks
+	// within a few milliseconds, and reading them over the network adds a few more.
 	clockTolerance = 2 * time.Second
-	// storeTolerance is the same for the store's time, which corrects smaller
-	// differences by itself.
+	// storeTolerance is the largest difference between this machine's clock and the store's time that
+	// causes no warning. The store corrects smaller differences by itself.
 	storeTolerance = 10 * time.Second
 )
 
-// ClockSkew is how far the clock of this machine is ahead.
+// ClockSkew describes how far this machine's clock is ahead of other clocks. Negative values mean that it
+// is behind.
 type ClockSkew struct {
-	Voters time.Duration // of the clocks of most voters; with two voters, of the other one's
-	Store  time.Duration // of the store's time
-	clocks int           // how many voters have reported their clock, this one included
+	// Voters is the skew relative to the median of the voters' clocks or, with two voters, to the other
+	// voter's clock.
+	Voters time.Duration
+	// Store is the skew relative to the store's time.
+	Store  time.Duration
+	clocks int // how many voters have reported their clock, this one included
 }
 
-// ClockSkew compares this machine's clock with those of the voters and with the store's
-// time. It uses what the voters last reported and sends nothing.
+// ClockSkew compares this machine's clock with the voters' clocks and with the store's time. It uses the
+// voters' last reports and sends no requests.
 func (h *Health) ClockSkew() ClockSkew {
 	own := h.store.Reading()
 	walls := []int64{own.Wall}
@@ -64,7 +67,7 @@ func (skew ClockSkew) warning() string {
 		warnings = append(warnings, fmt.Sprintf(
 			"the clock of this machine is %s those of most voters: run NTP on it", describeSkew(skew.Voters)))
 	}
-	// If only this clock is wrong, the store's time is not to blame.
+	// Warn about the store's time only if it also differs from the voters' clocks.
 	if wrong := skew.Store - skew.Voters; skew.Store.Abs() > storeTolerance && wrong.Abs() > storeTolerance {
 		warnings = append(warnings, fmt.Sprintf(
 			"the clock of this machine is %s the store's time, which moves only slowly: run NTP on all machines",

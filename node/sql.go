@@ -37,9 +37,9 @@ func (s *SQL) CheckEnabled() error {
 	return fault.New(fault.NotEnabled, "sqlite module is disabled on this node: start it with SQLITE_ENABLED=1")
 }
 
-// Exec runs statements that write. If one fails, none takes effect. The result has an
-// SQL result for each statement; for a script, only for the first ones. A script may
-// also read.
+// Exec runs statements that write. If one fails, none takes effect. The result contains an SQL result for
+// each statement, except that a long script gets results only for its first statements. A script may also
+// read.
 func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
 	if err := s.plan(ctx, &x, false); err != nil {
 		return record.Result{}, err
@@ -47,7 +47,7 @@ func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Resu
 	return s.n.write(ctx, &x, w)
 }
 
-// plan prepares x for the log, and checks it. open is that of syntax.Plan.
+// plan prepares x for the log and validates it. open is true if x is part of an open transaction.
 func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
 	allowed := sqlite.Allowed{Reads: x.Script, Temporary: open && s.n.formats.used() >= sqlite.FormatTemporary}
 	if err := syntax.Plan(x, open); err != nil {
@@ -61,7 +61,7 @@ func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
 	return s.check(ctx, x, allowed)
 }
 
-// check returns an error if x would be refused whatever the data is.
+// check returns an error if x is invalid regardless of the stored data.
 func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allowed) error {
 	if err := s.CheckEnabled(); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *SQL) Query(ctx context.Context, q record.SQLStatement, r Read) (record.
 	return res, offset, nil
 }
 
-// Rows is a query at an offset whose rows are streamed. It must be closed.
+// Rows streams the rows of a query that sees the database as of Offset. It must be closed.
 type Rows struct {
 	Offset uint64
 
@@ -165,7 +165,7 @@ func SQLScript(text []byte) (record.SQLExec, error) {
 	return record.SQLExec{Script: true, Statements: statements}, err
 }
 
-// DroppedTables returns the tables that the DROP TABLE statements among some name.
+// DroppedTables returns the names of the tables that the given statements remove with DROP TABLE.
 func DroppedTables(statements []record.SQLStatement) (tables []string) {
 	for i := range statements {
 		if name, ok := syntax.DroppedTable(&statements[i]); ok {
@@ -175,8 +175,8 @@ func DroppedTables(statements []record.SQLStatement) (tables []string) {
 	return tables
 }
 
-// Types returns the declared types of the columns in the result of a statement that writes, where
-// there are any. They are not replicated, so it may have to compile the statement.
+// Types returns the declared column types, if any, for the result res of the writing statement sql. Types
+// are not replicated, so it may have to compile the statement.
 func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []string {
 	if res.Types != nil {
 		return res.Types
@@ -196,7 +196,7 @@ func (s *SQL) Running() int { return s.store().Running() }
 // Transactions returns the numbers of open transactions and of waiting writes.
 func (s *SQL) Transactions() sqltx.Stats { return s.n.fsm.SQLTransactions().Stats() }
 
-// FileBytes returns the size of the database files; 0 in memory.
+// FileBytes returns the size of the database files, or 0 for an in-memory database.
 func (s *SQL) FileBytes() int64 { return s.store().FileBytes() }
 
 func (s *SQL) store() *sqlite.Store { return s.n.fsm.SQL() }

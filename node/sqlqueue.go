@@ -28,13 +28,14 @@ const (
 	advanceRetry   = 20 * time.Millisecond
 	// leaderPoll is how often a follower with open transactions checks whether it leads.
 	leaderPoll = 100 * time.Millisecond
-	// lanePoll is the pause between two polls of the members' lanes, and lanePollTimeout limits one.
+	// lanePoll is the pause between two polls that ask whether the members are still running SQL in the
+	// background. lanePollTimeout is the base time limit of one poll.
 	lanePoll        = 5 * time.Millisecond
 	lanePollTimeout = 100 * time.Millisecond
 )
 
-// sqlQueue is this node's side of the queue of SQL writers, which package sqltx keeps. It waits
-// for the results of requests, and while this node leads, it proposes what is due.
+// sqlQueue connects this node to the queue for the SQL write lock, which package sqltx maintains. It waits
+// for the results of queued requests. On the leader, it also proposes the records that advance the queue.
 type sqlQueue struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
@@ -43,8 +44,9 @@ type sqlQueue struct {
 	replicate replicateFunc
 }
 
-// lockWaitMS returns how long a request may wait for the write lock. That ends at its own limit, and shortly
-// before ctx, so that the caller learns that nothing was written.
+// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. The wait is at most
+// limit, if set, and ends shortly before the deadline of ctx, so that the caller still learns that nothing
+// was written.
 func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
 	wait := defaultLockWait
 	if deadline, ok := ctx.Deadline(); ok {
@@ -57,10 +59,12 @@ func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
 	return wait.Milliseconds()
 }
 
-// newWaiter returns a number for record.Header.Waiter.
+// newWaiter returns a random, nonzero id under which this node waits for the result of a queued request;
+// see record.Header.Waiter.
 func newWaiter() uint64 { return rand.Uint64() | 1 }
 
-// submit is Node.replicate for a request with a waiter. It returns the final result.
+// submit replicates a request that may be queued for the SQL write lock, and waits for its final result.
+// waiter is the id in the request's header.
 func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (record.Result, error) {
 	result, forget := q.store.SQLWaiters().Expect(waiter)
 	defer forget()
@@ -75,7 +79,9 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 		}
 	case <-q.replica.Halter.Context().Done():
 	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.Canceled) { // a transaction would hold the lock for nobody
+		// Withdraw the request of a caller that has gone, or it might begin a transaction that holds the
+		// lock unused.
+		if errors.Is(ctx.Err(), context.Canceled) {
 			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})
 		}
 	}
@@ -93,10 +99,11 @@ func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 	return err == nil
 }
 
-// run ends idle transactions, completes or aborts slow requests and resumes waiting ones.
+// run drives the queue while this node is the leader. It ends idle transactions, completes or aborts slow
+// requests, and resumes waiting requests.
 func (q *sqlQueue) run(ctx context.Context) {
 	table := q.store.SQLTransactions()
-	var term uint64 // in which this node was last seen to lead
+	var term uint64 // the last Raft term in which this node was seen to be the leader
 	var since int64
 	for {
 		var due <-chan time.Time
@@ -121,7 +128,8 @@ func (q *sqlQueue) run(ctx context.Context) {
 	}
 }
 
-// lead proposes what is due. It returns how long to sleep, and what else to wake for.
+// lead proposes the timeouts, completions and aborts that are due. since is the store's time at which this
+// node became the leader. It returns how long to sleep, and an optional channel that ends the sleep early.
 func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan struct{}) {
 	now := q.store.Now()
 	a := q.store.SQLTransactions().Agenda(now, since)
@@ -149,13 +157,15 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 	return 0, nil
 }
 
-// awaitLanes waits until the members that answer have run the steps that took so long on this node.
-// It returns a refusal if the leader or too many voters have no room, so that completing them would stop the cluster.
+// awaitLanes waits until the reachable members have finished the SQL that runs in their lanes (background
+// goroutines). took is how long that SQL ran on this node. awaitLanes returns an error if the leader or too
+// many voters lack the disk space, because committing the SQL would then stall the cluster.
 func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
 	return checkRoom(awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }))
 }
 
-// checkRoom returns the refusal of awaitLanes for the last answers of the members, or nil.
+// checkRoom returns an error if the leader has no disk space for the running SQL, or if full disks leave no
+// majority of voters that can run it.
 func checkRoom(members []replication.MemberStatus) *fault.Error {
 	var full []string
 	voters, able := 0, 0
@@ -181,8 +191,9 @@ func checkRoom(members []replication.MemberStatus) *fault.Error {
 		"use a larger disk for %s", strings.Join(full, " and "))
 }
 
-// awaitMembers waits until no member that answers is busy with work that took so long on this node.
-// One that is much slower is not waited for. It returns the last answers, if it has asked.
+// awaitMembers polls the members until isBusy is false for every reachable member. took is how long the
+// same work took on this node, and the wait ends after about twice that time. It returns the result of the
+// last poll, or nil if the work was too short to be worth polling.
 func awaitMembers(
 	ctx context.Context, members *cluster.Members, took time.Duration, isBusy func(cluster.Info) bool,
 ) (last []replication.MemberStatus) {

@@ -17,20 +17,23 @@ import (
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
-// How long an SQL transaction may be idle.
+// DefaultSQLTimeout and MaxSQLTimeout are the default and the maximum time that an SQL transaction may be
+// idle.
 const (
 	DefaultSQLTimeout = 5 * time.Second
 	MaxSQLTimeout     = time.Minute
 )
 
-// A begin that has to wait behind lingerQueue others joins the entry of the next commit, if that comes within
-// beginLinger. An entry of its own would cost as much as all statements of a short transaction.
+// If at least lingerQueue requests already wait for the write lock, Begin delays its record for up to
+// beginLinger so that it can share a log entry with the next commit. A separate entry would cost as much as
+// all statements of a short transaction.
 const (
 	lingerQueue = 2
 	beginLinger = 5 * time.Millisecond
 )
 
-// Begin begins a transaction that only owner can use. An immediate one waits for the write lock.
+// Begin begins a transaction that only owner can use. In mode record.SQLImmediate, it waits for the write
+// lock.
 func (s *SQL) Begin(
 	ctx context.Context, owner []byte, mode record.SQLMode, timeout time.Duration, w *Write,
 ) (t *SQLTransaction, offset uint64, err error) {
@@ -54,28 +57,33 @@ func (s *SQL) Begin(
 // Upgraded reports whether the log shows that no member runs version 0.4 or older.
 func (s *SQL) Upgraded() bool { return s.n.formats.used() >= record.FormatStamps }
 
-// SQLTransaction is one caller's handle of a transaction that may have begun on any node. If that is not
-// open, all methods return fault.TransactionEnded.
+// SQLTransaction is one caller's handle to a transaction that may have begun on any node. If the
+// transaction is not open, all methods return fault.TransactionEnded.
+//
+// Each request within a transaction is called a step. A draft is a step that this node has run and answered
+// before it is in the log.
 type SQLTransaction struct {
-	Meter Meter // is told the time of queries; nil = nobody
+	// Meter, if not nil, is charged for the time that queries take.
+	Meter Meter
 
-	// After is the position of the last statement that the caller has a result of. Begin and Exec set it
-	// while the transaction holds the write lock. A request fails with fault.DraftsMissing if neither the
-	// log nor this node has that statement. Zero = the request follows whatever is in the log.
+	// After is the position of the last statement whose result the caller has received. Begin and Exec set
+	// it while the transaction holds the write lock. A request fails with fault.DraftsMissing if neither
+	// the log nor this node has that statement. If After is zero, the request runs after the statements in
+	// the log.
 	After record.SQLPosition
 	// MayDraft lets the next Exec answer before its statements are in the log. It needs After, and must not
 	// be set for a retry.
 	MayDraft bool
-	// Drafts is how many of the last statements may be missing in the log; see Redo.
+	// Drafts is the number of recent statements that were answered but may not be in the log yet; see Redo.
 	Drafts int
 
 	s      *SQL
-	id     uint64 // 0 = malformed
+	id     uint64 // zero if the client sent a malformed id
 	owner  []byte
-	limits record.SQLLimits // see Limit
+	limits record.SQLLimits // the limits that Limit has set
 }
 
-// Transaction returns a handle for the ID of a transaction.
+// Transaction returns a handle to the transaction with the given id.
 func (s *SQL) Transaction(id string, owner []byte) *SQLTransaction {
 	t := &SQLTransaction{s: s, owner: owner}
 	if n, err := strconv.ParseUint(id, 16, 64); err == nil {
@@ -97,21 +105,23 @@ func IsSQLTransactionID(id string) bool {
 	return err == nil && n>>63 == 1
 }
 
-// advance notes the position of a statement, if all members know positions.
+// advance updates t.After and t.Drafts after a statement, provided that all members support
+// record.FormatDrafts.
 func (t *SQLTransaction) advance(to record.SQLPosition, drafts int) {
 	if !to.IsZero() && t.s.n.formats.used() >= record.FormatDrafts {
 		t.After, t.Drafts = to, drafts
 	}
 }
 
-// propose adds a step to the log.
+// propose adds one step of the transaction to the log.
 func (t *SQLTransaction) propose(
 	ctx context.Context, op record.SQLStepOp, data []byte, w *Write,
 ) (record.Result, error) {
 	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data}, w)
 }
 
-// step is propose for a step that follows After. It takes the drafts of this node along.
+// step is like propose, but the record also carries t.After and the drafts, the statements that this node
+// has run and not yet logged.
 func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (record.Result, error) {
 	if w == nil {
 		w = &Write{}
@@ -124,8 +134,8 @@ func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []b
 // local returns the transaction as this node has applied it.
 func (t *SQLTransaction) local() sqltx.Handle { return t.s.n.fsm.SQLTransaction(t.id, t.owner) }
 
-// Exec is SQL.Exec within the transaction. It also takes a statement about a savepoint. If the
-// statements are refused, the transaction stays open, unless they exceed a limit or roll it back.
+// Exec is like SQL.Exec, but runs within the transaction and also accepts a savepoint statement. If the
+// statements fail, the transaction stays open, unless they exceed a limit or roll it back.
 func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
 	op, data, err := t.encode(ctx, &x)
 	if err != nil {
@@ -151,7 +161,8 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 	return a.Result, nil
 }
 
-// draft runs a step without the log, if it may. While writes are refused, the log has to decide.
+// draft tries to run a step on this node alone, without writing it to the log first. ok is false if the
+// step has to go through the log, as it does while writes are refused for lack of disk space or memory.
 func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []byte) (a sqltx.Answer, ok bool) {
 	n, allowed := t.s.n, t.MayDraft
 	t.MayDraft = false
@@ -170,7 +181,7 @@ func (t *SQLTransaction) mayBypassLog() bool {
 	return !t.After.IsZero() && n.failure.err() == nil && n.formats.used() >= record.FormatDrafts
 }
 
-// log runs a step through the log.
+// log writes a step of the transaction to the log and waits for its answer.
 func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (sqltx.Answer, error) {
 	defer t.keepAlive(ctx)()
 	step, err := t.step(ctx, op, data, w)
@@ -180,8 +191,9 @@ func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []by
 	return t.result(ctx, &step)
 }
 
-// Redo adds a draft to the log, with the result that it has had. x is that of its Exec, and After the
-// position that this has set. The drafts before it must be in the log.
+// Redo logs a draft, a statement that was answered before it was in the log, so that it keeps its original
+// result. x must be the argument of the original Exec call, and t.After the position that the call set. All
+// earlier drafts must already be in the log.
 func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (offset uint64, err error) {
 	op, data, err := t.encode(ctx, &x)
 	if err != nil {
@@ -193,7 +205,7 @@ func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (
 	return res.Offset, err
 }
 
-// Flush adds the drafts of this node to the log.
+// Flush logs the statements that this node has answered but not yet written to the log.
 func (t *SQLTransaction) Flush(ctx context.Context) (offset uint64, err error) {
 	res, err := t.step(ctx, record.StepKeepAlive, nil, nil)
 	if err == nil {
@@ -212,7 +224,8 @@ func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.
 	return record.StepExec, record.Encode(x), err
 }
 
-// Query is SQL.Query within the transaction. large is that of sqlite.Query.
+// Query is like SQL.Query, but runs within the transaction. large raises the limits on the size of the
+// result; see sqlite.Query.Large.
 func (t *SQLTransaction) Query(
 	ctx context.Context, statement record.SQLStatement, large bool,
 ) (record.SQLResult, uint64, error) {
@@ -240,7 +253,8 @@ func (t *SQLTransaction) Query(
 	return record.SQLResult{}, offset, f.At(offset)
 }
 
-// announce adds the step of a query to the log, unless this node knows all that the query must see.
+// announce returns the function that runs a query in the transaction. It first adds a read step to the log,
+// unless this node already has every statement that the query must see.
 func (t *SQLTransaction) announce(ctx context.Context) (run sqltx.QueryFunc, offset uint64, err error) {
 	if store := t.s.n.fsm; t.mayBypassLog() {
 		if run := t.local().Unannounced(t.After, store.Now()); run != nil {
@@ -251,7 +265,8 @@ func (t *SQLTransaction) announce(ctx context.Context) (run sqltx.QueryFunc, off
 	return t.local().Announced(step.Index), step.Offset, err
 }
 
-// keepAlive restarts the timeout of the transaction while a statement waits or runs, and at its end.
+// keepAlive periodically resets the transaction's idle timeout while a statement waits or runs. The caller
+// calls stop when the statement ends, which resets the timeout once more if necessary.
 func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 	timeout, open := t.local().Timeout()
 	if !open {
@@ -283,7 +298,8 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 	}
 }
 
-// abort frees the lock of a transaction that cannot commit. If that fails, its timeout does it.
+// abort rolls back a transaction that cannot commit, to release the write lock. If the rollback fails, the
+// idle timeout releases the lock.
 func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil) }
 
 // logExcess rolls back a transaction that has exceeded a limit on this node. The client must not be told of the
@@ -297,7 +313,8 @@ func (t *SQLTransaction) logExcess(ctx context.Context) error {
 		"the transaction has exceeded a limit on this node, but its rollback is not confirmed: %v", err)
 }
 
-// commitRefusal returns the error for the commit of a transaction that was rolled back for an excess.
+// commitRefusal returns the error for committing a transaction that was rolled back because it exceeded a
+// limit.
 func commitRefusal(excess *sqlite.Excess) *fault.Error {
 	if excess.Op == record.StepCheck {
 		return excess.Result.Fault
@@ -306,7 +323,7 @@ func commitRefusal(excess *sqlite.Excess) *fault.Error {
 		"an earlier statement has rolled the transaction back: %s", excess.Result.Fault.Message)
 }
 
-// Rollback ends the transaction without an effect.
+// Rollback ends the transaction and discards its changes.
 func (t *SQLTransaction) Rollback(ctx context.Context, w *Write) (offset uint64, err error) {
 	res, err := t.propose(ctx, record.StepRollback, nil, w)
 	return res.Offset, err
@@ -350,9 +367,10 @@ func (t *SQLTransaction) awaitWork(ctx context.Context) *fault.Error {
 	running, cancel := t.timed(ctx)
 	defer cancel()
 	local := t.local()
-	// The check also ends the drafts, which apply would have to undo.
+	// StepCheck also logs the statements that only this node has run, which would otherwise have to be
+	// undone during apply.
 	if p, ok := local.Wait(running); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
-		_, _ = t.step(ctx, record.StepCheck, nil, nil) // the commit has the same error
+		_, _ = t.step(ctx, record.StepCheck, nil, nil) // If this fails, the commit reports the same error.
 	}
 	switch p, ok := local.Wait(running); {
 	case ok:

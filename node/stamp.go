@@ -12,15 +12,17 @@ import (
 )
 
 const (
-	// stampInterval is how often the stamper looks at the log. The last write gets its stamp within two intervals.
+	// stampInterval is how often the stamper checks whether the log is idle. A stamp covers the last write
+	// within two intervals.
 	stampInterval = 200 * time.Millisecond
-	// stampTimeout limits one proposal.
+	// stampTimeout is the time limit for proposing one record.
 	stampTimeout = 2 * time.Second
 )
 
-// stamper gets the stamp of the last write into the log. Each entry carries the stamp of the entry before it, so
-// a leader that has become idle has to add one more entry. The same entry turns the stamps on when the last member
-// of a cluster has been upgraded.
+// stamper ensures that the last write is followed by a stamp: the leader's index, offset and running hash,
+// which every node compares with its own. Each entry carries the stamp for the previous entry, so an idle
+// leader has to add one more entry. Such an entry also enables stamps once the last member of a cluster has
+// been upgraded.
 type stamper struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
@@ -42,7 +44,8 @@ func (s *stamper) run(ctx context.Context) {
 	}
 }
 
-// stamp adds an entry if this node leads and the log has results that no stamp covers.
+// stamp proposes a no-op entry if this node is the leader and the latest writes are not yet covered by a
+// stamp.
 func (s *stamper) stamp(ctx context.Context, timeout time.Duration) {
 	var due bool
 	s.store.View(func(v *fsm.View) { due = v.Unstamped })

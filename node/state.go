@@ -42,8 +42,9 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		return nil, 0, err
 	}
 	var (
-		items   = make([]*state.Item, len(keys))
-		indexes = map[string]*doc.Reader{} // by collection, for the keys of the index
+		items = make([]*state.Item, len(keys))
+		// indexes holds a reader for each collection whose index keys are requested.
+		indexes = map[string]*doc.Reader{}
 		offset  uint64
 	)
 	err := s.n.view(ctx, func(v *fsm.View) {
@@ -90,7 +91,7 @@ func (s *State) List(
 	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within, r.Scope)
 }
 
-// Len returns the number of keys, including those of documents.
+// Len returns the number of keys, including the keys that hold documents.
 func (s *State) Len() (keys int) {
 	s.n.fsm.View(func(v *fsm.View) { keys = v.State.Len() })
 	return keys

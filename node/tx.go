@@ -11,9 +11,9 @@ import (
 // Operation is a write: a pointer to a record, or a *plan.Query. In a transaction, record.InTx must allow its kind.
 type Operation = record.Record
 
-// Transact applies all operations or none. Each sees the effects of those before it;
-// readers see all of them or none. The result has one result for each operation. If an
-// operation fails, the error has its index.
+// Transact applies all operations or none. Each operation sees the effects of the preceding operations, and
+// readers see either all effects or none. The result has one result for each operation. If an operation
+// fails, the error has its index.
 func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (record.Result, error) {
 	if len(operations) == 0 || len(operations) > record.MaxTx {
 		return record.Result{}, fault.New(fault.InvalidArgument,
@@ -26,7 +26,8 @@ func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (
 	tx := record.Tx{Operations: make([][]byte, len(operations))}
 	for i, op := range operations {
 		tx.Operations[i] = record.Encode(op)
-		if !record.InTx(record.KindOf(tx.Operations[i])) { // apply could not decode it
+		// The state machine could not decode a transaction that contains another kind of record.
+		if !record.InTx(record.KindOf(tx.Operations[i])) {
 			invalid := fault.New(fault.Internal, "%T is not a valid operation in a transaction", op)
 			return record.Result{}, fault.InOperation(invalid, i)
 		}
@@ -34,14 +35,14 @@ func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (
 	return n.propose(ctx, &proposal{operations: operations, inTx: true, encoded: record.Encode(&tx)}, w)
 }
 
-// CheckOperations returns the error of the first operation that Transact would refuse
-// whatever the data is.
+// CheckOperations validates operations as Transact does, without looking at the stored data. It returns the
+// first error.
 func (n *Node) CheckOperations(ctx context.Context, operations []Operation) error {
 	_, err := n.prepareAll(ctx, operations, nil)
 	return err
 }
 
-// prepareAll is prepare for the operations of a transaction.
+// prepareAll calls prepare for each operation of a transaction, and also validates the SQL operations.
 func (n *Node) prepareAll(ctx context.Context, operations []Operation, w *Write) (prepared []Operation, err error) {
 	prepared = make([]Operation, len(operations))
 	for i, op := range operations {

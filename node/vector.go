@@ -76,7 +76,8 @@ func (v *Vectors) Vacuum(
 	}
 	reclaimed, err = v.n.fsm.Vectors().AwaitVacuum(ctx, collection)
 	switch {
-	case res.Replayed && fault.Is(err, fault.NotFound): // it was dropped after the first request
+	// The request is a retry, and the collection was dropped after the original request.
+	case res.Replayed && fault.Is(err, fault.NotFound):
 		return 0, res, nil
 	case err != nil:
 		return 0, res, fault.From(err)
@@ -84,7 +85,7 @@ func (v *Vectors) Vacuum(
 	return reclaimed, res, nil
 }
 
-// List describes all collections by name, at the returned offset.
+// List describes all collections, sorted by name, and returns the offset at which they were read.
 func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, error) {
 	if err := v.n.Await(ctx, r); err != nil {
 		return nil, 0, err
@@ -100,7 +101,8 @@ func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, erro
 	return infosOf(readers, r.Scope), offset, err
 }
 
-// Infos describes all collections on this node as they are, without waiting.
+// Infos describes the current state of all collections on this node, without waiting for the node to catch
+// up.
 func (v *Vectors) Infos() []vector.Info {
 	var readers []*vector.Reader
 	v.n.fsm.View(func(view *fsm.View) { readers = view.Vectors.Readers(view.Offset, view.Time) })
@@ -161,8 +163,8 @@ func (v *Vectors) Find(
 	return page, offset, nil
 }
 
-// reader returns a collection at the returned offset; nil if it does not exist. Reading
-// does not block writes.
+// reader returns a reader for collection and the offset that it sees. The reader is nil if the collection
+// does not exist. Reading does not block writes.
 func (v *Vectors) reader(
 	ctx context.Context, collection string, r Read,
 ) (reader *vector.Reader, offset uint64, err error) {
@@ -243,7 +245,7 @@ func (v *Vectors) SearchBatch(
 	return found, offset, nil
 }
 
-// searchReader is reader for a search, which needs the collection.
+// searchReader is like reader, but returns fault.NotFound if the collection does not exist.
 func (v *Vectors) searchReader(ctx context.Context, collection string, r Read) (*vector.Reader, uint64, error) {
 	reader, offset, err := v.reader(ctx, collection, r)
 	if err == nil && reader == nil {

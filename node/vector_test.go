@@ -18,7 +18,7 @@ import (
 
 func values(v ...float32) []byte { return record.AppendVector(nil, v) }
 
-// openVectors starts a node with a collection docs of two dimensions.
+// openVectors starts a node with a two-dimensional vector collection named "docs".
 func openVectors(t testing.TB) *Node {
 	t.Helper()
 	n := open(t, func(c *settings) { c.Dir, c.PeerAddress, c.PeerBind = "", "", "127.0.0.1:0" })
@@ -33,8 +33,8 @@ func pointOf(collection, id string, v ...float32) record.VectorPut {
 	return record.VectorPut{Collection: []byte(collection), ID: []byte(id), Vector: values(v...)}
 }
 
-// TestDamagedVectors damages the file from which searches read vectors: they fail, and the
-// node reports the damage, so that the others can replace its data.
+// TestDamagedVectors damages the file from which searches read vectors. The searches must fail, and the
+// node must report the damage so that its data can be replaced.
 func TestDamagedVectors(t *testing.T) {
 	t.Parallel()
 	n := open(t, func(c *settings) { c.Vectors.Resident = 1 })
@@ -52,7 +52,8 @@ func TestDamagedVectors(t *testing.T) {
 	if err := os.Truncate(filepath.Join(n.cfg.Dir, "vectors", "docs", "vectors.bin"), 100); err != nil {
 		t.Fatal(err)
 	}
-	testenv.WaitFor(t, func() error { // until the vectors have left memory
+	// Searches fail only once the vectors have been evicted from memory.
+	testenv.WaitFor(t, func() error {
 		_, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 200}, Read{})
 		if !fault.Is(err, fault.Internal) || !strings.Contains(err.Error(), "vectors.bin") {
 			return fmt.Errorf("a search answers %v", err)
@@ -121,7 +122,7 @@ func TestVectors(t *testing.T) {
 	step("drop", 8, res, err)
 }
 
-// TestVectorsNotFound: every request for a missing item returns NotFound with an offset.
+// TestVectorsNotFound checks that every request for a missing item returns NotFound with an offset.
 func TestVectorsNotFound(t *testing.T) {
 	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
@@ -288,7 +289,8 @@ func TestVectorLimits(t *testing.T) {
 func TestVectorReadLevels(t *testing.T) {
 	t.Parallel()
 	n := openVectors(t)
-	if _, _, err := n.Vectors.List(timeout(t), Read{}); err != nil { // it has finished starting
+	// This read waits until the node has finished starting.
+	if _, _, err := n.Vectors.List(timeout(t), Read{}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

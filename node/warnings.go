@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
-// warnings returns the warnings of LocalChecks, and why there has been no leader for a while.
+// warnings returns the warnings and errors of LocalChecks. If there has been no leader for a while, it adds
+// the reason.
 func (h *Health) warnings() (found []cluster.Warning) {
 	checks := h.LocalChecks()
 	if h.replica.Leaderless() {
@@ -24,7 +25,7 @@ func (h *Health) warnings() (found []cluster.Warning) {
 	return found
 }
 
-// warningInterval is how often warnings are checked for the log.
+// warningInterval is how often logWarnings runs the health checks.
 const warningInterval = 5 * time.Second
 
 // logWarnings logs each warning when it begins and when it ends.

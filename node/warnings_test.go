@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// TestWarnings: the warning of a passing check is reported everywhere, and the node stays
-// ready.
+// TestWarnings checks that the warning of a passing health check is reported everywhere, and that the node
+// stays ready.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	var wrong atomic.Bool
@@ -45,7 +45,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// TestSlowDiskWarning: writes blocked on the disk raise a warning that includes the duration.
+// TestSlowDiskWarning checks that writes blocked on the disk raise a warning that includes the duration.
 func TestSlowDiskWarning(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool

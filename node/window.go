@@ -14,26 +14,34 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Window is the first documents, in an order, that the filter of a stream selects. Events
-// keep it current. It needs a find only if a document has left and others may move up, or if
-// one may have expired. It must not be used concurrently.
+// Window tracks the first documents, up to a limit and in a given sort order, that match a stream's filter.
+// It is updated from events, and queries the store again only if a document has left and others may move
+// up, or if a document may have expired. It must not be used concurrently.
 type Window struct {
 	n      *Node
 	filter *event.Filter
 	reader LiveReader
-	sort   *filter.Sort // nil = by id
+	sort   *filter.Sort // nil means sorted by id
 	limit  int
 
 	offset uint64
-	txEnd  uint64 // of the transaction of the last event
-	now    int64
-	rows   []*windowRow // in order
-	bound  *windowRow   // rows has every match up to this one; nil = every match
-	shown  []*windowRow // the rows of the last Group
+	// txEnd is the last offset of the transaction that caused the latest event.
+	txEnd uint64
+	now   int64
+	// rows holds the documents in the window, in sort order.
+	rows []*windowRow
+	// bound is the row up to which rows contains every matching document. It is nil if rows contains all
+	// matches.
+	bound *windowRow
+	// shown is a copy of rows as of the last Group that was returned.
+	shown []*windowRow
 
-	changed  bool                     // rows may differ from shown
-	reasons  map[string]record.Reason // why rows have left since then, by key
-	findTime time.Duration            // of the last find
+	// changed is true if rows may differ from shown.
+	changed bool
+	// reasons maps the key of each row that has left since the last Group to the reason why it left.
+	reasons map[string]record.Reason
+	// findTime is the duration of the last find, which serves as the estimate for the next.
+	findTime time.Duration
 }
 
 // windowRow is a version of a document.
@@ -41,16 +49,18 @@ type windowRow struct {
 	key                 string
 	place               filter.Place
 	revision, expiresAt uint64
-	value               string // until it is in a Group
+	// value is the document. It is cleared once a Group has reported the row.
+	value string
 }
 
 func (r *windowRow) expired(now int64) bool { return r.expiresAt != 0 && r.expiresAt <= uint64(now) }
 
 // Group is the changes that lead from one state of a Window to the next.
 type Group struct {
-	Offset  uint64 // at which the Window equals a find
+	// Offset is the offset at which a find would return exactly the documents in the Window.
+	Offset  uint64
 	Deleted []*event.Event
-	Updated []PlacedEvent // by position
+	Updated []PlacedEvent // sorted by Position
 }
 
 // PlacedEvent is an update with the index of its document in the Window.
@@ -59,8 +69,8 @@ type PlacedEvent struct {
 	Position int
 }
 
-// Window returns the first documents of the snapshot, which must select a collection, and
-// the Group that lists them.
+// Window returns a Window over the first limit documents of the snapshot, and a Group that lists these
+// documents. The snapshot's filter must select a collection.
 func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, error) {
 	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: s.sort, limit: limit, findTime: event.UnknownWork}
 	defer w.reader.Pacer.Rest()
@@ -70,9 +80,9 @@ func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, 
 	return w, w.group(), nil
 }
 
-// Advance applies the next batch of selected events, and returns what has changed; nil = nothing, or
-// the batch is partial. The Group may be at a later offset than the batch. Events up to it are then
-// ignored.
+// Advance applies the next batch of selected events and returns the resulting changes. It returns nil if
+// nothing has changed or the batch is partial. The Group may be at a later offset than the batch, in which
+// case later calls ignore the events up to that offset.
 func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error) {
 	defer w.reader.Pacer.Rest()
 	for _, e := range batch.Events {
@@ -106,13 +116,13 @@ func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error)
 	return nil, nil
 }
 
-// applyWork estimates how long apply takes.
+// applyWork estimates how long w.apply takes for e.
 func (w *Window) applyWork(e *event.Event) time.Duration {
 	const perRow = 5 * time.Nanosecond
 	return time.Duration(w.sort.Work(len(e.Value))) + time.Duration(len(w.rows))*perRow
 }
 
-// apply changes the rows by an event of a document.
+// apply updates w.rows for the document event e.
 func (w *Window) apply(e *event.Event) {
 	w.offset, w.txEnd, w.now = e.Offset, e.TxLast, e.Time
 	if i := slices.IndexFunc(w.rows, func(r *windowRow) bool { return r.key == string(e.Key) }); i >= 0 {
@@ -128,14 +138,14 @@ func (w *Window) apply(e *event.Event) {
 	}
 }
 
-// needsFind reports whether other documents may move up, or a row may have expired. A row has no later
-// expiry that a touch has set, so a find decides.
+// needsFind reports whether the store must be queried again, because other documents may move up into the
+// window or a row may have expired. Only the store knows whether a touch has extended a row's expiry.
 func (w *Window) needsFind() bool {
 	isShort := w.bound != nil && len(w.rows) < w.limit
 	return isShort || slices.ContainsFunc(w.rows, func(r *windowRow) bool { return r.expired(w.now) })
 }
 
-// Offset returns the offset up to which the Window needs no events.
+// Offset returns the offset up to which the Window already reflects all events.
 func (w *Window) Offset() uint64 { return w.offset }
 
 func (w *Window) newRow(key, value string, revision, expiresAt uint64) *windowRow {
@@ -150,7 +160,7 @@ func (w *Window) compare(a, b *windowRow) int {
 	return cmp.Or(w.sort.Compare(a.place, b.place), strings.Compare(a.key, b.key))
 }
 
-// insert adds a row, unless it is beyond the bound.
+// insert adds r to the rows unless it sorts after w.bound, and reports whether it did.
 func (w *Window) insert(r *windowRow) bool {
 	if w.bound != nil && w.compare(r, w.bound) > 0 {
 		return false
@@ -163,10 +173,11 @@ func (w *Window) insert(r *windowRow) bool {
 	return true
 }
 
-// minFindTime is the least estimate of a find, which may always turn out slower than the last one.
+// minFindTime is the minimum estimate for the duration of a find, which can always be slower than the
+// previous find.
 const minFindTime = 10 * time.Millisecond
 
-// find replaces the rows by those of a snapshot.
+// find replaces w.rows with the first matching documents in s.
 func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 	if err := w.reader.Pacer.Work(ctx, w.findTime); err != nil {
 		return err
@@ -187,7 +198,7 @@ func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 	return nil
 }
 
-// group returns the difference between the rows and those shown.
+// group returns the changes from w.shown to w.rows, and marks the current rows as shown.
 func (w *Window) group() *Group {
 	g := &Group{Offset: w.offset}
 	gone := make(map[string]*windowRow, len(w.shown))
@@ -221,7 +232,8 @@ func (w *Window) event(t record.EventType, r *windowRow) *event.Event {
 	return &event.Event{Event: record.Event{Type: t, Offset: w.offset, Time: w.now, Key: []byte(r.key)}}
 }
 
-// dropValue makes a row independent of its document, so that an idle Window holds none.
+// dropValue removes all references from r to its document, so that an idle Window keeps no documents in
+// memory.
 func (w *Window) dropValue(r *windowRow) {
 	if r.value == "" {
 		return
@@ -233,13 +245,14 @@ func (w *Window) dropValue(r *windowRow) {
 	r.value = ""
 }
 
-// reason returns why a row has left without an event: it was pushed out, or a find was ahead
-// of the events.
+// reason determines why r has left the window although no event removed it. That happens if other rows
+// pushed it out, or if a find saw a change before its event arrived.
 func (w *Window) reason(r *windowRow) record.Reason {
 	var exists bool
 	w.n.fsm.View(func(v *fsm.View) {
 		_, exists = v.State.Get(r.key, v.Time)
-		exists = exists || v.Dropped != nil // no deletion is known
+		// While a snapshot is being installed, a missing key does not mean that it was deleted.
+		exists = exists || v.Dropped != nil
 	})
 	switch {
 	case exists:

@@ -14,12 +14,12 @@ import (
 // MaxIdempotencyKey is the maximum length of an idempotency key in bytes.
 const MaxIdempotencyKey = 255
 
-// Write is what Read is for reads: the terms of one write, on any model. The write also reports in
-// it what its result does not tell. nil is a write without an idempotency key and without rules.
+// Write holds the options of one write to any data model, and receives the Replayed flag. A nil *Write
+// means a write without an idempotency key and without access rules.
 type Write struct {
 	// Replayed is set if the write had been applied earlier, and the stored result was returned.
 	Replayed bool
-	// Meter is told what the write costs; nil = nobody.
+	// Meter, if not nil, is charged with the cost of the write.
 	Meter Meter
 	// LockWaitMS limits the wait for the SQL write lock.
 	LockWaitMS record.Optional
@@ -27,13 +27,14 @@ type Write struct {
 	SQLLimits record.SQLLimits
 
 	principal []byte
-	key       string // "" = none
+	key       string // the idempotency key, or empty
 	rules     []record.Rule
-	progress  record.SQLProgress // of a step of an SQL transaction
+	// progress describes the earlier statements if the write is part of an open SQL transaction.
+	progress record.SQLProgress
 }
 
-// SetIdempotencyKey makes the write take effect once, however often and to whichever node it is
-// sent. The key is unique for a principal.
+// SetIdempotencyKey makes the write take effect only once, no matter how often or to which node it is sent.
+// principal identifies the client, and each principal has its own set of keys.
 func (w *Write) SetIdempotencyKey(principal []byte, key string) error {
 	if len(key) == 0 || len(key) > MaxIdempotencyKey {
 		return fault.New(fault.InvalidArgument,
@@ -46,7 +47,8 @@ func (w *Write) SetIdempotencyKey(principal []byte, key string) error {
 // Idempotent reports whether the write has an idempotency key.
 func (w *Write) Idempotent() bool { return w != nil && w.key != "" }
 
-// Restrict subjects the write to all rules of one collection; see record.Guarded.
+// Restrict adds access rules that the write must satisfy. rules must be the complete rules of one
+// collection; see record.Guarded.
 func (w *Write) Restrict(rules []record.Rule) {
 	known := func(r record.Rule) bool { return r.Model == rules[0].Model && r.Collection == rules[0].Collection }
 	if !slices.ContainsFunc(w.rules, known) {
@@ -54,16 +56,17 @@ func (w *Write) Restrict(rules []record.Rule) {
 	}
 }
 
-// part returns the terms of the nth record of a write that takes several, each with its own result.
+// part returns the options for the nth record of a write that consists of several records. Each record gets
+// its own idempotency key.
 func (w *Write) part(n int) *Write {
 	if n == 0 || !w.Idempotent() {
 		return w
 	}
-	// No client can send a zero byte.
+	// The derived key cannot collide with a client's key, because no client can send a zero byte.
 	return &Write{Meter: w.Meter, principal: w.principal, key: w.key + "\x00" + strconv.Itoa(n), rules: w.rules}
 }
 
-// header returns the header of a request that is applied by the rules of a format.
+// header returns the request header for w with the given record format and encoded plan.
 func (w *Write) header(format uint64, plan []byte) record.Header {
 	h := record.Header{Format: format, Plan: plan, Rules: w.rules, SQLLimits: w.SQLLimits}
 	if w.Idempotent() {

@@ -36,22 +36,23 @@ func (d *Docs) Insert(ctx context.Context, i record.DocInsert, w *Write) (record
 	return d.n.write(ctx, &i, w)
 }
 
-// WriteMatching updates or deletes the documents that match a filter. The result of an update has them;
-// that of a delete has their number, and whether there are more.
+// WriteMatching updates or deletes the documents that match a filter. The result of an update contains the
+// documents. The result of a delete contains their number, and whether more documents match.
 func (d *Docs) WriteMatching(ctx context.Context, q *plan.Query, w *Write) (record.Result, error) {
 	return d.n.write(ctx, q, w)
 }
 
-// Drop deletes all documents of a collection, by as many records as it takes. The result
-// is that of the last one, with the number of all. If w has an idempotency key, each
-// record has its own, so a request that is repeated resumes where it was interrupted.
+// Drop deletes all documents of a collection, using as many log records as necessary. It returns the result
+// of the last record, with Count set to the total number of deleted documents. If w has an idempotency key,
+// a separate key is derived for each record, so a retried request resumes where it was interrupted.
 func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Result, error) {
 	step := record.DocDelete{Collection: []byte(collection), Step: d.dropsInSteps(ctx, collection)}
 	var deleted uint64
 	for n := 0; ; n++ {
 		res, err := d.n.write(ctx, &step, w.part(n))
 		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
-			step.Step = !step.Step // an earlier attempt may have chosen otherwise
+			// An earlier attempt with the same idempotency key may have used the other value of Step.
+			step.Step = !step.Step
 			res, err = d.n.write(ctx, &step, w.part(n))
 		}
 		if err != nil && deleted > 0 {
@@ -110,12 +111,12 @@ func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error
 type Found struct {
 	Items  []*state.Item
 	More   bool // more documents follow
-	Count  int  // of all that match, if requested
+	Count  int  // the total number of matching documents, if requested
 	Offset uint64
 }
 
-// Find returns the first documents of a collection that match, and their number if count
-// is set. It does not block writes.
+// Find returns the first page of documents in collection that match q. If count is true, it also counts all
+// matches. It does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
 	if err := d.n.Await(ctx, r); err != nil {
 		return Found{}, err
@@ -131,7 +132,8 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 	}
 	err := d.n.view(ctx, prepare)
 	if err == nil && built != nil {
-		awaitIndex(ctx, built) // scans would only delay the build
+		// Wait for the index that is being built, because scanning now would only delay the build.
+		awaitIndex(ctx, built)
 		err = d.n.view(ctx, prepare)
 	}
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 // longStatement is the time after which a running statement appears in the health checks.
 const longStatement = time.Second
 
-// WithQueryLimits returns a context whose SQL queries have other limits than the usual limits.
+// WithQueryLimits returns a context in which SQL queries use the given limits instead of the defaults.
 func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Context {
 	return sqlite.WithQueryLimits(ctx, limits)
 }
 
-// Abort ends the statement or the transaction that holds the write lock, without an effect. It reports whether there
-// was one.
+// Abort rolls back the statement or transaction that holds the SQL write lock. It reports whether anything
+// was aborted.
 func (s *SQL) Abort(ctx context.Context) (aborted bool, offset uint64, err error) {
 	n := s.n
 	if err := n.formats.require(ctx, record.FormatSQLLimits); err != nil {
@@ -42,14 +42,16 @@ func (s *SQL) Abort(ctx context.Context) (aborted bool, offset uint64, err error
 	return err == nil, res.Offset, err
 }
 
-// Limit sets the limits of the following requests, given the limits that the caller has asked for. It returns the
-// limits that apply.
+// Limit sets the limits for the following requests of the transaction, and returns them. own holds the
+// limits that the caller asked for. If the transaction was begun with a timeout, a request gets at most the
+// remaining time.
 func (t *SQLTransaction) Limit(own record.SQLLimits) record.SQLLimits {
 	t.limits = t.local().Limits(own, t.s.n.fsm.Now())
 	return t.limits
 }
 
-// timed returns a context that also ends after the timeout of the statement. timedOut recognizes that.
+// timed returns a context that also ends when the statement timeout expires. Use timedOut to detect that
+// case.
 func (t *SQLTransaction) timed(ctx context.Context) (context.Context, context.CancelFunc) {
 	if t.limits.TimeoutMS == 0 {
 		return ctx, func() {}
@@ -59,7 +61,8 @@ func (t *SQLTransaction) timed(ctx context.Context) (context.Context, context.Ca
 
 func timedOut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), sqlite.ErrTimeout) }
 
-// result waits for the answer to a step of the log. If the timeout passes first, it rolls the transaction back.
+// result waits for the answer to a step (a statement of the transaction) that is already in the log. If the
+// statement timeout expires first, it rolls the transaction back.
 func (t *SQLTransaction) result(ctx context.Context, step *record.Result) (sqltx.Answer, error) {
 	end, open := t.local().End()
 	running, cancel := t.timed(ctx)
@@ -71,13 +74,14 @@ func (t *SQLTransaction) result(ctx context.Context, step *record.Result) (sqltx
 		}
 	}
 	if fault.Is(err, fault.TransactionEnded) && open && t.limits.TimeoutMS > 0 && t.s.n.fsm.Now() >= end {
-		return a, sqlite.ErrTimeout.At(step.Offset) // the leader has ended it at the timeout of its begin
+		// The leader ended the transaction because the timeout given to Begin expired.
+		return a, sqlite.ErrTimeout.At(step.Offset)
 	}
 	return a, err
 }
 
-// checkSQL reports a statement that has been running for long, or for which this node has no room. It does not
-// quote the statement, because health checks need no credential.
+// checkSQL reports a statement that has been running for a long time, or for which this node lacks disk
+// space. It does not quote the statement, because health checks can be read without credentials.
 func (h *Health) checkSQL() []Check {
 	switch holder := h.store.SQLTransactions().Holder(h.store.Now()); {
 	case holder.NoRoom != nil:
