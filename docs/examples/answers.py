@@ -60,7 +60,7 @@ def ask(db: Client, tenant: str, question: str) -> None:
 
 
 def sync(db: Client, tenant: str, folder: str) -> None:
-    if "/" in tenant:  # Its ids would be in the range of another tenant.
+    if "/" in tenant:  # The tenant's ids could overlap with the ids of another tenant.
         sys.exit("the name of a tenant must not contain a slash")
     current = read_current(db)
     if current.value.get("switching"):
@@ -99,7 +99,7 @@ def replace_file(db: Client, current: Item, tenant: str, name: str, text: str) -
     ]
     try:
         with db.transaction() as tx:
-            tx.check(CURRENT, current.revision)  # A switch that has begun would miss this write.
+            tx.check(CURRENT, current.revision)  # Fail if a model switch has begun.
             tx.delete_vectors(collection, {"tenant": tenant, "file": name})
             tx.upsert_vectors(collection, points)
     except Conflict:
@@ -127,7 +127,7 @@ def choose_model(db: Client, model: str) -> None:
 def switch(db: Client, old: Item, model: str) -> Item:
     """Embed all passages into a new collection, and make it the current collection."""
     begun = db.put(CURRENT, {**old.value, "switching": True}, if_revision=old.revision)
-    # Revisions never repeat, so an interrupted or concurrent switch has another collection.
+    # Revisions never repeat, so an interrupted or concurrent switch uses a different name.
     collection, embed = f"passages-{begun.revision}", MODELS[model]
     db.vectors(collection).create(dim=len(embed("any text")))
     if "collection" in old.value:

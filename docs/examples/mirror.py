@@ -27,22 +27,22 @@ class Mirror:
     def __init__(self, source: kissvdb.Client, target: sqlite3.Connection) -> None:
         self.source, self.target = source, target
         self.stale_ids: Set[int] = set()  # the rows that must be read again
-        self.stale_table = False  # all rows must be read again
+        self.stale_table = False  # whether all rows must be read again
 
     def sync(self) -> None:
-        """Move the data and the position to a recent offset, in one transaction of the target."""
+        """Update the mirrored data and the stored stream position in one local transaction."""
         with self.target:
             self.catch_up()
             self.copy_rows(self.source.query)
             # The rows may be newer than the position. If so, the stream reports them now.
             self.catch_up()
             if self.stale_ids or self.stale_table:
-                with self.source.sql_transaction("immediate") as tx:  # no row changes meanwhile
+                with self.source.sql_transaction("immediate") as tx:  # blocks other SQL writes
                     self.catch_up()
                     self.copy_rows(tx.query)
 
     def wait(self) -> None:
-        """Return after a change, or when the stream reports its position, every 15 seconds."""
+        """Wait for the next change or progress event. Progress arrives every 15 seconds."""
         next(event for event in self.events() if not is_caught_up(event))
 
     def events(self) -> Iterator[kissvdb.Event]:
@@ -57,7 +57,7 @@ class Mirror:
         )
 
     def catch_up(self) -> None:
-        """Apply all events up to an offset that is at least as recent as every earlier read."""
+        """Apply events until the position includes every change that earlier queries saw."""
         for event in self.events():
             if is_caught_up(event):
                 position = (event.cluster, event.offset)
@@ -66,7 +66,7 @@ class Mirror:
             self.apply(event)
 
     def apply(self, event: kissvdb.Event) -> None:
-        if event.type == "snapshot":  # the first start, a gap, a restore, or another cluster
+        if event.type == "snapshot":  # The stream cannot resume, so reload everything.
             self.target.execute("DELETE FROM customers")
             self.stale_table = True
         elif event.type == "state_updated":
@@ -78,7 +78,7 @@ class Mirror:
             changes = event.data.get("changes", [])
             ids = {change["rowid"] for change in changes if change["table"] == "invoices"}
             self.stale_ids |= ids
-            if event.data.get("more") or not ids:  # too many rows to list, or a changed schema
+            if event.data.get("more") or not ids:  # The event does not list all changed rows.
                 self.stale_table = True
 
     def copy_rows(self, query: Query) -> None:

@@ -1,4 +1,4 @@
-"""Prints every change of a cluster, in order and once, whatever happens to its nodes.
+"""Prints every change of a cluster, in order and exactly once, and resumes after failures.
 
     python3 stream.py http://127.0.0.1:9917/v1/stream
 """

@@ -8,10 +8,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus gets metrics from no node
+          summary: Prometheus gets no metrics from any node
           description: Check whether the nodes run, and whether Prometheus has their addresses and a token for the metrics.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#metrics
-      # A job is a cluster if it has had such metrics: within a week, or within a day if its targets are gone too.
+      # A scrape job counts as a cluster if it has reported KissVDB metrics within the last week.
+      # If its targets were removed, that period is one day.
       - alert: KissVDBClusterDown
         expr: |
           (
@@ -21,7 +22,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus gets metrics from no node of {{ $labels.job }}
+          summary: Prometheus gets no metrics from any node of {{ $labels.job }}
           description: Start the nodes. If they run, check the network to them, and whether the token for the metrics has expired.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#metrics
       - alert: KissVDBNoMajority
@@ -58,14 +59,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The nodes of {{ $labels.job }} have different data, and none of the versions has a majority
-          description: Compare the nodes with kissvdb verify, and replace those that are wrong.
+          description: Compare the nodes with kissvdb verify, and replace the nodes whose data is wrong.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/RELIABILITY.md#damaged-data
       - alert: KissVDBNodeHalted
         expr: kissvdb_halted_offset and kissvdb_halted == 1
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has halted, because its data differs at offset {{ $value | printf "%.0f" }}'
-          description: It keeps its data and serves only backups. Back up each node before you choose which data stays.
+          description: The node keeps its data and serves only backups. Back up each node before you choose which data to keep.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#a-node-has-halted
       - alert: KissVDBRequestsFail
         expr: |
@@ -75,14 +76,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its requests"
-          description: The log names failed requests. The message that clients get says what to do about each error.
+          description: The node's log lists the failed requests. Each error response says what to do.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/HTTP.md#errors
       - alert: KissVDBStreamGaps
         expr: increase(kissvdb_stream_gaps_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: Clients of {{ $labels.instance }} have missed events
-          description: They were disconnected for longer than the node's stream history covers. Raise WAL_RETENTION_SEGMENTS on all nodes.
+          description: The clients were disconnected for longer than the node's stream history covers. Raise WAL_RETENTION_SEGMENTS on all nodes.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#stream-history
 
       # The next failure would affect clients.
@@ -92,15 +93,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.job }} does not answer the other nodes"
-          description: Start it with its data directory. If the machine is lost, replace it.
+          description: Start the node with its data directory. If the machine is lost, replace it.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
       - alert: KissVDBVoteMissing
         expr: max by (job) (kissvdb_warning{check="voters"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A node of {{ $labels.job }} has no vote, although no operator has taken it
-          description: Run kissvdb status. It names the node, and says what to do. Do not stop other nodes until it votes.
+          summary: A node of {{ $labels.job }} is a non-voter, although nobody demoted it
+          description: Run kissvdb status. It names the node, and says what to do. Do not stop other nodes until that node is a voter again.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
       - alert: KissVDBMemberLags
         expr: |
@@ -110,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.job }} is more than a minute behind"
-          description: Look at its disk, its CPU and its network. A node that copies all data needs some time.
+          description: Check the node's disk, CPU and network. A lag is normal while a node copies a snapshot.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#disk-and-memory
       - alert: KissVDBElections
         expr: max by (job) (changes(kissvdb_raft_term[15m])) > 3
@@ -130,8 +131,8 @@ groups:
         expr: kissvdb_data_rebuilding == 1
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} had damaged data and copies that of the other nodes"
-          description: Check its disk. Do not stop other nodes before it has finished.
+          summary: "{{ $labels.instance }} had damaged data and is copying the data from the other nodes"
+          description: Check the node's disk. Do not stop other nodes before the copy has finished.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/RELIABILITY.md#damaged-data
       - alert: KissVDBWarning
         expr: kissvdb_warning{check!~"disk|memory|log|files|clock|backup|voters|.*_certificate"} == 1
@@ -160,7 +161,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses most of its memory"
-          description: See what takes it with `kissvdb status --memory`. Delete data, or give all nodes more memory. Writes fail at 70 %.
+          description: Run `kissvdb status --memory` to see what uses the memory. Delete data, or give all nodes more memory. Writes fail at 70 %.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
       - alert: KissVDBSlowDisk
         expr: |
@@ -178,22 +179,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot write snapshots"
-          description: Its log gives the reason. Without snapshots the Raft log grows, and starts take longer.
+          description: The node's log gives the reason. Without snapshots the Raft log grows, and starts take longer.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#disk-and-memory
       - alert: KissVDBCertificateExpires
         expr: kissvdb_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600
         labels: {severity: warning}
         annotations:
           summary: A certificate of {{ $labels.instance }} ({{ $labels.use }}) expires in {{ $value | humanizeDuration }}
-          description: Renew it, and send the node SIGHUP.
+          description: Renew the certificate, and send the node SIGHUP.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/SECURITY.md#certificates-between-nodes
       - alert: KissVDBClockWrong
         expr: abs(kissvdb_clock_ahead_seconds) > 2
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The clock of {{ $labels.instance }} differs from most others by {{ $value | humanizeDuration }}
-          description: Synchronize it by NTP.
+          summary: The clock of {{ $labels.instance }} differs from the clocks of most other nodes by {{ $value | humanizeDuration }}
+          description: Synchronize the clock with NTP.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#clocks
       - alert: KissVDBExpiryLate
         expr: min by (job) (kissvdb_store_time_behind_seconds) > 60
@@ -208,6 +209,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has most of its files open"
-          description: Raise its limit of open files. New clients are refused at the limit.
+          summary: "{{ $labels.instance }} is close to its limit of open files"
+          description: Raise the node's limit of open files. New clients are refused at the limit.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#open-files

@@ -1,6 +1,6 @@
 // Serves the board and signs its tokens: RUSTKISS_API_KEY=... node login.mjs
 //
-// This stands in for a real login. It believes any name and team, where an application would check a password or a
+// This stands in for a real login. It accepts any name and team, whereas an application would check a password or a
 // session. It never sees a task: the page talks to the cluster, which enforces the rules of the token.
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ if (key.length < 32) throw new Error('set RUSTKISS_API_KEY to the key of the clu
 function sign(user, team) {
   const claims = {
     sub: user,
-    team, // for the page
+    team, // Only the page reads this claim.
     exp: Math.floor(Date.now() / 1000) + 12 * 3600,
     rules: [
       { resource: 'doc/tasks', allow: ['read'], where: { team } },
