@@ -1,14 +1,17 @@
 # Three nodes on one machine, to try a cluster:
 #
 #   docker compose up --build
-#   docker compose exec n1 /kissvdb status   # show the nodes
-#   docker compose kill n1                   # the others continue
+#   docker compose kill n1                   # the other nodes continue
+#   docker compose exec n2 /kissvdb status   # show the nodes
 #   docker compose up -d n1                  # bring it back
 #   docker compose down -v                   # remove everything, including the data
 #
 # The API is available on this machine only, at 127.0.0.1:9917, :9927 and :9937.
 # Containers in the same network use http://n1:9917, http://n2:9917 and
-# http://n3:9917. The nodes advertise both addresses.
+# http://n3:9917. The nodes advertise both addresses. To use commands on this
+# machine while n1 is down, name all nodes:
+#
+#   export KISSVDB_ENDPOINTS=127.0.0.1:9917,127.0.0.1:9927,127.0.0.1:9937
 #
 # Set RUSTKISS_API_KEY in the environment to protect the API. Without it, the API
 # is open.

@@ -128,6 +128,9 @@ func newWalkthrough(t *testing.T) *walkthrough {
 	w := &walkthrough{t: t, dir: t.TempDir(), nodes: &Processes{t: t}, variables: map[string]string{}}
 	w.environ = []string{"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "CURL_HOME=" + w.dir, "PYTHONPATH=" + python}
 	w.save(".curlrc", "silent\nshow-error\n")
+	if err := os.CopyFS(filepath.Join(w.dir, "docs/examples"), os.DirFS("../docs/examples")); err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(w.nodes.end)
 	listen := ports.Addresses(t, 8)
 	var pairs []string

@@ -48,6 +48,8 @@ lose_leader() {
   eventually "n1 does not lead" 20 leads n1
   "${compose[@]}" kill n1
   eventually "nobody leads without n1" 30 another_leads n1
+  docker run --rm --network host -e RUSTKISS_API_KEY -e "$(grep -o 'KISSVDB_ENDPOINTS=.*' README.md)" \
+    kissvdb:dev sql 'SELECT 1' >/dev/null || fail "with the README's endpoints, a command fails while n1 is down"
   "${compose[@]}" start n1
   eventually "n1 did not come back" 60 healthy n1
 }
