@@ -116,26 +116,56 @@ const (
 	FormatStrictRules = 8
 )
 
-// Format 8 also changes the behavior of SQL. Packages sqlite and sqltx declare these constants:
-//
-//   - sqlite.FormatTemporary: a client's transaction may create temporary objects.
-//   - sqlite.formatCatalog: the schema tables that a record reads omit the internal replay log.
-//   - sqlite.formatCheckedColumns: a record can add a column with a constraint that existing rows may violate.
-//   - sqlite.formatDeepStack: SQLite runs records on a larger stack.
-//   - sqlite.formatExactForeignKeys: a record cannot leave SQLite's count of foreign key violations negative, which
-//     would hide later violations, and cannot store rows that refer to the replay log.
-//   - sqlite.formatFullIndex: SQLITE_FULL, for example from a full-text index with too many segments, has its own
-//     error message instead of being reported as excessive growth.
-//   - sqlite.formatFullTextSettings: the content of a full-text table does not depend on the statements that the
-//     connection has run before.
-//   - sqlite.formatLoadedSchema: the schema is loaded before CREATE, so that every node refuses the name of a
-//     shadow table.
-//   - sqlite.formatMeterFirst: an exceeded step limit is reported even if the interrupted function's NULL result
-//     violates a constraint.
-//   - sqlite.formatPlainExplain: EXPLAIN returns no operands.
-//   - sqlite.formatSearchQuota: the work within a single SQLite step counts towards the quota that decides whether
-//     a request is slow.
-//   - sqltx.formatLockedMessage: a write conflict between transactions is reported with SQLite's own message.
+// Format 8 also changes the behavior of SQL.
+const (
+	// FormatCheckedColumns is the format from which ALTER TABLE can add a column whose constraints have to be
+	// checked against the existing rows.
+	FormatCheckedColumns = 8
+
+	// FormatCatalog is the format from which writes, like queries, read schema tables that omit the internal
+	// replay log.
+	FormatCatalog = 8
+
+	// FormatExactForeignKeys is the first record format with two additional foreign key rules. A record must not
+	// leave the violation count negative, which would hide the violations of later records. It also must not store
+	// rows that reference the replay log.
+	FormatExactForeignKeys = 8
+
+	// FormatFullTextSettings is the format from which the stored contents of a full-text table are independent of
+	// the statements that the connection has run earlier.
+	FormatFullTextSettings = 8
+
+	// FormatSearchQuota is the format from which the quota that decides whether a request is slow includes the
+	// work hidden in single VM steps.
+	FormatSearchQuota = 8
+
+	// FormatFullIndex is the format from which SQLITE_FULL is reported with its own message. Older formats report
+	// it as excessive growth.
+	FormatFullIndex = 8
+
+	// FormatDeepStack is the first record format for which SQLite runs on a larger stack.
+	FormatDeepStack = 8
+
+	// FormatPlainExplain is the format from which the output of EXPLAIN omits the operands.
+	FormatPlainExplain = 8
+
+	// FormatLoadedSchema is the format from which the schema is always loaded before a CREATE is compiled. SQLite
+	// rejects the name of a shadow table only if the schema is loaded, and that could differ between nodes: a
+	// rollback unloads the schema, and a query on a single node loads it again.
+	FormatLoadedSchema = 8
+
+	// FormatMeterFirst is the format from which an exceeded step limit takes precedence over other errors. A
+	// function that is interrupted at the limit returns NULL, which could otherwise be reported as a constraint
+	// violation.
+	FormatMeterFirst = 8
+
+	// FormatLockedMessage is the format from which a write conflict is reported with SQLite's message "database is
+	// locked".
+	FormatLockedMessage = 8
+
+	// FormatTemporary is the format from which a client's transaction may create temporary objects.
+	FormatTemporary = 8
+)
 
 // Format 9 (release 0.5.0) extends entries, so that nodes compare their results and agree on which SQL is slow.
 const (
@@ -147,13 +177,19 @@ const (
 	FormatScheduled = 9
 )
 
-// Format 9 also changes the behavior of SQL. Package sqlite declares these constants:
-//
-//   - sqlite.FormatShrinkingFile: once the log has reached this format, a new database file may use incremental
-//     auto-vacuum.
-//   - sqlite.formatFreshViews: a view has the columns of the current schema, whatever the connection has compiled
-//     before.
-//   - sqlite.formatFullTextCounters: a record cannot read the counters that FTS5 keeps for a connection.
+// Format 9 also changes the behavior of SQL.
+const (
+	// FormatFullTextCounters is the format from which FTS5's per-connection counters are hidden from statements.
+	FormatFullTextCounters = 9
+
+	// FormatFreshViews is the format from which the columns of a view always reflect the current schema,
+	// regardless of what the connection has compiled earlier.
+	FormatFreshViews = 9
+
+	// FormatShrinkingFile is the format that the log must have reached before a new database file may use
+	// incremental auto-vacuum.
+	FormatShrinkingFile = 9
+)
 
 // Format 10 (release 0.5.0) changes which results the idempotency table evicts.
 const (

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -192,16 +193,12 @@ func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, c
 	return root && action == sqlite3.AUTH_READ && !own
 }
 
-// formatCheckedColumns is the first record format in which ALTER TABLE can add a column whose constraints
-// have to be checked against the existing rows.
-const formatCheckedColumns = 8
-
 // checksAddedColumn reports whether pragma is the quick_check that SQLite itself runs after ALTER TABLE has
 // added a column. SQLite does so if the table is STRICT, or if the column has a CHECK constraint or is
 // generated and NOT NULL.
 func (a *authorizer) checksAddedColumn(pragma string) bool {
 	return pragma == "quick_check" && syntax.FirstWord(a.sql) == "ALTER" &&
-		(!a.inRecord || a.format >= formatCheckedColumns)
+		(!a.inRecord || a.format >= record.FormatCheckedColumns)
 }
 
 // changesTemporary reports whether an action changes a temporary table, view, index or trigger.

@@ -15,9 +15,6 @@ import (
 // virtual table only if no real table has the name, so the real schema table is renamed while a client's
 // statement is compiled.
 
-// formatCatalog is the first record format in which writes, like queries, read the virtual catalog tables.
-const formatCatalog = 8
-
 // openSteps is the cost, in VM steps, of opening a catalog table, which involves compiling a statement.
 const openSteps = 200
 

@@ -23,7 +23,7 @@ import (
 
 // FormatShrinkingFile is the format that the log must have reached before the database may be a shrinking file.
 // Programs that do not understand this format damage such a file when they drop a table.
-const FormatShrinkingFile = record.FormatScheduled
+const FormatShrinkingFile = record.FormatShrinkingFile
 
 const sqlShrinking = "PRAGMA auto_vacuum=INCREMENTAL"
 

@@ -15,11 +15,6 @@ import (
 // an entry share one commit, so each record must check the count itself. The count becomes negative if a
 // record repairs a violation that was introduced while foreign keys were off.
 
-// formatExactForeignKeys is the first record format with two additional foreign key rules. A record must
-// not leave the violation count negative, which would hide the violations of later records. It also must
-// not store rows that reference the replay log.
-const formatExactForeignKeys = 8
-
 // maxViolations is the maximum number of rows that a foreign key error lists.
 const maxViolations = 5
 
@@ -70,7 +65,7 @@ func (w *writer) resetForeignKeys() (err error) {
 
 // checkForeignKeys refuses a record that leaves rows that violate a foreign key.
 func (w *writer) checkForeignKeys(format uint64) error {
-	exact := format >= formatExactForeignKeys
+	exact := format >= record.FormatExactForeignKeys
 	deferred, postponed := w.c.host.violations()
 	switch {
 	case exact && w.keys.wereOff: // The count is unreliable if enforcement was off, so check all rows below.

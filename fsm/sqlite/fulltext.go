@@ -5,10 +5,6 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/fts5"
 )
 
-// formatFullTextSettings is the first record format in which the stored contents of a full-text table are
-// independent of the statements that the connection has run earlier.
-const formatFullTextSettings = 8
-
 // fullText holds the cached settings of a full-text table.
 type fullText struct {
 	// countsRows is true for tables with the option contentless_delete, for which FTS5 stores a row count
@@ -65,10 +61,6 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	l.loaded[name] = table
 	return table, nil
 }
-
-// formatFullTextCounters is the first record format in which FTS5's per-connection counters are hidden from
-// statements.
-const formatFullTextCounters = 9
 
 // Offsets and constants of FTS5.
 const (

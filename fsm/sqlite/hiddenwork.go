@@ -13,10 +13,6 @@ import (
 // its index. This file estimates such hidden work and charges it to the request's quota, so that an
 // expensive request moves to a lane. Except for commandSteps, the work does not count toward maxSteps.
 
-// formatSearchQuota is the first record format in which the quota includes the work hidden in single VM
-// steps.
-const formatSearchQuota = 8
-
 const (
 	// stepsPerPage is the cost of reading a page that may not be cached.
 	stepsPerPage = 16

@@ -172,10 +172,6 @@ func (b *budget) addNames(bytes int) error {
 	return nil
 }
 
-// formatFullIndex is the first record format in which SQLITE_FULL is reported as errFull. Older formats
-// report it as errGrowth.
-const formatFullIndex = 8
-
 var (
 	errFull = refuseAs(sqlite3.FULL,
 		"the temporary tables have more than 512 MiB, a table is out of row numbers, "+

@@ -31,7 +31,7 @@ func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 	if f == nil {
 		return nil, cause
 	}
-	if f == errFull && format < formatFullIndex {
+	if f == errFull && format < record.FormatFullIndex {
 		f = errGrowth
 	}
 	w.forgetSchema()

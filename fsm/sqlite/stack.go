@@ -28,9 +28,6 @@ const (
 	maxShallowDepth = 200
 )
 
-// formatDeepStack is the first record format that runs on the larger stack.
-const formatDeepStack = 8
-
 // enlargeStack allocates the larger stack and switches to it. The engine must be idle.
 func (h *host) enlargeStack() error {
 	at := uint32(h.env.Xmemalign(stackAlign, stackSpace))

@@ -8,20 +8,6 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// formatPlainExplain is the first record format in which the output of EXPLAIN omits the operands. See
-// clearOperands.
-const formatPlainExplain = 8
-
-// formatLoadedSchema is the first record format in which the schema is always loaded before a CREATE is
-// compiled. SQLite rejects the name of a shadow table only if the schema is loaded, and that could differ
-// between nodes: a rollback unloads the schema, and a query on a single node loads it again.
-const formatLoadedSchema = 8
-
-// formatMeterFirst is the first record format in which an exceeded step limit takes precedence over other
-// errors. A function that is interrupted at the limit returns NULL, which could otherwise be reported as a
-// constraint violation.
-const formatMeterFirst = 8
-
 // statement runs the statement of op with the given index, and charges it to the budget left.
 func (w *writer) statement(op *operation, index int, left *budget) (record.SQLResult, error) {
 	x := &op.x.Statements[index]
@@ -59,7 +45,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
-	if op.format >= formatFullTextSettings && w.c.host.meter.commanded {
+	if op.format >= record.FormatFullTextSettings && w.c.host.meter.commanded {
 		// Force a reload of the schema, because until then FTS5 remembers a changed setting even if it is
 		// rolled back.
 		w.schema = true
@@ -67,13 +53,13 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if err = w.account(s, left, err); err == nil && w.captures() {
 		err = w.log.finish(s)
 	}
-	if err == nil && s.schema && op.format >= formatFreshViews {
+	if err == nil && s.schema && op.format >= record.FormatFreshViews {
 		err = w.forgetViewColumns()
 	}
 	if w.detached && len(res.Columns) > 0 {
 		_, res.Types = s.columns()
 	}
-	if op.format >= formatPlainExplain && len(res.Rows) > 0 && syntax.FirstWord(s.SQL()) == "EXPLAIN" {
+	if op.format >= record.FormatPlainExplain && len(res.Rows) > 0 && syntax.FirstWord(s.SQL()) == "EXPLAIN" {
 		clearOperands(&res)
 	}
 	if s.counts {
@@ -85,7 +71,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 
 // prepare compiles a statement of a record.
 func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
-	if word := syntax.FirstWord(string(sql)); format >= formatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
+	if word := syntax.FirstWord(string(sql)); format >= record.FormatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
 		if err := w.c.loadSchema(); err != nil {
 			return nil, err
 		}
@@ -114,12 +100,12 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 	if err := w.log.start(s, index); err != nil {
 		return err
 	}
-	if op.format >= formatFullTextSettings {
+	if op.format >= record.FormatFullTextSettings {
 		if err := w.log.prepareFullText(w.log.mayWrite); err != nil {
 			return err
 		}
 	}
-	if op.format < formatSearchQuota {
+	if op.format < record.FormatSearchQuota {
 		return nil
 	}
 	if op.quota == nil {
@@ -144,7 +130,7 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if left.growthErr != nil {
 		return left.growthErr
 	}
-	if meter.steps > left.steps && w.format >= formatMeterFirst {
+	if meter.steps > left.steps && w.format >= record.FormatMeterFirst {
 		return errSteps
 	}
 	// Check the limits directly, because a virtual table may have replaced or ignored their errors.

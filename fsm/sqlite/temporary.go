@@ -3,6 +3,8 @@ package sqlite
 import (
 	"fmt"
 	"math"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // A client's transaction may create temporary objects. The transaction holds the write lock, so the objects
@@ -10,7 +12,7 @@ import (
 // them in constant time.
 
 // FormatTemporary is the first record format in which a client's transaction may create temporary objects.
-const FormatTemporary = 8
+const FormatTemporary = record.FormatTemporary
 
 // maxTemporary is how many bytes the temporary tables and indexes may have.
 const maxTemporary = 512 << 20

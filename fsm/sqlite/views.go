@@ -2,10 +2,6 @@ package sqlite
 
 import "github.com/ncruces/go-sqlite3"
 
-// formatFreshViews is the first record format in which the columns of a view always reflect the current
-// schema, regardless of what the connection has compiled earlier.
-const formatFreshViews = 9
-
 // forgetViewColumns drops the columns that SQLite has cached for views. It must follow each change of the schema.
 //
 // SQLite derives the columns of a view at its first use, which may be a query that only one node runs. It keeps

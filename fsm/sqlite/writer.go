@@ -290,11 +290,11 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a := &c.authorizer
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary
-	a.quota, c.host.hidesCounters = op.quota, op.format >= formatFullTextCounters
+	a.quota, c.host.hidesCounters = op.quota, op.format >= record.FormatFullTextCounters
 	defer func() { a.quota, c.host.hidesCounters = nil, false }()
-	c.catalog.off = op.format < formatCatalog
+	c.catalog.off = op.format < record.FormatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
-	if op.format < formatDeepStack {
+	if op.format < record.FormatDeepStack {
 		// Load the schema first, because it may be nested too deeply for the small stack.
 		if err := c.loadSchema(); err != nil {
 			return execResult{}, err
@@ -330,7 +330,7 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if err := w.checkForeignKeys(op.format); err != nil {
 		return err
 	}
-	if op.format >= formatExactForeignKeys {
+	if op.format >= record.FormatExactForeignKeys {
 		w.c.host.clearViolations()
 	}
 	return nil

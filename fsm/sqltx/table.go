@@ -17,10 +17,6 @@ const (
 	maxLifetimeMS = int64(5 * time.Minute / time.Millisecond)
 )
 
-// formatLockedMessage is the first record format in which a write conflict is reported with SQLite's
-// message "database is locked".
-const formatLockedMessage = 8
-
 var (
 	// ErrEnded refuses a request for a transaction that is not open or belongs to another owner.
 	ErrEnded = fault.New(fault.TransactionEnded,
@@ -282,7 +278,7 @@ func (tb *Table) upgrade(c *record.Change, index uint64, t *transaction) *fault.
 	case t == tb.holder:
 	case t.mode == record.SQLReadOnly:
 		return sqlite.ErrReadOnly
-	case t.outdated && c.Format < formatLockedMessage:
+	case t.outdated && c.Format < record.FormatLockedMessage:
 		return errOutdatedBefore8
 	case t.outdated:
 		return sqlite.ErrOutdated
