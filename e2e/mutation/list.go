@@ -379,7 +379,7 @@ var mutations = []mutation{
 		name:   "old-values-dropped",
 		breaks: "a connected stream under a rule gets no gap from what others write",
 		file:   "fsm/event/append.go",
-		old:    "	l.readers.olds.add(events)\n",
+		old:    "	l.readers.previous.add(events)\n",
 		new:    "",
 		by:     test("fsm/event", "TestRulesOutlastTheRing"), says: "gaps",
 	},

@@ -49,7 +49,7 @@ func (l *Log) Append(events []record.Event) error {
 			return fmt.Errorf("event: append: %w", err)
 		}
 	}
-	l.readers.olds.add(events)
+	l.readers.previous.add(events)
 	if skipped > 0 {
 		l.pending, l.skipped, l.skippedChain = nil, l.head+uint64(skipped), base
 	}

@@ -27,7 +27,7 @@ type readers struct {
 	dir        *directory
 	changed    *signal         // wakes cursors
 	dispatcher *dispatcher     // wakes the subscriptions that have a filter
-	olds       *previousValues // the values that recent events have replaced
+	previous   *previousValues // the values that recent events have replaced
 	closed     <-chan struct{}
 	replays    chan struct{} // a semaphore that admits maxReplays readers of files
 	epoch      atomic.Uint64 // see Log.SetEpoch
@@ -37,7 +37,7 @@ type readers struct {
 
 func newReaders(current func() *view, dir *directory, previous *previousValues, closed <-chan struct{}) *readers {
 	r := &readers{
-		view: current, dir: dir, changed: newSignal(), olds: previous, closed: closed,
+		view: current, dir: dir, changed: newSignal(), previous: previous, closed: closed,
 		replays: make(chan struct{}, maxReplays),
 	}
 	r.dispatcher = newDispatcher(r)
@@ -54,7 +54,7 @@ func newReaders(current func() *view, dir *directory, previous *previousValues, 
 func (r *readers) notify() {
 	r.changed.raise()
 	r.dispatcher.raise()
-	r.olds.published()
+	r.previous.published()
 }
 
 // Cursor reads the log forward from its own position. Between calls it holds no queue

@@ -74,7 +74,7 @@ type dispatcher struct {
 func newDispatcher(r *readers) *dispatcher {
 	return &dispatcher{
 		readers: r, raised: make(chan struct{}, 1),
-		cursor: Cursor{shared: r, splits: true, urgent: true}, previous: previousReader{source: r.olds},
+		cursor: Cursor{shared: r, splits: true, urgent: true}, previous: previousReader{source: r.previous},
 		interests: newInterests(), inboxes: map[*inbox]struct{}{}, unfiltered: map[*inbox]struct{}{},
 	}
 }

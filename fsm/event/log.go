@@ -97,7 +97,7 @@ func Open(cfg Config) (*Log, error) {
 	l.wg.Go(func() { l.readers.changed.run(ctx) })
 	l.wg.Go(func() { l.readers.dispatcher.run(ctx) })
 	if cfg.Dir != "" {
-		l.wg.Go(func() { l.readers.olds.run(ctx) })
+		l.wg.Go(func() { l.readers.previous.run(ctx) })
 		l.wg.Go(func() { l.sealer.run(ctx) })
 		l.sealer.wake()
 	}
@@ -129,7 +129,7 @@ func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), 
 
 // CacheBytes returns the approximate memory use of the cached events, including their rendered form and the
 // previous values that subscriptions may need.
-func (l *Log) CacheBytes() int64 { return l.ringSize.Load() + l.readers.olds.memory() }
+func (l *Log) CacheBytes() int64 { return l.ringSize.Load() + l.readers.previous.memory() }
 
 // Close ends all cursors with ErrClosed. It must not run concurrently with methods of
 // the applying goroutine.
@@ -190,7 +190,7 @@ func (l *Log) Shrink(bytes int64) (dropped int) {
 	if l.cfg.Dir == "" {
 		return 0
 	}
-	l.readers.olds.shrink(l.cfg.SegmentBytes)
+	l.readers.previous.shrink(l.cfg.SegmentBytes)
 	if !l.cfg.Expendable {
 		return 0
 	}

@@ -80,7 +80,7 @@ func readUpTo(t *testing.T, s *Subscription, head uint64) (offsets []uint64, gap
 
 // spilled reports whether any previous values are in the spill file.
 func spilled(l *Log) bool {
-	previous := l.readers.olds
+	previous := l.readers.previous
 	previous.settling.Lock()
 	defer previous.settling.Unlock()
 	return previous.file.file != nil
@@ -98,14 +98,14 @@ func TestRulesOutlastTheRing(t *testing.T) {
 		subscriptions = append(subscriptions, s)
 	}
 	want := append(deleteDocuments(t, l, 10000, 500), deleteDocuments(t, l, 20, 300<<10)...)
-	testenv.Eventually(t, "the spill", func() bool { return l.readers.olds.memory() <= maxPreviousInMemory })
+	testenv.Eventually(t, "the spill", func() bool { return l.readers.previous.memory() <= maxPreviousInMemory })
 	for _, s := range subscriptions {
 		if got, gaps := readUpTo(t, s, l.Head()); gaps > 0 || !slices.Equal(got, want) {
 			t.Errorf("%d gaps and %v, want %v", gaps, got, want)
 		}
 	}
-	l.readers.olds.settle()
-	if spilled(l) || l.readers.olds.memory() > 0 {
+	l.readers.previous.settle()
+	if spilled(l) || l.readers.previous.memory() > 0 {
 		t.Error("old values are kept although everybody has read them")
 	}
 }
@@ -118,12 +118,12 @@ func TestSpillIsBounded(t *testing.T) {
 	s := l.Subscribe(0, ruledFilter(t, `{"owner":"ann"}`), Unpaced{})
 	defer s.Close()
 	deleteDocuments(t, l, 40, 1<<20)
-	l.readers.olds.settle()
+	l.readers.previous.settle()
 	late := l.Subscribe(l.Head(), ruledFilter(t, `{"owner":"ann"}`), Unpaced{})
 	defer late.Close()
 	want := deleteDocuments(t, l, 10, 1<<20)
-	l.readers.olds.settle()
-	if info, err := l.readers.olds.file.file.Stat(); err != nil || info.Size() > minSpillBytes {
+	l.readers.previous.settle()
+	if info, err := l.readers.previous.file.file.Stat(); err != nil || info.Size() > minSpillBytes {
 		t.Errorf("the file is %+v: %v", info, err)
 	}
 	if got, gaps := readUpTo(t, s, l.Head()); gaps != 1 || len(got) > 0 {

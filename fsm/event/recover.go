@@ -76,8 +76,7 @@ func (d *directory) assemble(numbers []uint64) (segs []*segment, err error) {
 			continue
 		}
 		for _, newer := range slices.Backward(numbers[i+1:]) {
-			d.log.Error("removing an event segment that follows a damaged one",
-				"file", filepath.Base(rawPath(d.path, newer)))
+			d.log.Error("removing an event segment that follows a damaged one", "segment", newer)
 			if err := removeSegment(d.path, newer); err != nil {
 				return nil, err
 			}

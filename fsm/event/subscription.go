@@ -30,7 +30,7 @@ type Subscription struct {
 func (l *Log) Subscribe(after uint64, f Filter, pacer Pacer) *Subscription {
 	s := &Subscription{
 		cursor: Cursor{shared: l.readers, splits: true},
-		filter: f, pacer: pacer, previous: previousReader{source: l.readers.olds},
+		filter: f, pacer: pacer, previous: previousReader{source: l.readers.previous},
 		inbox: &inbox{needsPrevious: f.comparesItems(), woken: make(chan struct{}, 1)},
 	}
 	s.inbox.reading.Store(after)

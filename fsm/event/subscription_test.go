@@ -192,7 +192,7 @@ func TestInterests(t *testing.T) {
 		{Type: record.SQLExecuted},
 	} {
 		found := map[*inbox]struct{}{}
-		x.each(&Event{Event: e}, &previousReader{source: l.readers.olds}, func(t *topic) {
+		x.each(&Event{Event: e}, &previousReader{source: l.readers.previous}, func(t *topic) {
 			if t != nil {
 				maps.Copy(found, t.subscribers)
 			}

@@ -101,7 +101,7 @@ func (l *Log) chainAt(v *view, offset uint64) (chain uint64, ok bool) {
 // see as a gap.
 func (l *Log) replace(segs []*segment, offset, chain uint64) {
 	l.head, l.chain, l.readByAll = offset, chain, 0
-	l.readers.olds.clear()
+	l.readers.previous.clear()
 	l.catalog.replace(segs, offset, chain, l.ring)
 	l.readers.notify()
 }
