@@ -73,6 +73,8 @@ func TestKeys(t *testing.T) {
 		{args: []string{"tx", "-"}, stdin: `{"operations":[{"op":"state.check","key":"a","if_revision":0}]}`, code: exitConflict, stderr: "kissvdb: "},
 		{args: []string{"tx", "/no/such/file"}, code: exitError, stderr: "kissvdb: open /no/such/file: no such file"},
 		{args: []string{"cluster", "remove", "n9"}, code: exitNotFound, stderr: `kissvdb: not_found: there is no member "n9"`},
+		{args: []string{"put", "unset", "null"}, stdout: "unset: revision 1\n"},
+		{args: []string{"get", "unset", "--text"}, stdout: "null\n"},
 	} {
 		c.check(t, port)
 	}

@@ -261,7 +261,7 @@ func childEnviron(environ []string) []string {
 	for _, pair := range environ {
 		switch name, _, _ := strings.Cut(pair, "="); name {
 		case "PORT_RUST_KISS_VDB", "PORT", "BIND_ADDR", "NODE_ID", "DATA_DIR", "SQLITE_ENABLED",
-			"CLUSTER_ADDR", "CLUSTER_PEERS", "CLUSTER_JOIN", "CLUSTER_NON_VOTER",
+			"CLUSTER_ADDR", "CLUSTER_BIND", "CLUSTER_PEERS", "CLUSTER_JOIN", "CLUSTER_NON_VOTER",
 			"CLUSTER_TLS_CERT", "CLUSTER_TLS_KEY", "CLUSTER_TLS_CA",
 			"ADVERTISE_URL", "SQLITE_DB_PATH", "TLS_CERT", "TLS_KEY",
 			"RUSTKISS_API_KEY", "API_KEY", "RUSTKISS_API_KEY_PREVIOUS", "API_KEY_PREVIOUS", "TOKEN_KEY":

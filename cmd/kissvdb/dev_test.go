@@ -22,7 +22,7 @@ var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid 
 // TestDev runs a cluster of child processes, kills one, and stops the rest.
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
-	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
+	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "CLUSTER_BIND=127.0.0.1:1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
 	testenv.Eventually(t, "greeting", func() bool {
 		if dev.ended() {
 			t.Fatalf("exit %d", dev.code)

@@ -29,9 +29,9 @@ func (c *Get) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	var text string
-	if c.Text && json.Unmarshal(item.Value, &text) == nil {
-		return s.printText(text)
+	var text *string
+	if c.Text && json.Unmarshal(item.Value, &text) == nil && text != nil {
+		return s.printText(*text)
 	}
 	return s.Out.Value(itemJSON(item), item.Value)
 }
