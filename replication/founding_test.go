@@ -73,6 +73,9 @@ func TestRenewedNodeIsNoCopy(t *testing.T) {
 			}
 		}
 		victim.Gossip.Round() // The peers must accept the renewed boot number in this round.
+		if !victim.Status().Confirmed {
+			t.Error("the rejoined node was taken for an old copy")
+		}
 	})
 }
 

@@ -273,7 +273,7 @@ func (w *worker) read(ctx context.Context) error {
 	offset, err := w.api.read(ctx, r)
 	if err != nil {
 		// A failed read proves nothing, but its error must be an allowed one.
-		if what, err := w.api.outcome(err); err != nil || what == check.Refused {
+		if what, unexpected := w.api.outcome(err); unexpected != nil || what == check.Refused {
 			return fmt.Errorf("%+v: %w", *r, err)
 		}
 		time.Sleep(retryPause)

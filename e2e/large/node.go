@@ -66,7 +66,7 @@ func (n *node) ready(ctx context.Context) error {
 	}
 	number, err := strconv.ParseInt(pid, 10, 64)
 	if err != nil || number == 0 {
-		return fmt.Errorf("the node is not running: %w", err)
+		return fmt.Errorf("the node is not running: its pid is %q", pid)
 	}
 	n.pid.Store(number)
 	for ; ; time.Sleep(50 * time.Millisecond) {

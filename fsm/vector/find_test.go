@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -111,6 +112,7 @@ func BenchmarkFind(b *testing.B) {
 					}
 				}
 				nextPage() // The first page builds the indexes.
+				runtime.GC()
 				for b.Loop() {
 					nextPage()
 				}
