@@ -135,9 +135,11 @@ func (c *Cursor) Next() (Row, error) {
 		return Row{}, responseError(failure)
 	}
 	row := Row{Columns: c.Columns}
-	if err := json.Unmarshal(line, &row.Values); err != nil || len(row.Values) != len(row.Columns) {
-		return Row{}, fmt.Errorf("client: cannot decode a row of %d columns: %w",
-			len(row.Columns), errors.Join(err, errFrame))
+	if err := json.Unmarshal(line, &row.Values); err != nil {
+		return Row{}, fmt.Errorf("client: cannot decode a row of %d columns: %w", len(row.Columns), err)
+	}
+	if len(row.Values) != len(row.Columns) {
+		return Row{}, fmt.Errorf("client: a row has %d values for %d columns", len(row.Values), len(row.Columns))
 	}
 	return row, nil
 }
