@@ -95,7 +95,8 @@ func TestVectors(t *testing.T) {
 		t.Errorf("get: %+v at %d, %v", point, offset, err)
 	}
 	hits, offset, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 9}, Read{})
-	if want := `[{b 2  []} {a 1 {"x":1} []} {c -1  []}]`; err != nil || offset != 5 || fmt.Sprint(hits) != want {
+	wantHits := []vector.Hit{{ID: "b", Score: 2}, {ID: "a", Score: 1, Meta: `{"x":1}`}, {ID: "c", Score: -1}}
+	if want := fmt.Sprint(wantHits); err != nil || offset != 5 || fmt.Sprint(hits) != want {
 		t.Errorf("search: %v at %d, %v, want %s", hits, offset, err, want)
 	}
 	res, err = n.Vectors.Delete(ctx, record.VectorDelete{Collection: docs, ID: []byte("b")}, nil)

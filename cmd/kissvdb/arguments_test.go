@@ -12,7 +12,7 @@ func TestUnknownCommands(t *testing.T) {
 		"GET k":       `did you mean "get"?`,
 		"set k v":     `did you mean "put"?`,
 		"docs find":   `did you mean "doc"?`,
-		"find people": `did you mean "doc find"?`,
+		"find people": `did you mean "doc find" or "vector find"?`,
 		"doc fnid":    `did you mean "doc find"?`,
 		"help stauts": `did you mean "status"?`,
 		"xyzzy":       `"xyzzy"; see kissvdb --help`,

@@ -53,7 +53,7 @@ func TestCatalog(t *testing.T) {
 		"wrong page":            {func(ops []Op) { ops[2].Read.Filter.Sort = 1 }, "the first products"},
 		"not the first match":   {func(ops []Op) { ops[3].Update.Sort = 1 }, "it selects"},
 		"beyond the rule":       {func(ops []Op) { ops[3].Update.Owner = "ann" }, "it selects"},
-		"wrong value":           {func(ops []Op) { ops[3].Update.AddRank = 2 }, "it makes"},
+		"wrong value":           {func(ops []Op) { ops[3].Update.AddRank = 2 }, "it should write"},
 		"wrong response":        {func(ops []Op) { ops[3].Update.Changed = nil }, "after offset 2"},
 		"refused and happened":  {func(ops []Op) { ops[3].Outcome = Never }, "happened 1 times"},
 		"without a request":     {func(ops []Op) { ops[3] = Op{Outcome: Never} }, "nobody sent"},

@@ -490,9 +490,9 @@ var mutations = []mutation{
 	{
 		name:   "stale-views",
 		breaks: "a query in a transaction does not fix the columns of a view",
-		file:   "fsm/sqlite/views.go",
-		old:    "const record.FormatFreshViews = 9\n",
-		new:    "const record.FormatFreshViews = 1 << 62\n",
+		file:   "fsm/record/format.go",
+		old:    "FormatFreshViews = 9\n",
+		new:    "FormatFreshViews = 1 << 62\n",
 		by:     generator, says: "differs from the leader|the results differ|the events differ",
 	},
 	{
