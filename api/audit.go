@@ -98,7 +98,8 @@ func (l *refusalLog) admit(now time.Time) (omitted int, ok bool) {
 	return omitted, true
 }
 
-// logSlow logs a slow request by its route, because paths and queries contain keys and values.
+// logSlow logs a slow request. It logs the route pattern instead of the URL, because paths and query
+// strings contain user data.
 func logSlow(w *response, r *request, took time.Duration) {
 	attrs := []any{"method", r.Method, "route", r.route.pattern, "status", w.status, "duration_ms", took.Milliseconds()}
 	if r.collection != "" {

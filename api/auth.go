@@ -86,8 +86,8 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 var errWrongKey = fault.New(fault.Unauthorized, "invalid api key")
 
 // match reports whether text is one of the API keys. It compares hashes, so that timing reveals nothing
-// about a key or its length. The returned principal is only a prefix of the hash, because principals end up
-// in stored data.
+// about a key or its length. The returned bearer is identified by only the first 8 bytes of the hash,
+// because this identifier (the principal) ends up in stored data.
 func (a *authenticator) match(text string) (bearer, bool) {
 	if text == "" {
 		return bearer{}, false

@@ -59,8 +59,8 @@ func TestKeyGrantsAccess(t *testing.T) {
 	}
 }
 
-// TestPublicPathsAreWholeSegments requests protected routes by paths that
-// resemble public ones.
+// TestPublicPathsAreWholeSegments checks that a path which only resembles a public path, such as /docsx,
+// still requires the API key.
 func TestPublicPathsAreWholeSegments(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })

@@ -43,12 +43,13 @@ func (h *backupHandlers) incremental(w *response, r *request) error {
 	})
 }
 
-// send calls take to obtain a backup and streams it to the client with write. If writing fails, the
-// connection is aborted, so that the client detects the truncation.
+// send obtains a backup from the take callback, and streams it to the client with the write callback. If
+// writing fails, the connection is aborted, so that the client detects the truncation.
 func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, archive.Info, io.Reader) error,
 	take func(context.Context) (*archive.Backup, error),
 ) error {
-	// The request timeout does not apply, because a snapshot of a large state takes longer.
+	// Do not apply the request timeout, because taking a snapshot of a large store can last longer than
+	// that timeout.
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.policy.draining, cancel)()

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/backup"
 )
 
-// TestLongBackup checks that a backup may take longer than the request timeout.
+// TestLongBackup checks that a backup succeeds even if it takes longer than the request timeout.
 func TestLongBackup(t *testing.T) {
 	n := openNodeWith(t, node.Config{Dir: t.TempDir()})
 	f := newFixtureOn(t, n, func(cfg *Config) { cfg.RequestTimeout = time.Millisecond })

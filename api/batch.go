@@ -74,8 +74,9 @@ type batchResult struct {
 	Error *errorSummary `json:"error,omitzero"`
 }
 
-// results returns one result for each put, taken from b.refused or else from applied, which holds the
-// results of the log record. It also returns the number of keys written.
+// results returns one result for each put, and the number of keys written. A put that failed validation
+// gets its error from b.refused. All other puts get their results from the applied slice, which holds the
+// results of the log record.
 func (b *batch) results(applied []record.Result) (results []batchResult, written int) {
 	results = make([]batchResult, len(b.puts))
 	for i, refused := range b.refused {

@@ -96,8 +96,8 @@ func BenchmarkUpsertPoint(b *testing.B) {
 	benchSend(b, f.server, "POST", "/v1/vector/docs/upsert", string(vectorBody(384, 1, shortest)))
 }
 
-// BenchmarkSearch measures the overhead of a search: the collection has one
-// point.
+// BenchmarkSearch measures the API's overhead for a vector search. The collection has only one point, so
+// the search itself takes almost no time.
 func BenchmarkSearch(b *testing.B) {
 	f := newFixture(b, nil)
 	f.post("/v1/vector/docs", `{"dim":384,"metric":"cosine"}`)

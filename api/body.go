@@ -55,8 +55,9 @@ type bodyReader struct {
 	reserved int64
 }
 
-// expect sets the read deadline for the body, and rejects a Content-Length above the limit. It is called
-// for all routes, because net/http reads the rest of any body before it reuses the connection.
+// expect sets the read deadline for the body, and rejects a Content-Length above the limit. Even routes
+// that ignore the body need the deadline, because net/http reads the rest of any body before it reuses the
+// connection.
 func (b *bodyReader) expect(r *http.Request) error {
 	if r.ContentLength == 0 {
 		return nil
@@ -131,8 +132,9 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	}
 }
 
-// end converts the error that ended the reading of the body to an API error, or to nil for io.EOF. After
-// io.EOF it clears the read deadline, because net/http keeps reading the connection to detect a disconnect.
+// end converts the error from the last read of the body to an API error, or to nil for io.EOF. After io.EOF
+// it clears the read deadline: net/http keeps reading the connection to detect a disconnect, and would take
+// an expired deadline for one.
 func (b *bodyReader) end(err error) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f

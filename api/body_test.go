@@ -30,7 +30,8 @@ func TestContentTypes(t *testing.T) {
 	f.do("PUT", "/v1/state/k", `{"value":1}`, headers{"Content-Encoding": "identity"}).want(t, 200, `{"key":"k","revision":6,"expires_at_ms":null}`)
 }
 
-// TestBodyLimitWithoutLength sends a body without a Content-Length.
+// TestBodyLimitWithoutLength checks that the size limit also applies to a body that is sent without a
+// Content-Length.
 func TestBodyLimitWithoutLength(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxBodyBytes = 5000 })
@@ -111,8 +112,8 @@ func TestBodyThatDoesNotArrive(t *testing.T) {
 	}
 }
 
-// TestBodyDeadlineEndsWithTheBody checks that a connection outlives the
-// deadline of a body that has arrived.
+// TestBodyDeadlineEndsWithTheBody checks that the read deadline of a request body is cleared once the body
+// has arrived, so that the connection can still be used after that deadline.
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 	t.Parallel()
 	// Retry with longer timeouts: a busy machine may miss a short timeout, whereas a real bug fails with

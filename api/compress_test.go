@@ -50,8 +50,8 @@ func plainText(t *testing.T, a answer) string {
 	return string(text)
 }
 
-// TestCompressedResponses checks the compression of short and long responses, whether they are written at
-// once or in chunks.
+// TestCompressedResponses checks that long responses are compressed with the client's preferred encoding,
+// whether they are written at once or in chunks, and that short responses are not compressed.
 func TestCompressedResponses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

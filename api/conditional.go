@@ -118,10 +118,10 @@ func mergePrecondition(
 	return false, nil
 }
 
-// chooseRevision picks the single revision on which a write is made conditional when If-Match lists
-// several. It picks the highest listed revision that does not exceed the key's current revision. A retry of
-// the write picks the same revision, unless the list also contains the revision that the first attempt
-// created.
+// chooseRevision picks one of the revisions that If-Match lists, because the store can check a write
+// against only a single revision. It picks the highest listed revision that does not exceed the key's
+// current revision. With this rule, a retry of a write that has succeeded picks the same revision as the
+// first attempt, unless the list also contains the revision that the first attempt created.
 func chooseRevision(r *request, store *node.State, key string, revisions []uint64) (uint64, error) {
 	switch len(revisions) {
 	case 0:

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestConditionalWrites tries each precondition on an item at revision 2, and on an item that does not
-// exist.
+// TestConditionalWrites checks the status of writes with each kind of precondition, on an item at revision
+// 2 and on a missing item. A write that fails must change nothing.
 func TestConditionalWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -110,8 +110,8 @@ func TestETag(t *testing.T) {
 	}
 }
 
-// TestPreconditionWithoutRevisions sends conditional headers to the write routes that do not compare
-// revisions.
+// TestPreconditionWithoutRevisions checks that the write routes which cannot compare revisions reject
+// conditional headers with 400 instead of ignoring them.
 func TestPreconditionWithoutRevisions(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)

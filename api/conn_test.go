@@ -69,7 +69,8 @@ func TestStreamsUseAllConns(t *testing.T) {
 		}
 		streams = append(streams, c)
 	}
-	// Connections that send nothing must not use up the spare connections.
+	// Open connections that send nothing. They must not use up the spare connections that the server keeps
+	// for health checks.
 	for range 20 {
 		f.dial()
 	}
@@ -88,7 +89,8 @@ func TestStreamsUseAllConns(t *testing.T) {
 	testenv.Until(t, func() bool { status, _ := f.dial().get("/v1/state/a"); return status == 200 })
 }
 
-// TestErrorsBeforeTheHandler sends malformed requests that net/http rejects before it calls a handler.
+// TestErrorsBeforeTheHandler checks that malformed requests get an error in the API's JSON format, although
+// net/http rejects them before it calls a handler.
 func TestErrorsBeforeTheHandler(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -119,8 +121,8 @@ func TestErrorsBeforeTheHandler(t *testing.T) {
 	}
 }
 
-// TestInvalidUTF8InThePath sends paths that decode to invalid UTF-8. They reach the handlers, because their
-// percent-encoding is valid.
+// TestInvalidUTF8InThePath checks that a path which decodes to invalid UTF-8 is rejected with 400. net/http
+// lets such paths through, because their percent-encoding is valid.
 func TestInvalidUTF8InThePath(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestConsole fetches the page and everything it loads, without a key.
+// TestConsole checks that the web console and all files that it loads are served without an API key, and
+// can be cached.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
@@ -61,7 +62,8 @@ func TestConsoleMembers(t *testing.T) {
 	}
 }
 
-// imports returns the paths of the files that content links to or imports, resolved relative to from.
+// imports returns the paths of the files that a page or script links to or imports. The arguments are its
+// own path, against which relative links are resolved, and its content.
 func imports(from, content string) (paths []string) {
 	for _, m := range regexp.MustCompile(`(?:src="|<link [^>]*href="| from ')([^"']+)`).FindAllStringSubmatch(content, -1) {
 		if u, err := (&url.URL{Path: from}).Parse(m[1]); err == nil {

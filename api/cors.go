@@ -21,8 +21,8 @@ var (
 		"Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag"}
 )
 
-// cors decides which pages of other origins may read responses. Header names are listed
-// individually because the wildcard does not include Authorization and not all browsers
+// cors decides which web pages from other origins may read responses. The CORS headers list header names
+// individually instead of using "*", because the wildcard does not cover Authorization and not all browsers
 // support it.
 type cors struct {
 	// origins lists the allowed origins. Nil allows any origin.

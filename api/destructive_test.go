@@ -14,7 +14,8 @@ func newItemFixture(t *testing.T) *fixture {
 	return f
 }
 
-// TestMistakesChangeNothing sends requests that would destroy more than was meant.
+// TestMistakesChangeNothing sends mistaken requests, such as a delete with a misplaced condition, that
+// would destroy more data than intended. Each must be rejected without changing anything.
 func TestMistakesChangeNothing(t *testing.T) {
 	t.Parallel()
 	f := newItemFixture(t)

@@ -87,7 +87,8 @@ func (h *docHandlers) patch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	// The mustExist result is not needed, because a patch never creates a document.
+	// Ignore the first result, which says whether the document must already exist. A patch never creates a
+	// document anyway.
 	if _, err := mergePrecondition(r, h.writer.store, key, &patch.IfRevision); err != nil {
 		return err
 	}
@@ -241,9 +242,9 @@ type docRef struct {
 
 func (d *docRef) key() []byte { return []byte(record.DocumentKey(string(d.Collection), string(d.ID))) }
 
-// check validates the collection name and the id. missing is the caller's error, if any, about another
-// required field. A missing collection or id takes precedence over that error, but an invalid collection or
-// id does not.
+// check validates the collection name and the id. The "missing" argument is the caller's error, if any,
+// about another required field. Errors are reported in this order: a missing collection or id, the caller's
+// error, an invalid collection or id.
 func (d *docRef) check(l *limits, missing error) error {
 	return cmp.Or(wire.Require("collection", d.Collection), wire.Require("id", d.ID), missing,
 		l.checkCollection(string(d.Collection)), l.checkID(string(d.ID)))

@@ -195,8 +195,8 @@ func TestDocFind(t *testing.T) {
 			t.Errorf("%s finds %q, want %q", c.body, got, c.ids)
 		}
 	}
-	// A document that is written as a key may have an id longer than MAX_ID_LEN. Pagination must still get
-	// past it.
+	// A document that is written through /v1/state can have an id longer than MAX_ID_LEN. Such an id must
+	// still be accepted as the cursor for the next page.
 	long := strings.Repeat("x", 200)
 	f.put("/v1/state/doc:long:"+long, `{"value":1}`)
 	f.put("/v1/doc/long/y", `1`)
@@ -212,7 +212,8 @@ func TestDocFind(t *testing.T) {
 	f.do("POST", "/v1/doc/people/find?min_offset=10&wait_ms=1", `{}`, nil).want(t, 503, "stale_read")
 }
 
-// TestDocFindMissesNone pages through matches that are far apart.
+// TestDocFindMissesNone checks that a find reaches a match at the end of a large collection, and that
+// paging returns every match exactly once, in order.
 func TestDocFindMissesNone(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -249,7 +250,8 @@ func TestDocFindMissesNone(t *testing.T) {
 	}
 }
 
-// TestDocIndexKeys reads the document index through its docidx: keys, which appear among the ordinary keys.
+// TestDocIndexKeys checks that the document index can be read and listed as keys with the prefix "docidx:",
+// and that these keys cannot be written.
 func TestDocIndexKeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -292,8 +294,8 @@ func TestDocIndexKeys(t *testing.T) {
 	f.get("/v1/state/docidx:c:name:ann").want(t, 200, `{"key":"docidx:c:name:ann","value":{"ids":["2"]},"revision":1,"expires_at_ms":null}`)
 }
 
-// TestDocWritersShareAValue has many clients write documents with one field in
-// common, concurrently.
+// TestDocWritersShareAValue concurrently writes many documents that have the same value in one field, and
+// checks that a find for that value returns all of them.
 func TestDocWritersShareAValue(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -144,15 +144,16 @@ func (h *docHandlers) search(w *response, r *request) error {
 	return w.replyChunked(offset, newDocHits(results, fields, q.Facets != nil))
 }
 
-// decodeDocSearch decodes v, the body of a document search. ignored lists the unknown parameters and fields
-// of the request.
+// decodeDocSearch decodes v, the body of a document search. The "ignored" argument holds the names of the
+// request's unknown parameters and fields.
 func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
 	var where compactFilter
 	body := docSearchBody{filterMembers: where.members()}
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, nil, err
 	}
-	// The unknown name is probably "q" or "query". Ignoring it would match all documents.
+	// A request with an unknown name and no "text" has probably put its search words under "q" or "query".
+	// Reject it, because a search without text would match all documents.
 	if body.Text == nil && len(ignored) > 0 {
 		return nil, nil, fault.New(fault.InvalidArgument,
 			`%q is unknown; the words to search for belong in the member "text"`, ignored[0])

@@ -64,7 +64,8 @@ func TestDocSearch(t *testing.T) {
 	}
 }
 
-// TestIDInFilters uses $id in each route that takes a filter.
+// TestIDInFilters checks that "$id" in a filter selects items by their id in finds, deletes, transactions
+// and vector searches, even if a document has a field named "$id".
 func TestIDInFilters(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestDocsNeedNoOtherHost fetches the page and everything it loads.
+// TestDocsNeedNoOtherHost checks that the node itself serves the API documentation page and every file that
+// the page loads.
 func TestDocsNeedNoOtherHost(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -91,8 +91,8 @@ func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bea
 		return nil, err
 	}
 	if id, ok := q.Filter.ID(); ok && u.Upsert {
-		// An upsert by id keeps its filter as it is. The token's rules are checked when the record is
-		// applied.
+		// Do not add the token's rules to the filter of an upsert, which must consist of the id alone. The
+		// rules are checked when the record is applied instead.
 		return q, l.checkID(id)
 	}
 	return sender.narrow(q, record.Update)

@@ -73,7 +73,8 @@ func TestDeleteDocuments(t *testing.T) {
 
 	f.post("/v1/doc/many/delete?limit=1", `{"filter":{"n":1}}`).want(t, 400, "invalid_argument")
 
-	// A drop continues in the background. A retry gets the same response and deletes nothing new.
+	// A large collection is still being deleted in the background when its drop is answered. A retry with
+	// the same idempotency key must get the same response, and must not delete documents written since.
 	f.putMany("many", many)
 	named := headers{"Idempotency-Key": "drop"}
 	f.do("DELETE", "/v1/doc/many", "", named).want(t, 200, `{"deleted":22000}`)
@@ -102,7 +103,8 @@ func TestDropTakesNoFilter(t *testing.T) {
 	}
 }
 
-// TestText finds documents by their words, page by page, and deletes one.
+// TestText checks that a $text filter matches documents by their words, ignoring case and accents, in
+// finds, in pages sorted by score, and in deletes.
 func TestText(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

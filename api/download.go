@@ -14,7 +14,7 @@ type streamPolicy struct {
 	writeTimeout time.Duration
 }
 
-// download sends a body of any length, which write produces. After an error, the handler
+// download streams a body of any length, which the write callback produces. After an error, the handler
 // must abort the connection, so that the client notices that the body is incomplete.
 func (p streamPolicy) download(w *response, r *request, contentType []string, write func(io.Writer) error) error {
 	w.streaming = true

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// statuses maps each fault code to its HTTP status. The only exception is RevisionMismatch, which becomes
-// 412 if the condition came from If-Match or If-None-Match.
+// statuses maps each fault code to its HTTP status. RevisionMismatch is sent as 412 instead of the status
+// listed here if the failed condition came from If-Match or If-None-Match.
 var statuses = [...]int{
 	fault.Internal:             http.StatusInternalServerError,
 	fault.InvalidArgument:      http.StatusBadRequest,

@@ -166,8 +166,8 @@ func TestRequestIDs(t *testing.T) {
 	}
 }
 
-// TestErrorPage compares the table of docs/HTTP.md with the codes: each has a row
-// with its status, and the last column begins with "no" unless it is retryable.
+// TestErrorPage checks the table of errors in docs/HTTP.md. Each fault code must have a row with its HTTP
+// status, and the row's last column must begin with "no" if and only if the code is not retryable.
 func TestErrorPage(t *testing.T) {
 	text, err := os.ReadFile("../docs/HTTP.md")
 	if err != nil {

@@ -87,8 +87,8 @@ func TestLargeTransactionsArriveWhole(t *testing.T) {
 	f.listen("/v1/stream?progress=1&since=41&key_prefix=doc:c:0", nil).want("hello", "progress:80", "caught_up")
 }
 
-// TestStoredBytesAreCharged checks that a small request which stores a lot of data is charged for that
-// data. The rate is too low to refill during the test.
+// TestStoredBytesAreCharged checks that when a small request stores a lot of data, the stored bytes count
+// against the token's rate limit. The limit is so low that the allowance does not recover during the test.
 func TestStoredBytesAreCharged(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -138,8 +138,8 @@ func TestStoredBytesAreCharged(t *testing.T) {
 	f.do("POST", "/v1/state/a/touch", strings.Repeat(" ", 2000)+`{"ttl_ms":60000}`, bearer).want(t, 429, "rate_limited")
 }
 
-// TestScansAreCharged repeats slow scans with a token whose time budget is nearly used up, until they are
-// rejected.
+// TestScansAreCharged checks that slow finds and SQL queries use up the time budget of a rate-limited
+// token. Once the budget is overdrawn, further scans must be rejected, while plain writes still succeed.
 func TestScansAreCharged(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -222,8 +222,8 @@ func TestUndoneWorkIsCharged(t *testing.T) {
 	f.do("POST", "/v1/doc/c/find", `{"limit":1}`, bearer).contains(t, `"text"`)
 }
 
-// repeatUntilOwed repeats a request until it overdraws the token's time budget for use. Each attempt starts
-// with a nearly empty budget.
+// repeatUntilOwed repeats a request until it overdraws the token's time budget for the given category of
+// work. Each attempt starts with a nearly empty budget.
 func (f *fixture) repeatUntilOwed(use access.Use, path, body string, bearer headers) {
 	f.t.Helper()
 	limiter, token := f.server.router.limiter, f.verify(bearer)
@@ -238,8 +238,8 @@ func (f *fixture) repeatUntilOwed(use access.Use, path, body string, bearer head
 			defer answered.Store(true)
 			f.do("POST", path, body, bearer)
 		}()
-		// Poll while the request runs, because a streamed response waits for the budget to recover before
-		// it ends.
+		// Check the budget while the request is still running. A streamed response waits for the budget to
+		// recover before it ends, so a check afterwards would miss the overdraft.
 		testenv.Until(f.t, func() bool {
 			ended := answered.Load()
 			overdrawn = overdrawn || owes()
@@ -311,8 +311,9 @@ func TestConnsAreShared(t *testing.T) {
 			t.Errorf("%s: %d streams, want %d", step.name, got, step.want)
 		}
 	}
-	// The count can vary: if the first stream arrives before the node has closed the previously rejected
-	// connection, it displaces one of Bob's streams.
+	// The API key must get at least two streams. The exact number depends on timing: if its first stream
+	// arrives before the node has closed the connection rejected above, that stream displaces one of Bob's
+	// streams.
 	if got := open("Bearer " + signingKey); got < 2 {
 		t.Errorf("the API key has opened %d streams", got)
 	}

@@ -74,9 +74,9 @@ func (r *request) checkGrant(g grant) error {
 	}
 }
 
-// checkItemWrite authorizes a write to individual items of resource. If the token has only per-item rules
-// for the resource, the rules are added to the request's log record and checked when that record is
-// applied.
+// checkItemWrite authorizes a write to individual documents or vectors of resource. A token without write
+// access to the whole resource may still have rules that allow writing the items which match a filter. Such
+// rules are added to the request's log record, and checked when that record is applied.
 func (r *request) checkItemWrite(resource access.Resource) error {
 	err := r.bearer.checkWrite(resource)
 	if err == nil {
@@ -89,8 +89,8 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 	return err
 }
 
-// narrow restricts the filter of q, a delete or an update, to the items on which the token's rules allow
-// verb.
+// narrow restricts the filter of q, a delete or an update, so that it matches only the items on which the
+// token's rules allow that operation (verb).
 func (b bearer) narrow(q *plan.Query, verb record.Verbs) (*plan.Query, error) {
 	narrowed, ok := b.token.Narrow(resourceOf(q), verb, q.Where)
 	if !ok {

@@ -20,8 +20,9 @@ import (
 
 const signingKey = "a key of thirty-two bytes, or more"
 
-// newKeyedFixture returns a server that requires an API key and holds sample data. The word "shown" marks
-// data that the patterns in shownOnly grant, and "hidden" marks data that they do not grant.
+// newKeyedFixture returns a server that requires an API key and holds sample data. A token with the
+// patterns in shownOnly can access the data whose name contains "shown", but not the data whose name
+// contains "hidden".
 func newKeyedFixture(t *testing.T) *fixture {
 	t.Helper()
 	n := openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}})
@@ -72,8 +73,9 @@ func TestEveryRouteDeclaresItsResource(t *testing.T) {
 	}
 }
 
-// TestTokenSeesNothingElse requests every route in openapi.yaml with a token that grants only other
-// resources than the requested ones.
+// TestTokenSeesNothingElse requests every route in openapi.yaml for resources that the token does not
+// grant. Each request must be forbidden, or omit these resources from its listing, and nothing may be
+// written.
 func TestTokenSeesNothingElse(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -211,8 +213,8 @@ func TestTokenInBatches(t *testing.T) {
 	}
 }
 
-// TestTokenAndReplays checks that the stored response for an Idempotency-Key is replayed only to the same
-// principal.
+// TestTokenAndReplays checks that the stored response for an Idempotency-Key is replayed only to a token
+// with the same subject and permissions.
 func TestTokenAndReplays(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -270,7 +272,8 @@ func TestTokenOnLists(t *testing.T) {
 	}
 }
 
-// TestTokenOnStreams reads streams until their tokens expire.
+// TestTokenOnStreams checks that a stream delivers only the events that its token may read, and ends with
+// an "expired" event when the token expires.
 func TestTokenOnStreams(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)

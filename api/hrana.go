@@ -37,8 +37,9 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 		return fault.New(fault.InvalidArgument,
 			"this route cannot honor Idempotency-Key, %s or %s", ifMatch, ifNoneMatch)
 	}
-	// libSQL's Go client sends no content type, so it is required only from browsers. Requiring it forces
-	// cross-origin pages through a CORS preflight.
+	// Require a JSON content type only from browsers, which send an Origin header, because libSQL's Go
+	// client sends no content type. The requirement forces pages from other origins through a CORS
+	// preflight.
 	read := r.body.read
 	if r.Header["Origin"] != nil {
 		read = r.body.readJSON

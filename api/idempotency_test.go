@@ -129,8 +129,9 @@ func replicatedPart(body string) string {
 	return before
 }
 
-// describesKey checks that openapi.yaml documents Idempotency-Key for op if and only if op can end with an
-// unknown outcome (504). The cluster routes are exempt.
+// describesKey checks that openapi.yaml documents Idempotency-Key for op if and only if op is a write. A
+// write is recognized by its 504 response, which reports an unknown outcome. The cluster routes do not
+// count as writes.
 func describesKey(t *testing.T, route string, op *openapi3.Operation, covered bool) {
 	t.Helper()
 	takes := op.Parameters.GetByInAndName("header", "Idempotency-Key") != nil
@@ -190,7 +191,8 @@ func TestIdempotencyKeyRefusals(t *testing.T) {
 	}
 }
 
-// TestRetryWhileInFlight sends many copies of one write concurrently.
+// TestRetryWhileInFlight sends many copies of one write concurrently, with the same idempotency key.
+// Exactly one copy must take effect, and the other copies must get its response replayed.
 func TestRetryWhileInFlight(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -50,7 +50,7 @@ func (l *live) put(path, body string) {
 }
 
 // follow opens a live view of the documents that match filter, and returns once the snapshot has arrived.
-// It calls take for each line of the stream until take returns false or the stream ends.
+// It passes each line of the stream to the callback, until the callback returns false or the stream ends.
 func (l *live) follow(filter string, take func(line []byte) bool) {
 	res, err := l.client.Get(l.url + "/v1/stream?snapshot=1&collection=c&filter=" + url.QueryEscape(filter))
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 
 func newTestLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
 
-// TestDescriptionIsComplete compares openapi.yaml with the routing table, in
-// both directions.
+// TestDescriptionIsComplete checks that every route is described in openapi.yaml, and that every operation
+// described there has a route.
 func TestDescriptionIsComplete(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -65,8 +65,8 @@ func (q query) get(name string) (string, bool) {
 	return given[0], true
 }
 
-// alias returns the value of the parameter name or of its synonym other. It fails if the two are set to
-// different values.
+// alias returns the value of a query parameter that can be given under either of two names. It fails if the
+// two names are set to different values.
 func (q query) alias(name, other string) (text string, ok bool, err error) {
 	text, ok = q.get(name)
 	otherText, otherOK := q.get(other)

@@ -18,13 +18,14 @@ const (
 	// freeTime is subtracted from the duration of each scan or write before it is charged to a token,
 	// because any request costs about that much.
 	freeTime = 2 * time.Millisecond
-	// maxRenewalBytes is the largest body with which a renewal, such as a touch, is exempt from the token's
-	// byte rate.
+	// maxRenewalBytes is the largest body for which a request that keeps something from expiring, such as a
+	// touch, is admitted even though its token has exceeded its byte rate.
 	maxRenewalBytes = 1 << 10
 )
 
-// meter charges the cost of a request to a rate-limited token. It implements node.Meter. The methods enter,
-// release, received, sending and flushed may be called on a nil meter, and then do nothing.
+// meter charges the cost of a request to a rate-limited token. It implements node.Meter. The methods
+// "enter", "release", "received", "sending" and "flushed" may be called on a nil meter, and then do
+// nothing.
 type meter struct {
 	limiter *access.Limiter
 	token   *access.Token
@@ -48,8 +49,9 @@ type turn struct {
 	began time.Time
 }
 
-// end releases the slot, if t holds one. It first calls charge with the time for which the slot was held,
-// so that the next holder sees the charge.
+// end releases the concurrency slot, if t holds one. It first tells the charge callback how long the slot
+// was held, so that this time has been deducted from the token's budget before the next request gets the
+// slot.
 func (t *turn) end(charge func(took time.Duration)) {
 	if t.leave == nil {
 		return
@@ -86,7 +88,8 @@ func (m *meter) admit(r *request, rt *route) error {
 		c = rt.cost
 	}
 	writes := c.writes || rt != nil && rt.writes()
-	// Wait for a slot before checking the rate, so that the cost of the earlier requests has been charged.
+	// Wait for a concurrency slot before checking the rate limits. The request that held the slot has then
+	// been charged, so the check takes its cost into account.
 	if c.pooled {
 		if err := m.enter(c.pool, r.timeout/2); err != nil {
 			return err
@@ -102,13 +105,13 @@ func (m *meter) admit(r *request, rt *route) error {
 	return nil
 }
 
-// refuse returns the error for a request that should be sent again after wait.
+// refuse returns a RateLimited error that tells the client how long to wait before it retries.
 func (m *meter) refuse(wait time.Duration, cause string) error {
 	return errRateLimited(m.header, m.refused, wait, cause)
 }
 
-// errRateLimited returns a RateLimited error. It also increments refused, and sets Retry-After in header
-// from wait.
+// errRateLimited returns a RateLimited error. It also increments the given counter, and sets the
+// Retry-After header to the wait in whole seconds.
 func errRateLimited(header http.Header, refused prometheus.Counter, wait time.Duration, cause string) error {
 	refused.Inc()
 	seconds := max(int(math.Ceil(wait.Seconds())), 1)
@@ -143,7 +146,8 @@ func (m *meter) release() {
 	m.turns = nil
 }
 
-// received charges n body bytes beyond the Content-Length that admit has already charged.
+// The received method charges the token for n more bytes of the request body. admit has charged only the
+// Content-Length, which a compressed or chunked body can exceed.
 func (m *meter) received(n int) {
 	if m != nil && n > 0 {
 		m.paid.Add(int64(n))
@@ -151,8 +155,8 @@ func (m *meter) received(n int) {
 	}
 }
 
-// sending charges n bytes of the response. It also pauses a running scan, so that the time spent waiting
-// for the client is not charged.
+// The sending method charges the token for n bytes of the response. It also stops timing a running scan, so
+// that the time spent waiting for the client is not charged.
 func (m *meter) sending(n int) {
 	if m == nil {
 		return
@@ -164,7 +168,8 @@ func (m *meter) sending(n int) {
 	}
 }
 
-// flushed resumes the scan that sending has paused, after a part of the response has been flushed.
+// The flushed method is called after a part of the response has been flushed. It resumes the scan that
+// m.sending has paused, if any.
 func (m *meter) flushed() error {
 	if m == nil || !m.paused {
 		return nil

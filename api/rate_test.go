@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// TestRates uses rates so low that no bucket refills during the test.
+// TestRates checks that a token which exceeds its request rate or its byte rate gets a 429 with
+// Retry-After. The rates are so low that the allowance does not recover during the test.
 func TestRates(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey, c.Keepalive = signingKey, 5*time.Millisecond })

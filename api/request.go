@@ -64,13 +64,14 @@ func (r *request) reset() {
 	*r = request{body: bodyReader{buf: recycle(r.body.buf)}, vectors: r.vectors.recycle()}
 }
 
-// deadline returns a context that ends with the request, or when the request timeout has
-// passed since the first call.
+// deadline returns a context that ends with the request, or after the request timeout. The timeout starts
+// when deadline is first called.
 func (r *request) deadline() context.Context {
 	if r.ctx == nil {
 		parent := r.Context()
 		if r.write.Meter != nil && r.route.cost.pooled && r.route.writes() {
-			// Ignore a disconnect: the write must keep its concurrency slot until its cost is known.
+			// Keep waiting for the write even if the client disconnects. The write of a rate-limited token
+			// must hold its concurrency slot until its cost is known and has been charged.
 			parent = context.WithoutCancel(parent)
 		}
 		r.ctx, r.cancel = context.WithTimeout(parent, r.timeout)
@@ -170,7 +171,7 @@ func (r *request) readJSON() (jsontext.Value, error) {
 }
 
 // decodeJSON decodes the body, which must be an object, into the struct that v points to. The route must
-// declare the same fields as the struct has; see takes.
+// declare the struct's fields with the route option "takes".
 func (r *request) decodeJSON(v any) error {
 	text, err := r.body.readJSON(r.Request)
 	if err != nil {
@@ -190,7 +191,8 @@ func (r *request) decodeJSON(v any) error {
 }
 
 // readVectors is like readJSON for a body that contains vectors of up to maxDim values. The caller obtains
-// the vectors from r.vectors. See vectors.parse for the meaning of list.
+// the vectors from r.vectors. list names the JSON array whose objects contain the vectors, or is empty if
+// the body has one top-level vector.
 func (r *request) readVectors(list string, maxDim int) (jsontext.Value, error) {
 	text, err := r.body.readJSON(r.Request)
 	if err != nil {
@@ -212,8 +214,8 @@ func (r *request) discardBody() error {
 	return r.names.checkUnusedBody(body)
 }
 
-// refuseBody returns an error if a request to drop a collection has a non-empty body. The body may be meant
-// as a filter, but the whole collection would be deleted.
+// refuseBody returns an error if a request to drop a collection has a non-empty body. The sender may have
+// meant the body as a filter, and ignoring it would delete the whole collection.
 func (r *request) refuseBody() error {
 	if r.ContentLength == 0 {
 		return nil

@@ -183,8 +183,8 @@ func (w *response) send(status int, contentType []string, body []byte) {
 	}
 }
 
-// compress turns on compression of the body if the client supports it. The caller must finish the body with
-// end.
+// compress turns on compression of the body if the client supports it. The caller must finish the body by
+// calling w.end.
 func (w *response) compress() {
 	if w.coding != coding.None {
 		w.compressor = w.coding.Compress(w.ResponseWriter)

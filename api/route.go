@@ -29,8 +29,8 @@ type route struct {
 	params []string
 	body   *wire.Shape
 	strict bool
-	// dropAdvice is set if the route deletes a whole collection. It names the routes that delete less, for
-	// use in error messages.
+	// dropAdvice is set if the route deletes a whole collection. It is a text for error messages that names
+	// the routes which delete only selected items.
 	dropAdvice string
 	revisioned bool
 	implied    string
@@ -43,7 +43,7 @@ type route struct {
 // cost describes what a route charges to a rate-limited token, in addition to bytes.
 type cost struct {
 	scans bool
-	// writes is true if the route may write even though it requires only read access.
+	// writes is true if the route can modify data although its declared permission is only read access.
 	writes bool
 	renews bool
 	// pooled is true if a request must first acquire a concurrency slot in pool.
@@ -121,9 +121,9 @@ func takes(body *wire.Shape) routeOption {
 // routes on which ignoring a misspelled name would change more than was meant.
 func alwaysStrict(rt *route) { rt.strict = true }
 
-// drops declares that a route deletes a whole collection, and so rejects unknown parameters, which may be
-// meant as a filter. The error suggests two other routes: the argument one deletes a single item, and the
-// argument matching deletes by filter.
+// drops declares that a route deletes a whole collection. Such a route rejects unknown parameters, because
+// the sender may have meant them as a filter. The arguments name the routes that the error suggests
+// instead: the route that deletes one item, and the route that deletes by filter.
 func drops(one, matching string) routeOption {
 	return func(rt *route) { rt.dropAdvice = one + " to delete one item, or " + matching + " with a filter" }
 }
@@ -149,8 +149,8 @@ func untraced(rt *route) { rt.untraced = true }
 // scans declares that a route searches the data. The search time is charged to rate-limited tokens.
 func scans(rt *route) { rt.cost.scans = true }
 
-// mayWrite declares that a route can also write although it requires only read access. The write time
-// budget of rate-limited tokens then applies to it.
+// mayWrite declares that a route can modify data although its declared permission is only read access. A
+// rate-limited token that has used up its time budget for writes is then refused on this route too.
 func mayWrite(rt *route) { rt.cost.writes = true }
 
 // renews declares that a route extends or ends something that would otherwise expire, such as a key or a

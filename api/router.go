@@ -173,8 +173,8 @@ func isMaintenance(path string) bool {
 	return strings.HasPrefix(path, "/v1/cluster/")
 }
 
-// dispatch returns a handler that enforces what a route declares, decodes the path and the
-// query, and calls the route's handler.
+// dispatch returns a handler that enforces the requirements of rt, such as its permission, decodes the path
+// and the query, and calls rt.handler.
 func (rr *router) dispatch(rt *route) handler {
 	run := rr.traced(rt, func(w *response, r *request) error {
 		if rt.available != nil {

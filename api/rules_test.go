@@ -31,7 +31,8 @@ func ruled(t *testing.T, read []string, rules ...string) headers {
 	return headers{"Authorization": "Bearer " + text}
 }
 
-// TestRulesShowNothingElse requests every route in openapi.yaml with a token whose rules match no item.
+// TestRulesShowNothingElse requests every route in openapi.yaml with a token whose per-item rules match no
+// item, and checks that no response reveals an item.
 func TestRulesShowNothingElse(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -135,8 +136,9 @@ func TestRuledWrites(t *testing.T) {
 	}
 }
 
-// TestAmbiguousPathsAreRefused writes items that have both a field literally named "from.id" and a field "id"
-// nested in "from". A rule would check the literal field, whereas programs would read the nested field.
+// TestAmbiguousPathsAreRefused checks that a token with a rule on "from.id" cannot write an item that has
+// both a field literally named "from.id" and a field "id" nested in "from". Such an item could forge its
+// sender: the rule would check the literal field, whereas programs would read the nested field.
 func TestAmbiguousPathsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -167,8 +169,9 @@ func TestAmbiguousPathsAreRefused(t *testing.T) {
 	}
 }
 
-// TestWritesConcealHiddenItems checks that a write gets the same response for an item that the token may
-// not read as for a missing item, provided that the token may not create an item with that id.
+// TestWritesConcealHiddenItems checks that a write does not reveal the existence of an item that the token
+// may not read: the response must be the same as for a missing item. This holds only if the token is not
+// allowed to create an item with that id.
 func TestWritesConcealHiddenItems(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)
@@ -215,8 +218,9 @@ func TestWritesConcealHiddenItems(t *testing.T) {
 	}
 }
 
-// TestRulesBesideSQL checks a token's rules in a transaction that also contains slow SQL. Such a
-// transaction is queued and applied a second time.
+// TestRulesBesideSQL checks that a token's per-item rules are enforced in a transaction that also contains
+// a slow SQL statement. Such a transaction takes a different code path: it is put in a queue and applied
+// later.
 func TestRulesBesideSQL(t *testing.T) {
 	t.Parallel()
 	f := newKeyedFixture(t)

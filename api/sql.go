@@ -84,7 +84,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		w.interrupt()
 	})()
 	err = rows.Stream(node.WithQueryLimits(ctx, r.write.SQLLimits), statement, out)
-	closeRows() // Release the reader now, because sending the last lines may block on the client.
+	closeRows() // Release the database connection now, because sending the last lines may block on a slow client.
 	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
 		err = fault.New(fault.Overloaded, "this node is shutting down: ask another node").At(rows.Offset)
 	}

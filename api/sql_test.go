@@ -34,7 +34,8 @@ func newSQLFixture(t testing.TB) *fixture {
 	return f
 }
 
-// TestSQLWalk exercises /v1/sql/exec and /v1/sql/query, and then checks the events.
+// TestSQLWalk sends a series of statements to /v1/sql/exec and /v1/sql/query. It checks each response and
+// its offset, and then the events that the writes have produced.
 func TestSQLWalk(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)

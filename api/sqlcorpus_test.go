@@ -10,7 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// TestMigrationTools sends the requests in testdata/sql. The README there describes the file format.
+// TestMigrationTools replays the SQL requests of migration tools from testdata/sql, and checks their
+// outcomes. The README there describes the file format.
 func TestMigrationTools(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/sql/*.sql")

@@ -53,8 +53,8 @@ func decodeTimeout(w *response, r *request, tx *node.SQLTransaction) error {
 		*limits = tx.Limit(*limits)
 	}
 	if limits.Lifted() {
-		// Allow one statement timeout to wait for the lock, one to run, and two to wait for slower cluster
-		// members.
+		// Extend the request timeout by four times the statement timeout: once to wait for the write lock,
+		// once to run the statement, and twice to wait for slower cluster members.
 		r.timeout += 4 * limits.Timeout()
 		w.setWriteDeadline(time.Now().Add(2 * r.timeout))
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// drafted executes sql with Kiss-Step set to after, and allows the node to respond before the statement is
-// replicated.
+// drafted executes sql, and allows the node to respond before the statement is replicated. The first
+// argument is sent as the Kiss-Step header, which identifies the previous statement.
 func (tx sqlTx) drafted(after, sql string) answer {
 	return tx.f.do("POST", "/v1/sql/exec", tx.body(sql), headers{stepHeader: after, draftsHeader: "allow"})
 }

@@ -44,7 +44,8 @@ func TestRowFormats(t *testing.T) {
 	}
 }
 
-// TestScript runs an SQL script, sent both as JSON and as application/sql.
+// TestScript checks that an SQL script gives the same results whether it is sent as JSON or as
+// application/sql, and that a script which fails has no effect.
 func TestScript(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
@@ -87,8 +88,8 @@ func (f *fixture) lines(t *testing.T, body string) *http.Response {
 	return res
 }
 
-// TestRowsAsLines checks NDJSON results that exceed the row limit of a JSON response, and errors before and
-// after the first row.
+// TestRowsAsLines checks that a result streamed as NDJSON can exceed the row limit of a JSON response. An
+// error before the first row must get an error status, and a later error must be sent as the last line.
 func TestRowsAsLines(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)

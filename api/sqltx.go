@@ -78,8 +78,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}
 	setStep(w, tx)
 	id := tx.ID()
-	// A client may append a position to a marked id, which nodes of version 0.4 would reject. So the id is
-	// marked only after all nodes have been upgraded.
+	// The prefix draftsMark tells the client that statements may be answered before they are replicated.
+	// Such a client may then send ids of the form ID.POSITION (see transactionID), which nodes of version
+	// 0.4 reject. So add the prefix only after all nodes have been upgraded.
 	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() {
 		id = draftsMark + id
 	}
@@ -88,9 +89,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}{id})
 }
 
-// transaction returns the transaction that m names, or nil if m names none, and decodes the statement
-// timeout of r. If the transaction id includes a position, it waits until the statements up to that
-// position are in the log.
+// transaction returns the SQL transaction whose id is in m, or nil if m has no id. It also decodes the
+// statement timeout of r. An id can end with the position of a statement that was not yet replicated (see
+// transactionID); the method then waits until the log contains that statement.
 func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) (*node.SQLTransaction, error) {
 	if m.Transaction == nil {
 		return nil, decodeTimeout(w, r, nil)
@@ -110,8 +111,8 @@ func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) 
 	return tx, awaitDrafts(r.deadline(), *tx, id.lastDraft)
 }
 
-// redo serves /v1/sql/redo. A client uses it to add a draft to the log: a statement that a node has
-// answered but may not have replicated.
+// redo serves /v1/sql/redo, with which a client resends a statement of its transaction that a node has
+// answered but may not have replicated. The statement is written to the Raft log.
 func (h *sqlHandlers) redo(w *response, r *request) error {
 	x, err := readExec(r)
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// draftsMark is prepended to the id of a transaction that was begun with "Kiss-Drafts: allow". Nodes of
-	// version 0.4 parse the id as a number, so they accept the leading zero.
+	// draftsMark is prepended to the id of a transaction whose statements may be answered before they are
+	// replicated, as requested with "Kiss-Drafts: allow". The mark is a zero so that nodes of version 0.4,
+	// which parse the id as a number, still accept it.
 	draftsMark = "0"
 
 	// minDraftsPause and maxDraftsPause bound the exponential backoff of awaitDrafts, which waits about 2.5
@@ -28,11 +29,11 @@ const (
 type transactionID struct {
 	// plain is the id as node.SQLTransaction.ID returns it.
 	plain string
-	// marked is true if the id began with draftsMark. The transaction may then have drafts, so its commit
-	// needs Kiss-Step.
+	// marked is true if the id began with draftsMark. The transaction may then have unreplicated
+	// statements, so its commit must identify the last statement in the Kiss-Step header.
 	marked bool
-	// lastDraft is the position of the newest draft at the time when the client shared the id. It is zero
-	// if the id includes no position.
+	// lastDraft is set if the id has the form ID.POSITION, in which a client hands its transaction to
+	// another program. It is the position of the last statement that was unreplicated at that time.
 	lastDraft record.SQLPosition
 }
 
@@ -57,8 +58,8 @@ func awaitDrafts(ctx context.Context, tx node.SQLTransaction, lastDraft record.S
 	for pause := minDraftsPause; ; pause *= 2 {
 		_, err := tx.Flush(ctx)
 		if fault.Is(err, fault.TransactionEnded) {
-			// Let the request proceed. It fails with the same error, unless it is a retry of a request that
-			// succeeded.
+			// The transaction has ended, but let the request proceed. If it is a retry of a request that
+			// succeeded, it gets the stored result; otherwise it fails with TransactionEnded anyway.
 			return nil
 		}
 		if !fault.Is(err, fault.DraftsMissing) || pause > maxDraftsPause || !task.Sleep(ctx, pause) {
@@ -67,9 +68,10 @@ func awaitDrafts(ctx context.Context, tx node.SQLTransaction, lastDraft record.S
 	}
 }
 
-// refuseCommitWithoutStep returns the error for a commit that lacks Kiss-Step although its transaction may
-// have drafts. It first calls Flush, which goes through the log, to find out whether the transaction has
-// already ended.
+// refuseCommitWithoutStep returns the error for a commit that lacks the Kiss-Step header although its
+// transaction may have unreplicated statements. Without the header, the node cannot tell whether it has all
+// statements. If tx.Flush fails, for example because the transaction has already ended, that error is
+// returned instead.
 func refuseCommitWithoutStep(ctx context.Context, tx *node.SQLTransaction) error {
 	if _, err := tx.Flush(ctx); err != nil {
 		return err

@@ -51,7 +51,8 @@ func (h *keyHandlers) getBatch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	// Checking a token's rules and reading index keys both evaluate filters, so they are charged as a scan.
+	// This read evaluates filters if the token has per-item rules, or if a key belongs to the document
+	// index. Its time then counts against the token's rate limits, like the time of a search.
 	if r.level.Scope != nil || slices.ContainsFunc(keys, isIndexKey) {
 		r.level.Meter = r.write.Meter
 	}

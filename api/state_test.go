@@ -67,7 +67,8 @@ func TestStateTTL(t *testing.T) {
 	f.get("/v1/state/t").want(t, 404, "not_found")
 }
 
-// TestStateKeys sends keys in every spelling the path allows.
+// TestStateKeys checks that keys with special or percent-encoded characters in the path can be written,
+// read, listed and deleted.
 func TestStateKeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -182,7 +183,8 @@ func TestStateList(t *testing.T) {
 	f.get("/v1/state/").want(t, 404, "not_found")
 }
 
-// TestStateLongList requests a list that is written in several chunks.
+// TestStateLongList checks that a list of keys arrives complete even if the response is so long that it is
+// written in several chunks.
 func TestStateLongList(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -313,7 +315,8 @@ func TestHeadIsGetWithoutBody(t *testing.T) {
 	}
 }
 
-// TestWriteHeaders checks what a write may specify besides its body.
+// TestWriteHeaders checks that a write with an invalid consistency option or idempotency key is rejected
+// without effect, and that valid consistency options are accepted.
 func TestWriteHeaders(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

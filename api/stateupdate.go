@@ -52,7 +52,8 @@ func (h *keyHandlers) txAdd(in txInput) (operation, error) {
 		addBody
 	}{addBody: defaultAdd()}
 	err := in.decodeStrict(&body)
-	// checkWrite is needed because a token's per-item rules cannot authorize an add.
+	// An addition requires full write access to the key. Call checkWrite here, because the transaction's
+	// general check would also accept a token that has only per-item rules.
 	return h.writer.putOperation(new(body.record(body.Key)), body.Key, func(res *record.Result) any {
 		return addResult(string(body.Key), res)
 	}), cmp.Or(err, body.check(h.limits), in.bearer.checkWrite(access.Key(string(body.Key))))
@@ -79,7 +80,8 @@ func (h *keyHandlers) touch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	// The mustExist result is not needed, because a touch never creates a key.
+	// Ignore the first result, which says whether the key must already exist. A touch never creates a key
+	// anyway.
 	if _, err := mergePrecondition(r, h.store, r.key, &touch.IfRevision); err != nil {
 		return err
 	}

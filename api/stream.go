@@ -29,8 +29,8 @@ type streamSource interface {
 	LiveSnapshot(context.Context, *event.Filter, *filter.Sort, node.LiveReader) (*node.LiveSnapshot, error)
 }
 
-// stream is an open event stream. It reads from a cursor, so its memory does not depend
-// on how slow the client is.
+// stream is an open event stream. It pulls events from the event log instead of queuing them, so a slow
+// client does not increase its memory use.
 type stream struct {
 	source streamSource
 	log    *event.Log
@@ -104,8 +104,8 @@ func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
 }
 
 // sendSnapshot sends all items that currently match the filter, and positions the stream at the events
-// after the snapshot. Only the final caught_up event has an id, so a client that is disconnected earlier
-// starts over.
+// after the snapshot. Only the final caught_up event has an id from which a client can resume, so a client
+// that is disconnected during the snapshot gets a new snapshot.
 func (s *stream) sendSnapshot(ctx context.Context) error {
 	if s.window != nil {
 		return s.sendWindow(ctx)

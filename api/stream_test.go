@@ -137,8 +137,8 @@ func TestStreamNow(t *testing.T) {
 	}
 }
 
-// headerHook calls a function between the header of a
-// stream and its first bytes.
+// headerHook is a ResponseWriter that lets a test run code after a stream has written its response header,
+// and before it writes the body.
 type headerHook struct {
 	*httptest.ResponseRecorder
 	begin, end func()
@@ -267,7 +267,8 @@ func TestStreamGap(t *testing.T) {
 	}
 }
 
-// TestStreamForeignID starts after an offset that this store never had.
+// TestStreamForeignID resumes a stream from an offset that this store has never reached. The stream must
+// report a gap, and then start with the oldest retained event.
 func TestStreamForeignID(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
@@ -420,7 +421,8 @@ func TestStreamOfStuckClient(t *testing.T) {
 	}
 }
 
-// TestStreamOutlivesTheRequestTimeout keeps a stream open for much longer than the request timeout.
+// TestStreamOutlivesTheRequestTimeout checks that a stream still delivers events long after the request
+// timeout has passed.
 func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.RequestTimeout, c.Keepalive = 50*time.Millisecond, 30*time.Millisecond })
 	l := f.listen("/v1/stream", nil)

@@ -106,8 +106,8 @@ func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 	defer cancel()
 	snapshot, err := s.snapshot(atOnce)
 	if err != nil {
-		// The node is installing a Raft snapshot. Skip the check; the stream waits after it has sent its
-		// header.
+		// The data cannot be read right now, because the node is installing a Raft snapshot. Skip the check
+		// instead of delaying the response header; the stream waits for the data later.
 		return nil
 	}
 	return snapshot.CheckWork(r.deadline())
@@ -124,7 +124,9 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	w.meter.release()
-	s.out.ctx, w.meter = ctx, nil // From here on, the pacer enforces the rate limits instead of the meter.
+	// From here on, the stream's pacer enforces the token's rate limits, so detach the meter that does this
+	// for ordinary requests.
+	s.out.ctx, w.meter = ctx, nil
 	stop := func() {
 		cancel()
 		w.interrupt()
@@ -142,8 +144,8 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	header["Content-Type"] = eventStreamType
 	header["Cache-Control"] = noCache
 	header["X-Accel-Buffering"] = noBuffering
-	// Subscribe before the header is sent, so that the event log retains what the stream needs for every
-	// write that the client makes afterwards.
+	// Subscribe before the header is sent. The client may write as soon as it sees the header, and from
+	// then on the event log must retain what this stream needs to deliver those writes.
 	s.events = s.log.Subscribe(s.log.Head(), s.filter, s.out.pacer)
 	defer s.events.Close()
 	head := s.log.Head()

@@ -27,7 +27,8 @@ func (l *eventReader) wantFrames(frames ...string) {
 	}
 }
 
-// TestStreamSnapshot checks the bytes of a snapshot and of what follows it.
+// TestStreamSnapshot checks the exact bytes of the snapshot that a stream with snapshot=1 begins with, and
+// of the events that follow it.
 func TestStreamSnapshot(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -127,7 +128,8 @@ func TestTokenOnSnapshots(t *testing.T) {
 	}
 }
 
-// TestStreamOfTables follows changes of SQL tables.
+// TestStreamOfTables checks that a stream with the "tables" parameter delivers only the changes to the
+// named SQL tables, with the keys of the changed rows.
 func TestStreamOfTables(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}}), nil)
@@ -190,7 +192,8 @@ func TestLiveViewBeyondTheLimitOfWork(t *testing.T) {
 	}
 	f.do("GET", view, "", bearer).want(t, 400, "invalid_argument")
 	f.must("DELETE", "/v1/doc/c/large", "")
-	bearer = tokenOf(t, "bob", access.Rate{Requests: 1e6}) // Ann's time budget may still be overdrawn.
+	// Switch to another token, because the first token may still be throttled for its expensive filter.
+	bearer = tokenOf(t, "bob", access.Rate{Requests: 1e6})
 	for l := f.listen(view, bearer); !strings.Contains(l.frame(), "caught_up"); {
 	}
 }

@@ -10,9 +10,11 @@ import (
 
 // A streamPacer compares the estimated duration of work with these thresholds.
 const (
-	// freeWork is how much work may run without a concurrency slot. Waking the stream costs about as much.
+	// freeWork is how long a stream may evaluate filters without acquiring a concurrency slot. Such short
+	// work is not worth limiting, because merely waking the stream costs about as much.
 	freeWork = 50 * time.Microsecond
-	// turnWork is how much work may run before the slot is released. A single step may take longer.
+	// turnWork is how long a stream may work before it releases its concurrency slot to other streams. A
+	// single step is never interrupted, so it may take longer.
 	turnWork = time.Millisecond
 	// mediumWork is the longest estimate that is assigned to the access.MediumFilters pool.
 	mediumWork = 50 * time.Millisecond
@@ -43,7 +45,9 @@ func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 	}
 	p.Rest()
 	if estimate == event.UnknownWork && !p.token.Limited() {
-		return nil // Without a rate limit, a scan needs no slot, just as in a find request.
+		// A token without rate limits may scan the data without a concurrency slot, as it may in a find
+		// request.
+		return nil
 	}
 	return p.awaitTurn(ctx, estimate)
 }

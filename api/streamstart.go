@@ -31,9 +31,10 @@ type streamStart struct {
 	// cluster is the id of the cluster from which the client got its offset, or empty if that is unknown.
 	cluster string
 
-	// idBeforeHello sends the starting offset in a separate message instead of as the id of the hello
-	// event. Released JavaScript clients would pass a hello with an id to the application as a data event.
-	// They are recognized by the "strict" parameter, which they all send.
+	// idBeforeHello makes the stream send its starting offset in a separate message, instead of as the id
+	// of the "hello" event. This is a workaround for existing releases of the JavaScript client, which
+	// would mistake a "hello" that has an id for a data event. These clients are recognized by the "strict"
+	// parameter, which they all send.
 	idBeforeHello bool
 }
 
@@ -72,8 +73,9 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	return from, nil
 }
 
-// open waits until the node satisfies the consistency level, and then positions the stream at from. If the
-// stream must begin with a snapshot, open leaves it unpositioned, and run sends the snapshot.
+// open waits until the node satisfies the consistency level, and then moves the stream to the given
+// starting position. If the stream must begin with a snapshot, open leaves s.positioned false, which makes
+// s.run send the snapshot.
 func (s *stream) open(ctx context.Context, from streamStart, level node.Read) error {
 	wait, cancel := context.WithTimeout(ctx, level.Wait)
 	defer cancel()
@@ -85,7 +87,9 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 		return err
 	}
 	if unrelated {
-		level.MinOffset = 0 // The minimum offset also refers to the other cluster.
+		// The client's position comes from an unrelated cluster, and so does its minimum offset. Do not
+		// wait for that offset.
+		level.MinOffset = 0
 		from.snapshot, from.oldest = s.live, !s.live
 	}
 	if err := s.await(wait, level, from.snapshot || s.window != nil); err != nil || from.snapshot {
@@ -113,10 +117,10 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 	return s.reportCaughtUp()
 }
 
-// greet sends the response header, and the hello event if the client has asked for it. With since=now it
+// greet sends the response header, and the "hello" event if the client has asked for it. With since=now it
 // also sends the starting offset as an event id; otherwise a client that reconnects would start at a later
-// "now" and miss events. greet bypasses the token's rate limit, which could delay the id until after the
-// header.
+// "now" and miss events. greet bypasses the token's rate limit, so that the id always arrives together with
+// the header.
 func (s *stream) greet(from streamStart) error {
 	var greeting []byte
 	var fields []string
@@ -172,8 +176,8 @@ func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) e
 
 // locate checks the offset that the client wants to resume after, and returns the offset to use. If this
 // node has not reached the client's offset yet, it asks the leader. If the leader has not reached it
-// either, the offset belongs to another history: known is false, and the stream starts with the oldest
-// event.
+// either, this cluster has never had that offset: the second result is false, and the stream starts with
+// the oldest event.
 func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known bool, err error) {
 	for misses := 0; after > s.log.Head(); {
 		wait, cancel := context.WithTimeout(ctx, headTimeout)

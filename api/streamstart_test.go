@@ -62,7 +62,8 @@ func TestStreamFromAnotherCluster(t *testing.T) {
 	f.listen("/v1/stream?since=3", own).want("state_updated:4")
 	f.listen("/v1/stream?snapshot=1&lastEventId=3", own).want("state_updated:4")
 
-	// These streams have no position that could belong to another cluster.
+	// With since=oldest or since=now, the client supplies no offset, so naming another cluster must not
+	// cause a gap event.
 	f.listen("/v1/stream?since=oldest", other).want("state_updated:2")
 	f.listen("/v1/stream?since=now&progress=1", other).want("hello:5", "caught_up")
 }

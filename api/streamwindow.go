@@ -13,20 +13,24 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// streamWindow limits a live view to the first limit documents in a sort order.
+// streamWindow restricts a live view to the first N documents in a sort order, where N is the "limit"
+// parameter. These documents are called the window.
 type streamWindow struct {
 	sort  *filter.Sort // the sort order, or nil to sort by id
 	limit int
 	rows  *node.Window // the documents in the window, rebuilt with each snapshot
 }
 
-// parseWindow sets s.window if the request asks for one.
+// parseWindow sets s.window if the request uses the "sort" or "limit" parameter to restrict a live view to
+// its first documents.
 func (s *stream) parseWindow(r *request, l *limits) error {
 	order, sorted := r.query.get("sort")
 	limit, err := r.query.optionalUint("limit")
 	if _, limited := r.query.get("limit"); !sorted && (!limited || !s.live) {
 		if limited {
-			r.names.ignore("limit") // For compatibility, an ordinary stream ignores limit instead of rejecting it.
+			// For compatibility, a stream that is not a live view ignores the "limit" parameter instead of
+			// rejecting it.
+			r.names.ignore("limit")
 		}
 		return nil
 	}
@@ -93,7 +97,7 @@ func parseSortParam(text string) (*filter.Sort, error) {
 	return filter.ParseSort(paths)
 }
 
-// sendWindow sends the snapshot of a live view that has a window.
+// sendWindow sends the snapshot of a live view that is sorted or limited to its first documents.
 func (s *stream) sendWindow(ctx context.Context) error {
 	snapshot, err := s.snapshot(ctx)
 	if err != nil {
@@ -110,12 +114,15 @@ func (s *stream) sendWindow(ctx context.Context) error {
 		appendEvent(nil, "caught_up", caughtUpData{all.Offset}, idField(all.Offset)))
 }
 
-// advanceWindow applies batch to the window and sends the resulting changes.
+// advanceWindow applies a batch of events to the documents of a sorted or limited live view, and sends the
+// resulting changes.
 func (s *stream) advanceWindow(batch event.Batch) error {
 	// Use the context of the whole stream, so that the heartbeat timeout cannot interrupt Advance.
 	group, err := s.window.rows.Advance(s.out.ctx, batch)
 	if offset := s.window.rows.Offset(); offset > batch.Last {
-		s.seek(offset) // The window was refilled from newer data, so skip the events that it already reflects.
+		// Advance has queried the store to refill the view, and the store was ahead of this batch. Skip the
+		// events that the view already reflects.
+		s.seek(offset)
 	}
 	if err != nil || group == nil {
 		return err
@@ -123,8 +130,8 @@ func (s *stream) advanceWindow(batch event.Batch) error {
 	return s.sendGroup(nil, group, appendProgress(nil, group.Offset))
 }
 
-// sendGroup sends the encoded event first, then the deletions and updates in g, and then the encoded event
-// last.
+// sendGroup sends the deletions and updates in g, enclosed by two events that are already encoded: "first"
+// precedes them and "last" follows them.
 func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)

@@ -34,7 +34,7 @@ func TestWindow(t *testing.T) {
 	l.wantFrames("event: snapshot\nid:\ndata: {\"offset\":2}", updated(2, "b", 1, 2, 0), updated(2, "a", 1, 1, 1), "event: caught_up\nid: 2\ndata: {\"head\":2}")
 	f.put("/v1/doc/c/c", `{"n":3}`)
 	l.wantFrames(deleted(3, "a", "unmatched"), updated(3, "c", 1, 3, 0), "event: progress\nid: 3\ndata: {\"offset\":3}")
-	f.put("/v1/doc/c/a", `{"n":0}`) // This document stays outside the window.
+	f.put("/v1/doc/c/a", `{"n":0}`) // This document is not among the first two, so it causes no event.
 	f.do("DELETE", "/v1/doc/c/c", "", nil)
 	l.wantFrames(deleted(5, "c", "explicit"), updated(5, "a", 2, 0, 1), "event: progress\nid: 5\ndata: {\"offset\":5}")
 
@@ -100,8 +100,9 @@ func TestWindowUnderRules(t *testing.T) {
 	want("a@2")
 }
 
-// TestWindowFindsRarely checks that a window queries the store only when it has to be refilled. The store
-// is ahead of the events, so each query shows up as a jump in the window's offset.
+// TestWindowFindsRarely checks that a live view with a limit (a window) queries the store only when a
+// document leaves it and must be replaced. The test makes all writes before it feeds their events to the
+// window, so a query shows up as a jump to the store's latest offset.
 func TestWindowFindsRarely(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -118,10 +119,10 @@ func TestWindowFindsRarely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.put("/v1/doc/c/c", `{}`)             // At offset 2, c is outside the window.
-	f.put("/v1/doc/c/a", `{}`)             // At offset 3, a enters the window.
-	f.do("DELETE", "/v1/doc/c/a", "", nil) // At offset 4, a leaves, which forces a query.
-	f.do("DELETE", "/v1/doc/c/b", "", nil) // That query already reflects offset 5.
+	f.put("/v1/doc/c/c", `{}`)             // Offset 2: document "c" sorts beyond the view's limit.
+	f.put("/v1/doc/c/a", `{}`)             // Offset 3: document "a" enters the view.
+	f.do("DELETE", "/v1/doc/c/a", "", nil) // Offset 4: "a" leaves the view, which must query the store.
+	f.do("DELETE", "/v1/doc/c/b", "", nil) // Offset 5: the query for offset 4 already sees this delete.
 	cursor := f.node.Events().Cursor(1)
 	for _, want := range []struct {
 		offset  uint64
@@ -137,7 +138,8 @@ func TestWindowFindsRarely(t *testing.T) {
 	}
 }
 
-// windowCopy reconstructs the rows of a windowed live view from its events, as a client would.
+// windowCopy reconstructs the documents of a sorted and limited live view from its events, as a client
+// would.
 type windowCopy struct {
 	events *eventReader
 	rows   []string // the documents in order, each as "id@revision"
@@ -182,8 +184,8 @@ func (c *windowCopy) next() uint64 {
 	}
 }
 
-// TestWindowEqualsFind checks that a windowed live view equals the result of a find request at the same
-// offset.
+// TestWindowEqualsFind checks that a live view with a sort order and a limit holds the same documents as a
+// find request returns at the same offset.
 func TestWindowEqualsFind(t *testing.T) {
 	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 8), nil) // Dropping the collection overflows this small event buffer.

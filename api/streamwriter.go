@@ -40,8 +40,8 @@ func (ew *eventWriter) writeNow(b []byte) error {
 		ew.extended = now
 		ew.w.setWriteDeadline(now.Add(deadlineRefresh + ew.policy.writeTimeout))
 		if err := ew.policy.draining.Err(); err != nil {
-			// The server is draining, and the call above may have overwritten the short deadline that ends
-			// the stream.
+			// A server that shuts down interrupts its streams by setting a short write deadline. The call
+			// above may have overwritten that deadline, so end the stream here.
 			return err
 		}
 	}
@@ -154,7 +154,8 @@ type txBoundary struct {
 	last    uint64 // the last offset of the partly sent transaction, or 0 if there is none
 }
 
-// track records that e is sent.
+// track records that e is being sent. If e's transaction has further events, it remembers the transaction's
+// last offset.
 func (b *txBoundary) track(e *event.Event) {
 	b.last = 0
 	if b.enabled && e.Offset < e.TxLast {

@@ -29,7 +29,8 @@ type operation struct {
 
 func (op *operation) authorize(r *request) error {
 	resource := cmp.Or(op.resource, access.Everything)
-	// Call this for reads too: it adds the token's rules to the record, and the rules also restrict reads.
+	// Call checkItemWrite even for a read-only operation, for its side effect: it adds the token's per-item
+	// rules to the log record, and these rules restrict reads too.
 	err := r.checkItemWrite(resource)
 	if op.readOnly {
 		return r.bearer.checkRead(resource)

@@ -65,8 +65,9 @@ func TestTxOrderOfMembers(t *testing.T) {
 	f.get("/v1/vector/docs/get?id=p").want(t, 200, `{"id":"p","vector":[1,2],"meta":{"n":[1,2],"s":"}"}}`)
 }
 
-// TestTxRefusals checks that a failed transaction has no effect, and returns the index and the usual error
-// of its first failing operation, whichever layer rejects it.
+// TestTxRefusals checks that a failed transaction has no effect. Its error must give the index of the first
+// failing operation, and must be the error that this operation would get on its own, whether the API or the
+// store rejects it.
 func TestTxRefusals(t *testing.T) {
 	t.Parallel()
 	f := newTxFixture(t)

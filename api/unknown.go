@@ -168,9 +168,9 @@ func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 	return err
 }
 
-// unknownMember ignores or rejects a JSON field that s does not list. In a nested object, strict mode
-// rejects only likely misspellings, because programs often write back items that they have read, including
-// their extra fields.
+// unknownMember ignores or rejects a JSON field that s does not list. In a nested object, even a strict
+// request is rejected only if the name looks like a misspelling of a known field. Programs often write back
+// items that they have read, and such items have extra fields.
 func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
@@ -238,7 +238,7 @@ func errUnknown(what, name string, known []string) error {
 		"unknown %s %q; the nearest known one is %q", what, wire.Clip(name), nearest(name, known))
 }
 
-// resembles reports whether name is probably a misspelling or an abbreviation of known.
+// resembles reports whether name is probably a misspelling or an abbreviation of the given known name.
 func resembles(name, known string) bool {
 	name = strings.ToLower(wire.Clip(name))
 	return abbreviates(name, known) || textsearch.Distance(name, known) <= len(known)/4
@@ -246,8 +246,8 @@ func resembles(name, known string) bool {
 
 func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
 
-// nearest returns the first element of names that name abbreviates, or else the element with the smallest
-// edit distance from name.
+// nearest returns the known name to suggest for an unknown name. It picks the first candidate that the
+// unknown name abbreviates, or else the candidate with the smallest edit distance.
 func nearest(name string, names []string) string {
 	best, least := "", -1
 	for _, candidate := range names {

@@ -90,7 +90,8 @@ func TestBothSpellings(t *testing.T) {
 	}
 }
 
-// TestRoutesMatchDescription compares the routing table with openapi.yaml.
+// TestRoutesMatchDescription checks that each route declares the same query parameters and JSON fields as
+// openapi.yaml documents for it.
 func TestRoutesMatchDescription(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

@@ -28,7 +28,8 @@ func (a answer) wantOffset(t testing.TB, offset string) {
 	}
 }
 
-// TestVectorWalk exercises all routes, and then checks the events.
+// TestVectorWalk takes a collection through the vector routes, from its creation to its deletion. It checks
+// each response and its offset, and then the events that the writes have produced.
 func TestVectorWalk(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)

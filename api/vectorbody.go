@@ -23,8 +23,9 @@ type vectors struct {
 	maxDim    int
 	extracted bool   // whether the fast path has extracted all vectors from the body
 	rest      []byte // the body, with each vector replaced by its index
-	ends      []int  // the end of each vector in values
-	values    []byte // the concatenated vectors, as little-endian float32
+	// ends[i] is the offset in the values slice at which vector i ends.
+	ends   []int
+	values []byte // the concatenated vectors, as little-endian float32
 }
 
 // parse validates body with check, which is wire.Parse or a stricter function, and returns the JSON value
@@ -137,9 +138,10 @@ func (v *vectors) recycle() vectors {
 // as is necessary to find the vectors. Its methods return false to fall back to the slow path.
 type extractor struct {
 	*vectors
-	body   []byte
-	i      int
-	copied int // the number of bytes of body that have been transferred to rest
+	body []byte
+	i    int
+	// copied is the number of bytes of the body that have been processed into vectors.rest.
+	copied int
 }
 
 func (x *extractor) extract(list string) bool {

@@ -82,8 +82,8 @@ func decodeItems(v *vectors, body []byte) (any, error) {
 	return shown, err
 }
 
-// TestBodyPaths lists bodies and whether their vectors are extracted. Both paths
-// must decode them alike.
+// TestBodyPaths checks which request bodies take the fast path for parsing vectors, and that the fast path
+// and the general JSON parser decode each body to the same result.
 func TestBodyPaths(t *testing.T) {
 	for _, c := range []struct {
 		body      string
@@ -164,7 +164,8 @@ func TestBodyOfManyVectors(t *testing.T) {
 	}
 }
 
-// FuzzVectorBody compares the fast path with the slow one.
+// FuzzVectorBody checks that the fast path for parsing vectors gives the same result as the general JSON
+// parser for any body.
 func FuzzVectorBody(f *testing.F) {
 	for _, seed := range []string{`{"id":"a","vector":[1,2.5,-3e2],"meta":{"vector":[1,2]}}`, `{"items":[{"id":"a","vector":[1]},{"vector_b64":"AACAPw==","id":"b","meta":null}]}`,
 		`{"items":[{"vector":[1],"id":"\u0041"}],"vector":[1]}`, `{"vector":[1]e5,"id":""}`, `{"vector":[0.1,NaN]}`, `{"items":[1]}`, `{"id":"a","vector_b64":"AAAAAA","vector":[1]}`} {

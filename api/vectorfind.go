@@ -52,12 +52,16 @@ func readPointFind(r *request, l *limits) (q *vector.FindQuery, err error) {
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
 		return nil, err
 	}
-	if len(q.After) > l.id.Max { // Accept every valid id, even if MAX_KEY_LEN is below MAX_ID_LEN.
+	// The cursor is limited by MAX_KEY_LEN only if it is too long to be an id. Every valid id is thus
+	// accepted, even if MAX_KEY_LEN is below MAX_ID_LEN.
+	if len(q.After) > l.id.Max {
 		if err := l.key.CheckLength("after", len(q.After)); err != nil {
 			return nil, err
 		}
 	}
-	if string(where) == "{}" { // Treat {} as no filter, because it would not match points that have no metadata.
+	// Treat {} as no filter at all. If it were evaluated as a filter, it would exclude the points that have
+	// no metadata.
+	if string(where) == "{}" {
 		return q, nil
 	}
 	q.Filter, err = where.parse("filter", l)

@@ -75,17 +75,19 @@ type point struct {
 	ttl     wire.OptionalUint
 }
 
-// pointShape returns the known JSON fields of a point, preceded by the fields in others.
+// pointShape returns the known JSON fields of a point, preceded by any additional field names given.
 func pointShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
 }
 
-// pointBatchShape returns the known JSON fields of a batch of points, preceded by the fields in others.
+// pointBatchShape returns the known JSON fields of a batch of points, preceded by any additional field
+// names given.
 func pointBatchShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "items")...).With("items", pointShape())
 }
 
-// updateShape returns the known JSON fields of a point update, preceded by the fields in others.
+// updateShape returns the known JSON fields of a point update, preceded by any additional field names
+// given.
 func updateShape(others ...string) *wire.Shape {
 	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestMetaPatchEqualsDocumentPatch applies the same patches to a document, to a point, and to
-// another point in transactions.
+// TestMetaPatchEqualsDocumentPatch checks that a merge patch changes a point's metadata exactly as it
+// changes a document, both in a standalone update and in a transaction.
 func TestMetaPatchEqualsDocumentPatch(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.put("/v1/doc/docs/a", `null`)
@@ -58,8 +58,8 @@ func TestMetaPatchRefusals(t *testing.T) {
 	a.wantOffset(t, "2")
 }
 
-// TestMetaPatchInStreams patches a point's metadata so that it starts and then stops matching a stream's
-// filter.
+// TestMetaPatchInStreams checks that a filtered stream delivers a point when a patch makes its metadata
+// match the filter, and reports it as "unmatched" when another patch undoes that.
 func TestMetaPatchInStreams(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/add", `{"id":"a","vector":[1,0,0],"meta":{"n":1},"ttl_ms":3600000}`)

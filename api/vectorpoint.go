@@ -204,8 +204,9 @@ type pointStatus struct {
 	Error  *errorSummary `json:"error,omitzero"`
 }
 
-// writeBatch calls write if valid, the number of valid points, is not zero. It then sends a result for each
-// of the points. success is the status to report for the points that were written.
+// writeBatch writes a batch by calling the write callback, and sends a result for each point. The "valid"
+// argument is the number of points that have passed validation; if it is zero, nothing is written. The
+// "success" argument is the status to report for each written point.
 func (h *pointHandlers) writeBatch(
 	w *response, points []point, valid int, success string, write func() (record.Result, error),
 ) (err error) {
@@ -246,8 +247,9 @@ func (h *pointHandlers) txUpsert(in txInput) (operation, error) {
 	return h.writeOperation(&put, put.Collection), p.err()
 }
 
-// maxTxPoints limits the points in all batches of a transaction. A transaction can write as many
-// points as it can delete by a filter, so that a later transaction can replace them.
+// maxTxPoints limits the total number of points in the batches of a transaction. It equals the number of
+// points that one delete by filter can remove, so that a later transaction can always replace all of them
+// at once.
 const maxTxPoints = record.MaxDocDelete
 
 func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {

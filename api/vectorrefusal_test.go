@@ -153,7 +153,8 @@ func TestVectorRefusals(t *testing.T) {
 	}
 }
 
-// TestVectorRefusedReads tries reads that fail, and checks their offsets.
+// TestVectorRefusedReads checks the errors of vector reads that fail. The response must have a Kiss-Offset
+// header only if the error depends on the stored data.
 func TestVectorRefusedReads(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) { c.MaxIDLen = 6 })

@@ -317,9 +317,10 @@ func (s *search) result(hits []vector.Hit) *searchResult {
 	return result
 }
 
-// score is encoded as the shortest number that parses back to the same value. Most scores are exact float32
-// values. The exceptions, which need the digits of a float64, are above 1e38 or below 1e-37, so strconv
-// never pads their exponent with a zero.
+// score is a search score, which is encoded as the shortest number that parses back to the same value. Most
+// scores are exact float32 values. All other scores are above 1e38 or below 1e-37, and are formatted as
+// float64 by strconv. Their exponents have at least two digits, so strconv's zero padding (as in 1e-07)
+// never occurs.
 type score float64
 
 // MarshalJSONTo implements json.MarshalerTo.

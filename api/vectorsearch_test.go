@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/wire"
 )
 
-// TestSearch exercises the search options on small collections.
+// TestSearch checks the exact hits and scores that each vector search option gives on small collections.
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	f := newVectorFixture(t, nil)

@@ -25,8 +25,8 @@ type Resource struct {
 	name string
 }
 
-// Everything is the resource of operations on all data, such as a backup. Only the pattern
-// * grants it.
+// Everything is the resource that a token must have access to for operations on all data, such as a backup.
+// Only the pattern "*" grants it.
 var Everything = Resource{kind: "*"}
 
 // SQL is the resource of the SQL database.
@@ -47,7 +47,8 @@ func Vectors(collection string) Resource { return Resource{kindVector, collectio
 // documentPrefixes are the prefixes of the keys that belong to documents and to their index.
 var documentPrefixes = [...]string{record.DocumentPrefix, doc.KeyPrefix}
 
-// Key returns the resource of a key.
+// Key returns the resource that a token must have access to in order to use key. For the key of a document
+// or of the document index, that resource is the collection.
 func Key(key string) Resource {
 	for _, prefix := range documentPrefixes {
 		if rest, ok := strings.CutPrefix(key, prefix); ok {
@@ -83,7 +84,8 @@ func Event(e *record.Event) Resource {
 // String returns the resource as it is written in a token, but without percent-encoding.
 func (r Resource) String() string { return r.kind + r.name }
 
-// pattern selects either the single resource named text, or all resources whose names begin with text.
+// pattern is a parsed entry of a token's permissions. It selects either the single resource whose name
+// equals the text field, or all resources whose names begin with it.
 type pattern struct {
 	// text is the pattern without percent-encoding and without a trailing *.
 	text string

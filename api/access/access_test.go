@@ -178,8 +178,8 @@ func TestRefusedTokens(t *testing.T) {
 	}
 }
 
-// TestPrincipal checks that a renewed token keeps its principal, and that a token with other permissions
-// gets a different principal.
+// TestPrincipal checks that Token.Principal, which identifies the holder of a token, stays the same when
+// the token is renewed, and differs for a token with other permissions.
 func TestPrincipal(t *testing.T) {
 	v := NewVerifier(key)
 	principal := func(claims Claims) string {

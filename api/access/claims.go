@@ -27,8 +27,8 @@ type Claims struct {
 	jwt.RegisteredClaims
 }
 
-// payload holds the claims of a token by their exact names. Decoding into a struct would
-// ignore case.
+// payload holds the claims of a token in a map, so that their names are matched exactly. A struct is not
+// used, because encoding/json matches struct fields case-insensitively.
 type payload struct {
 	// RegisteredClaims stays empty. It is embedded only to implement jwt.Claims.
 	jwt.RegisteredClaims

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// verifyWith signs and verifies a token that may read doc/a for an hour. The claims in changed override
-// these defaults.
+// verifyWith signs and verifies a token. By default the token may read doc/a for an hour; the claims in the
+// "changed" argument override these defaults.
 func verifyWith(t *testing.T, audience string, changed jwt.MapClaims) (*Token, error) {
 	t.Helper()
 	claims := jwt.MapClaims{"exp": time.Now().Unix() + 3600, "read": []string{"doc/a"}}

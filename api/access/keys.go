@@ -56,7 +56,7 @@ func (p pattern) span() state.Span {
 	return state.Span{From: p.text, To: p.text + "\x00"}
 }
 
-// subtract returns what remains of spans after the key range out is removed.
+// subtract removes the key range given as "out" from spans, and returns the remaining ranges.
 func subtract(spans []state.Span, out state.Span) (rest []state.Span) {
 	for _, s := range spans {
 		rest = append(rest, s.Without(out)...)

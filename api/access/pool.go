@@ -15,13 +15,16 @@ type Pool int
 const (
 	// Scans is the pool for requests that search the data.
 	Scans Pool = iota
-	// StreamScans is the pool for live views that search the data.
+	// StreamScans is the pool for event streams that search the stored data, as a live view does to build
+	// its snapshot.
 	StreamScans
-	// Queries is the pool for SQL queries. A query keeps its turn until the client has read the rows.
+	// Queries is the pool for SQL queries. A query keeps its concurrency slot until the client has read the
+	// rows.
 	Queries
 	// LargeBodies is the pool for requests that use the node's memory quota for large bodies.
 	LargeBodies
-	// Patches is the pool for writes that may store one large item.
+	// Patches is the pool for partial updates of a document or a vector. Even a small request of this kind
+	// can rewrite a large item.
 	Patches
 	// BulkWrites is the pool for writes that may store or examine many items.
 	BulkWrites
@@ -43,7 +46,8 @@ func (p Pool) size() int64 {
 	case Queries, Patches:
 		return 8
 	}
-	// Work in the remaining pools is CPU-bound, so a bearer gets half of the cores.
+	// Work in the remaining pools is CPU-bound. Limit each token holder to half of the cores, so that it
+	// cannot occupy all of them.
 	return int64(max(runtime.GOMAXPROCS(0)/2, 1))
 }
 
@@ -52,7 +56,8 @@ type poolID struct {
 	pool    Pool
 }
 
-// queue is the semaphore for one pool of one bearer. It exists only while it has users.
+// queue is the semaphore that limits one token holder's concurrency in one Pool. It exists only while some
+// caller holds it or waits for it.
 type queue struct {
 	turns *semaphore.Weighted
 	// users counts the callers that hold the semaphore or wait for it. It is guarded by Limiter.mu.
@@ -95,8 +100,8 @@ func (l *Limiter) leaveQueue(id poolID, q *queue) {
 	}
 }
 
-// OpenStream counts an event stream as open for the bearer of t until closed is called. If the bearer has
-// already reached t.Rate.Streams, ok is false and nothing is counted. t may be nil.
+// OpenStream counts an event stream as open for the holder of t, until the returned function is called. If
+// the holder already has t.Rate.Streams open streams, ok is false and nothing is counted. t may be nil.
 func (l *Limiter) OpenStream(t *Token) (closed func(), ok bool) {
 	if t == nil {
 		return func() {}, true

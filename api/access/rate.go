@@ -14,8 +14,8 @@ const (
 	// maxAccounts is the maximum number of bearers that a Limiter tracks. Beyond that number, the recorded
 	// usage of some bearers is forgotten.
 	maxAccounts = 1 << 17
-	// timeBurst is how many seconds of processing time a rate-limited bearer may spend on each Use in one
-	// burst, before it has to wait.
+	// timeBurst is how many seconds of processing time the holder of a rate-limited token may spend in one
+	// burst before it has to wait. It applies separately to each category of work (see Use).
 	timeBurst = 1
 )
 
@@ -95,9 +95,9 @@ const (
 	uses
 )
 
-// share returns the fraction of wall-clock time that a rate-limited bearer may spend on u. The share for
-// writes is small, because a node counts only the writes that it has received, but applies the writes
-// received by all nodes.
+// share returns the fraction of wall-clock time that the holder of a rate-limited token may spend on u. The
+// share for writes is smaller because it adds up across the cluster: each node grants this share
+// separately, but every node has to apply the writes that all nodes have admitted.
 func (u Use) share() float64 {
 	if u == Writes {
 		return 0.1
@@ -112,8 +112,8 @@ type account struct {
 	seconds                      [uses]bucket
 }
 
-// timeOwed returns how many seconds the bearer must wait until its time budget for use is no longer
-// overdrawn.
+// timeOwed returns how many seconds must pass until the account's time budget for the given category of
+// work is no longer overdrawn.
 func (a *account) timeOwed(use Use, now float64) float64 {
 	return float64(a.seconds[use]) - now - timeBurst/use.share()
 }
@@ -195,8 +195,8 @@ func (l *Limiter) Charge(t *Token, n int64) {
 	})
 }
 
-// ChargeTime charges the bearer of t for work of duration took that has just ended. It does nothing if t
-// has no rate limit.
+// ChargeTime deducts the duration of work that has just ended from the time budget of t's holder. It does
+// nothing if t has no rate limit.
 func (l *Limiter) ChargeTime(t *Token, use Use, took time.Duration) {
 	if !t.Limited() || took <= 0 {
 		return
@@ -207,7 +207,8 @@ func (l *Limiter) ChargeTime(t *Token, use Use, took time.Duration) {
 	})
 }
 
-// TimeOwed returns how long the bearer of t must wait until its time budget for use is no longer overdrawn.
+// TimeOwed returns how long the holder of t must wait until its time budget for the given category of work
+// is no longer overdrawn.
 func (l *Limiter) TimeOwed(t *Token, use Use) time.Duration {
 	if !t.Limited() {
 		return 0
@@ -227,8 +228,8 @@ func (l *Limiter) AdmitStream(t *Token, n int) time.Duration {
 	})
 }
 
-// update calls change with the account of t, under the lock. It returns the wait that change reports in
-// seconds, converted to a Duration.
+// update passes the account of t to the change callback, under the lock. The callback returns a wait in
+// seconds, which update returns as a Duration.
 func (l *Limiter) update(t *Token, change func(a *account, now float64) (wait float64)) time.Duration {
 	const maxWait = 24 * time.Hour
 	l.mu.Lock()

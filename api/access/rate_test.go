@@ -94,7 +94,8 @@ func TestTimeIsOwed(t *testing.T) {
 		}
 	}
 	now += 10
-	// The budget covers 1.75 s of these 3 s: the burst of 1 s, plus 0.75 s earned during the scan.
+	// Charge a scan of 3 s. The budget covers 1.75 s of it: the burst of 1 s, plus 0.75 s earned during the
+	// scan. At 0.25 s per second, the remaining 1.25 s take 5 s to earn back.
 	l.ChargeTime(ann, Requests, 3*time.Second)
 	if wait := l.Admit(ann, Request{Scans: true}); wait.Round(time.Millisecond) != 5*time.Second {
 		t.Errorf("a scan waits %v", wait)

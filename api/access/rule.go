@@ -56,7 +56,8 @@ type rule struct {
 	// where is the rule's filter in compact JSON. Nil matches all items.
 	where []byte
 
-	// readable is the union of the filters of all read rules whose patterns cover this rule's pattern.
+	// readable matches the items that the token may read in the collections that pattern selects. It is the
+	// union of the filters of all read rules whose pattern is the same or broader.
 	readable *filter.Filter
 }
 
@@ -125,8 +126,8 @@ func (r *rule) String() string {
 	return fmt.Sprintf("%q %t %d %s", r.pattern.text, r.pattern.wildcard, r.allow, r.where)
 }
 
-// union joins with $or the filters of the rules that allow verb and whose pattern satisfies selects. A nil
-// result matches all items. ok is false if there is no such rule.
+// union combines the filters of several rules with $or. It includes each rule that allows verb and whose
+// pattern the selects callback accepts. A nil result matches all items. ok is false if no rule is included.
 func (rs rules) union(verb record.Verbs, selects func(pattern) bool) (where []byte, ok bool) {
 	var filters [][]byte
 	for _, r := range rs {
@@ -162,7 +163,7 @@ func (rs rules) readable(collection Resource) (where *filter.Filter, ok bool) {
 	return narrowest.readable, true
 }
 
-// covers reports whether p matches everything that other matches.
+// covers reports whether p matches every resource that the other pattern matches.
 func (p pattern) covers(other pattern) bool {
 	return p == other || p.wildcard && strings.HasPrefix(other.text, p.text)
 }
@@ -215,8 +216,9 @@ func (t *Token) Rules(collection Resource) (list []record.Rule) {
 	return list
 }
 
-// Narrow restricts the filter where to the items of collection on which the token allows verb. ok is false
-// if the token has neither write access to the collection nor a rule that allows verb.
+// Narrow restricts the JSON filter in the "where" argument, so that it matches only the items of collection
+// on which the token allows verb. ok is false if the token has neither write access to the collection nor a
+// rule that allows verb.
 func (t *Token) Narrow(collection Resource, verb record.Verbs, where []byte) (narrowed []byte, ok bool) {
 	if t.MayWrite(collection) {
 		return where, true

@@ -15,8 +15,8 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) (offset uint64, err er
 	return c.backup(ctx, w, &request{method: http.MethodGet, path: "/v1/backup"})
 }
 
-// BackupChanges writes an incremental backup to w, for "kissvdb backup" to add to a
-// directory or bucket. stored is JSON that describes what the destination already holds.
+// BackupChanges writes an incremental backup to w, for "kissvdb backup" to add to a directory or bucket.
+// The "stored" argument is JSON that describes what the destination already holds.
 func (c *Client) BackupChanges(ctx context.Context, w io.Writer, stored []byte) (offset uint64, err error) {
 	return c.backup(ctx, w, &request{method: http.MethodPost, path: "/v1/backup", body: stored})
 }

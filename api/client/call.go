@@ -21,11 +21,11 @@ const (
 	maxBackoff = time.Second
 	// staleWait is how long a read waits for a lagging node to catch up before it tries another node.
 	staleWait = time.Second
-	// diskFullAttempts limits the attempts of a write that meets a full disk. It is retried
-	// at all because the leader may hand over to a node with more space.
+	// diskFullAttempts limits the attempts of a write that is refused because the disk is full. A retry can
+	// succeed, because the leader may hand its role over to a node with more space.
 	diskFullAttempts = 4
-	// minContactAttempts is how many attempts a call makes at least before it gives up, if the client has
-	// never reached a node. The minimum does not apply after a dial timeout.
+	// minContactAttempts is the minimum number of attempts that a call makes if the client has never
+	// reached a node. A call may give up sooner after a dial timeout.
 	minContactAttempts = 3
 )
 
@@ -39,13 +39,14 @@ type call struct {
 	attempts   int
 	// unknown is set once an attempt has failed in a way that leaves the outcome of the write unknown.
 	unknown bool
-	// rekeyed is set once the idempotency key has been replaced.
+	// rekeyed is set once rekey has replaced the call's idempotency key, which happens at most once.
 	rekeyed bool
 	// unresponsive lists the endpoint of each attempt that failed before the client had reached any node.
 	unresponsive []*endpoint
 }
 
-// do sends r, with retries. If into is not nil, do unmarshals the response body into it.
+// do sends r, with retries, and unmarshals the response body into the last argument unless that argument is
+// nil.
 func (c *Client) do(ctx context.Context, r *request, into any) error {
 	res, err := c.send(ctx, r)
 	if err != nil || into == nil {
@@ -108,7 +109,8 @@ func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*
 	return opened, err
 }
 
-// openAt is one attempt of openBody.
+// openAt makes a single attempt for openBody: it sends the request to e, and returns a successful response
+// with its body unread.
 func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*http.Response, error) {
 	header := k.header()
 	maps.Copy(header, extra)
@@ -362,9 +364,9 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 	return giveUp
 }
 
-// rekey replaces a generated idempotency key that the cluster refuses as expired, which
-// means that the local clock is behind. It does so only if nothing can have been written
-// under the old key.
+// rekey handles a cluster that refuses a newly generated idempotency key as expired. The key contains a
+// timestamp, so this refusal means that the local clock is behind. rekey generates a new key from the
+// node's time, but only if nothing can have been written under the old key.
 func (k *call) rekey(refused *Error) nextStep {
 	if k.unknown || k.rekeyed || k.Client.key != "" || refused.date.IsZero() {
 		return giveUp
@@ -421,8 +423,8 @@ func (k *call) finalError(ctx context.Context, err error) error {
 	return err
 }
 
-// definitive reports whether err is the store's decision on the write, and therefore
-// holds for all earlier attempts too.
+// definitive reports whether err is the store's final decision on the write. All attempts share one
+// idempotency key, so such an error proves that no earlier attempt took effect either.
 func (k *call) definitive(err error) bool {
 	var refused *Error
 	if !errors.As(err, &refused) || refused.fromProxy() {
@@ -432,7 +434,8 @@ func (k *call) definitive(err error) bool {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
 		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
 		return false
-	// These errors depend on a node's settings, so another node may have accepted the write.
+	// These errors depend on the settings of the node that responded. An earlier attempt may have reached a
+	// node with other settings and succeeded there.
 	case ErrPayloadTooLarge, ErrNotEnabled, ErrIdempotencyMismatch:
 		return false
 	}

@@ -20,7 +20,8 @@ const (
 
 var errNoneDue = errors.New("no job is due")
 
-// newClaimID returns 64 random bits. It is short because a full store accepts only small updates.
+// newClaimID returns a random 64-bit id for a worker's claim on a job. The id is kept short so that jobs
+// can still be claimed when the store is full and accepts only small updates.
 func newClaimID() string {
 	var id [8]byte
 	rand.Read(id[:]) // Read never fails.
@@ -29,8 +30,8 @@ func newClaimID() string {
 
 func dueJobs() Filter { return Filter{"due": Filter{"$lte": StoreTime(0)}} }
 
-// claimUpdate returns an update that claims, for the duration timeout, the earliest due job that matches
-// the filter jobs. id identifies the claim and may be empty.
+// claimUpdate returns an update that claims one job: among the jobs that match the given filter, the job
+// with the earliest due time. The claim lasts for timeout. id identifies the claim and may be empty.
 func claimUpdate(jobs Filter, timeout time.Duration, id string) Update {
 	u := dueAfter(timeout)
 	u.Filter, u.Sort, u.Add = jobs, []string{"due"}, map[string]any{"attempts": 1}
@@ -40,7 +41,8 @@ func claimUpdate(jobs Filter, timeout time.Duration, id string) Update {
 	return u
 }
 
-// isUnclaimable reports whether a claim was refused because of the job's document.
+// isUnclaimable reports whether err means that a job's document cannot be updated to record a claim,
+// because its "attempts" field cannot be incremented or the document would become too large.
 func isUnclaimable(err error) bool {
 	return errors.Is(err, ErrWrongType) || errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrPayloadTooLarge)
 }
@@ -68,8 +70,9 @@ func (q *Queue) claimFirst(ctx context.Context, timeout time.Duration) (*Job, er
 	return job, err
 }
 
-// claimOrSetAside claims the job with the given id. If the document has no room for a claim id, it tries
-// again without one. If the job cannot be claimed, it turns the job into a dead letter and returns nil.
+// claimOrSetAside claims the job with the given id. If adding a claim id would make the job's document too
+// large, it claims the job without a claim id. If the job cannot be claimed at all, it turns the job into a
+// dead letter, which is never retried, and returns nil.
 func (q *Queue) claimOrSetAside(ctx context.Context, id string, timeout time.Duration) (*Job, error) {
 	job := dueJobs()
 	job["$id"] = id

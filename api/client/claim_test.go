@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestClaimIsSmall checks that a claim is small enough for a full node to accept, so that its queues can
-// still be drained.
+// TestClaimIsSmall checks that the update which claims a job is small enough to be accepted by a node whose
+// storage is full. Otherwise workers could not empty the queues to free space.
 func TestClaimIsSmall(t *testing.T) {
 	const smallUpdate = 64 // the most bytes of "set" and "add" that a full node accepts
 	claim := claimUpdate(dueJobs(), 100*24*time.Hour, newClaimID())

@@ -106,9 +106,9 @@ type Config struct {
 	// combined into shared requests, which do not carry the values of the callers' contexts.
 	NoCombining bool
 
-	// NoDrafts replicates each statement of an SQL transaction before it is answered. By default, a
-	// transaction that holds the write lock gets its answers at once from one node, and its statements
-	// ("drafts") reach the Raft log with the commit.
+	// NoDrafts makes the cluster replicate each statement of an SQL transaction before it responds. By
+	// default, while a transaction holds the write lock, a single node runs each statement and responds at
+	// once. These unreplicated statements, called drafts, are written to the Raft log with the commit.
 	NoDrafts bool
 
 	// Logger receives reports of node failures. Nil disables logging.
@@ -121,7 +121,8 @@ type Config struct {
 type Client struct {
 	core    *core
 	session *session
-	// only, if not nil, is the endpoint that receives all requests.
+	// The field "only" pins the client to one endpoint, which then receives all requests. It is nil unless
+	// the client was created by At.
 	only *endpoint
 	// key is the idempotency key for writes. If it is empty, each write generates its own.
 	key string
@@ -137,9 +138,10 @@ type Client struct {
 	busyTimeout *time.Duration
 	// statementTimeout limits the run time of an SQL request. Zero means the nodes' usual limits.
 	statementTimeout time.Duration
-	// alone disables combining calls into shared requests.
+	// alone makes the client send each call in its own request, instead of combining concurrent calls.
 	alone bool
-	// tentative disables retries after ErrOverloaded, because the caller has a fallback.
+	// tentative makes a call return ErrOverloaded instead of retrying. It is set by callers that have
+	// another way to perform the write.
 	tentative bool
 }
 
@@ -164,7 +166,8 @@ type core struct {
 	firstDiscovery sync.Once
 	// discoveryDue wakes the discovery loop.
 	discoveryDue chan struct{}
-	// used wakes the loop that measures latencies whenever the client sends a request.
+	// The channel "used" is signaled whenever the client sends a request. It wakes the loop that measures
+	// latencies.
 	used   chan struct{}
 	cancel context.CancelFunc
 	loops  sync.WaitGroup
@@ -212,7 +215,8 @@ func Open(cfg Config) (*Client, error) {
 	return &Client{core: c, session: newSession(0), alone: cfg.NoCombining}, nil
 }
 
-// noRedirect disables redirects, because a redirected write would become a read.
+// noRedirect disables redirects, because net/http would follow most of them with a GET, which turns a write
+// into a read.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // parseEndpoint validates the URL of an endpoint and returns it without a trailing slash.
@@ -238,9 +242,9 @@ func (c *Client) Close() {
 	}
 }
 
-// Session returns a client with its own session offset: it reads its own writes, but need
-// not wait for those made through c. The session starts at offset, which is 0 or the
-// Offset of another session, possibly in another process.
+// Session returns a client that tracks the highest offset it has seen separately from c. Its reads reflect
+// its own writes, but need not wait for writes made through c. The session starts at offset, which is 0 or
+// the Offset of another session, possibly in another process.
 func (c *Client) Session(offset uint64) *Client {
 	s := *c
 	s.session = newSession(offset)
@@ -274,13 +278,14 @@ func (c *Client) Local() *Client {
 	return &s
 }
 
-// WithKey returns a client that sends key, of 1 to 255 bytes, as the idempotency key. Use
-// it for a single write (not an Update) that must take effect only once even if the
-// program repeats it, for example after a restart. A repeated write returns the result of
-// the first. The key is not a credential and limits no access; for another token, call [Open].
+// WithKey returns a client that sends key, of 1 to 255 bytes, as the idempotency key. Use it for a single
+// write (not an Update) that must take effect only once even if the program repeats it, for example after a
+// restart. A repeated write returns the result of the original write. An idempotency key is not a
+// credential and does not limit access; to use another API key or token, call [Open].
 //
-// The cluster remembers a key for a day, or less under heavy load. It refuses a UUIDv7
-// that it may have forgotten; with any other forgotten key, the write runs again.
+// The cluster remembers a key for a day, or less under heavy load. After that, a repeated write runs again,
+// unless the key is a UUIDv7: the cluster refuses a UUIDv7 whose timestamp is so old that the key may have
+// been forgotten.
 func (c *Client) WithKey(key string) *Client {
 	s := *c
 	s.key = key

@@ -31,7 +31,8 @@ type Member struct {
 
 	Checksum Checksum `json:"checksum"` // the latest checksum, or zero if there is none yet
 
-	// lists is a pointer so that Member stays comparable. It is nil if all lists are empty.
+	// lists holds the member's slices and maps, or is nil if all are empty. It is a pointer so that Member
+	// values can be compared with ==.
 	lists *memberLists
 }
 
@@ -134,7 +135,7 @@ func (c *Client) RebuildMember(ctx context.Context, id string) error {
 	return c.manage(ctx, http.MethodPost, route, nil, nil)
 }
 
-// MoveLeader transfers leadership to the member id or, if id is empty, to the member with
+// MoveLeader transfers leadership to the member with the given id or, if id is empty, to the member with
 // the longest log.
 func (c *Client) MoveLeader(ctx context.Context, id string) error {
 	body := map[string]any{}

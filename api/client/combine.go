@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxElement is the size in bytes above which a call is sent in its own request. It keeps the shared
-	// request of a full group below 1 MiB.
+	// maxElement is the encoded size in bytes above which a call is not combined with other calls. It keeps
+	// a request that combines maxGroup calls below 1 MiB.
 	maxElement = 8000
 	// refusalPause is how long combining is suspended after a node has refused a shared request as a whole,
 	// rather than one of its operations.
@@ -44,9 +44,10 @@ type combinable struct {
 	key string
 	// notFound is the error message to use if key does not exist.
 	notFound string
-	// write is the transaction operation for a write, without its Value and Doc.
+	// write describes a put or a delete as an operation of a transaction. Its Value and Doc fields are left
+	// empty, because the encoded content is kept in the value field below.
 	write *txState
-	// member is the name of the JSON field under which a put sends value.
+	// member is the name of the JSON field that carries the content of a put.
 	member string
 	value  []byte
 }
@@ -59,8 +60,8 @@ type reply struct {
 	Deleted bool            `json:"deleted"`
 }
 
-// document converts r to the Document with the given id. A shared request reads documents as keys, so the
-// content may be in Value instead of Doc.
+// document converts r to the Document with the given id. The content is normally in r.Doc. It is in r.Value
+// if the read was combined with other reads, because a combined request reads documents as plain keys.
 func (r *reply) document(id string) Document {
 	w := documentWire{Document{ID: id, Doc: r.Doc, Revision: r.Revision}, r.ExpiresAt}
 	if r.Value != nil {
@@ -101,7 +102,8 @@ func (m *combinable) element() []byte {
 }
 
 // combinerFor returns the combiner for m, or nil if m needs its own request. A write with a precondition is
-// never combined, because its refusal would fail the whole transaction.
+// never combined: combined writes are sent as one transaction, so a failed precondition would fail the
+// other callers' writes too.
 func (c *Client) combinerFor(m *combinable) *combiner {
 	all := &c.session.combiners
 	switch {
@@ -160,7 +162,7 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	return nil
 }
 
-// A groupCall is the request of a group and the state of its retries.
+// A groupCall is the request that a group of combined calls shares, together with the state of its retries.
 type groupCall struct {
 	call
 	combiner *combiner
@@ -207,7 +209,8 @@ func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, g *group
 	var out struct{ Results []*reply }
 	if err == nil {
 		err = res.decode(shared.request, &out)
-		if err != nil && kind == read { // The items together may exceed maxResponse.
+		// The combined response may have exceeded maxResponse, so retry each read in its own request.
+		if err != nil && kind == read {
 			err = errSendAlone
 		}
 	}
@@ -251,8 +254,8 @@ func (k *groupCall) refusal(err error) *Error {
 		return nil
 	}
 	if errors.Is(err, ErrUnknownOutcome) {
-		// All attempts were made with the same permissions, so the operation was forbidden every time and
-		// nothing was written.
+		// Although an earlier attempt has an unknown outcome, it cannot have written anything: it was made
+		// with the same permissions, so the same operation was forbidden then too.
 		if refused.Code == ErrForbidden && refused.Operation >= 0 {
 			return refused
 		}
@@ -260,7 +263,7 @@ func (k *groupCall) refusal(err error) *Error {
 	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrTimeout, ErrRateLimited:
-		return nil // These errors have already been retried.
+		return nil // These temporary errors have already been retried, and sending the calls separately would not help.
 	}
 	return refused
 }

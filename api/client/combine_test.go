@@ -8,8 +8,9 @@ import (
 	"testing/synctest"
 )
 
-// endGroup answers the attempts of g with endings, repeating the last ending as needed, and returns the
-// error of one of the group's calls. A call that is resent in its own request succeeds.
+// endGroup finishes each attempt of g's shared request with the next element of endings, and repeats the
+// last element as needed. It returns the error of one of the combined calls. If a call is resent in its own
+// request, that request succeeds.
 func endGroup(g *heldGroup, endings ...ending) error {
 	for attempt := 0; ; attempt++ {
 		select {

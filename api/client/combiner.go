@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// maxReads and maxWrites limit the requests in flight. Further calls wait, and are combined into a
-	// group. The limit for writes is higher because a waiting write misses a round of replication, which
-	// pays off only with many callers.
+	// maxReads and maxWrites limit the requests in flight. Further calls wait, and are then combined into
+	// one request. The limit for writes is higher because waiting costs a write a whole round of
+	// replication, so combining writes pays off only with many callers.
 	maxReads, maxWrites = 4, 16
-	// When at least crowdedCalls calls are in flight, the limit on requests in flight drops to maxCrowded,
-	// and every call joins a group.
+	// When at least crowdedCalls calls are in flight, the limit on HTTP requests in flight drops to
+	// maxCrowded, and all new calls are combined into shared requests.
 	crowdedCalls, maxCrowded = 32, 2
 	// maxGroup is the number of calls at which a group is sent without waiting.
 	maxGroup = 128
@@ -23,13 +23,15 @@ const (
 	stallTime = 5 * time.Millisecond
 )
 
-// A combiner collects calls into groups while other requests are in flight.
+// A combiner merges concurrent calls into shared requests. While too many requests are in flight, new calls
+// wait in a group, which is later sent as one request.
 type combiner struct {
 	maxInFlight int
 
 	mu       sync.Mutex
 	inFlight int
-	// epoch is incremented whenever requests stall. inFlight counts only the requests of the current epoch.
+	// epoch is incremented whenever a group has waited stallTime for the requests in flight. inFlight
+	// counts only requests that started in the current epoch, so stalled requests stop holding up new ones.
 	epoch int
 	// calls is the number of calls in flight, including the calls in stalled requests.
 	calls int
@@ -52,8 +54,9 @@ type group struct {
 	// done is closed when send has returned.
 	done chan struct{}
 
-	// offer is not nil while a request has been sent that may still take effect. It is closed when that
-	// request has failed without effect, or when send has returned.
+	// offer is a channel that exists while the group's request has been sent and may still take effect;
+	// otherwise it is nil. It is closed when that request has failed without effect, or when the send
+	// function has returned.
 	offer chan struct{}
 }
 
@@ -101,7 +104,8 @@ func (k *combiner) pause(d time.Duration) {
 	k.pausedUntil = time.Now().Add(d)
 }
 
-// join adds a call to the open group. The caller must wait until the group is done, or leave it.
+// join adds call to the group that has not been sent yet, and returns that group. The caller must wait
+// until the group is done, or withdraw the call with k.leave.
 func (k *combiner) join(call *sharedCall, send func(context.Context, *group)) *group {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -129,9 +133,9 @@ func (k *combiner) gather() {
 	k.sendIfDue()
 }
 
-// leave removes a canceled call from g, so that a rebuilt request omits it. If a request with the call may
-// still take effect, leave returns the channel g.offer; otherwise it returns nil. The request is canceled
-// when its last call is removed.
+// leave removes a canceled call from g, so that later attempts can omit it. If the call has already been
+// sent and may still take effect, leave returns a channel that is closed when that is no longer so;
+// otherwise it returns nil. The group's request is canceled when its last call is removed.
 func (k *combiner) leave(g *group, call *sharedCall) (offer <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

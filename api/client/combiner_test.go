@@ -37,7 +37,9 @@ func (h heldRequests) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(strings.NewReader(text))}, nil
 }
 
-// TestCallersLeaveAGroup cancels calls before and after their group is sent.
+// TestCallersLeaveAGroup cancels calls that are combined into one request. A call that is canceled before
+// the request is sent must be left out of it, and a call that is canceled afterwards must report
+// ErrUnknownOutcome.
 func TestCallersLeaveAGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := make(heldRequests, 10)
@@ -78,8 +80,8 @@ func TestCallersLeaveAGroup(t *testing.T) {
 			t.Errorf("a call that was sent: %v", err)
 		}
 
-		// The requests in flight stall. The next group is sent anyway, and its request is canceled when its
-		// only call is canceled.
+		// The requests in flight get no response. After stallTime, the next put must be sent anyway. No
+		// other call shares its request, so canceling the put must cancel the request too.
 		last, _ := put("last")
 		abandoned := <-requests
 		if time.Since(began) != stallTime || !errors.Is(last(), ErrUnknownOutcome) {

@@ -56,9 +56,9 @@ func (a addition) with(options []AddOption) addition {
 	return a
 }
 
-// Add atomically adds by to the integer under key, and returns the sum. An absent key
-// counts as 0; an existing one keeps its expiry. If the value is not a 64-bit integer,
-// the error is [ErrWrongType].
+// Add atomically adds the amount "by" to the integer stored under key, and returns the sum. A missing key
+// counts as 0, and an existing key keeps its expiry. If the value is not a 64-bit integer, the error is
+// [ErrWrongType].
 func (c *Client) Add(ctx context.Context, key string, by int64, options ...AddOption) (Counter, error) {
 	var counter Counter
 	err := c.post(ctx, write, addition{By: by}.with(options), &counter, "state", key, "add")

@@ -53,8 +53,8 @@ func (c *Client) QueryCursor(ctx context.Context, sql string, params ...any) (*C
 	return cursor, err
 }
 
-// openCursor runs a query, with retries, until the column names and the first prefetch bytes of the result
-// have arrived.
+// openCursor runs a query, with retries, and returns once the column names and the start of the result have
+// arrived. prefetch is the number of bytes of the result to wait for.
 func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (cursor *Cursor, err error) {
 	body.Rows = "arrays"
 	r, err := c.sqlRequest(read, body)
@@ -63,14 +63,16 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 	}
 	// Older nodes do not know the field "infinity", so let them ignore it.
 	r.lenient = body.Infinity != "" && c.tx == nil
-	if c.tx != nil { // In a transaction, the node buffers the whole result too.
+	if c.tx != nil { // Prefetch everything: within a transaction, the node does not stream rows anyway.
 		prefetch = maxResponse
 	}
 	k := &call{Client: c, request: r}
 	attempt := func(e *endpoint) (err error) {
 		watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 		defer stop()
-		open, cancel := context.WithCancel(ctx) // The body is still read after the watchdog stops.
+		// The request needs its own context, because the cursor keeps reading the body after the watchdog's
+		// context has ended.
+		open, cancel := context.WithCancel(ctx)
 		unwatch := context.AfterFunc(watched, cancel)
 		header := http.Header{"Accept": {"application/x-ndjson"}}
 		res, err := k.openAt(open, e, header) //nolint:bodyclose // by Close or cancel

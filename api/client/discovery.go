@@ -31,7 +31,7 @@ const (
 // which members are new. It idles until the first request, and returns when ctx is done.
 func (c *core) discover(ctx context.Context) {
 	timer := time.NewTimer(discoveryInterval)
-	timer.Stop() // An unused client sends no requests.
+	timer.Stop() // Discovery starts only with the first call, so that an unused client sends no requests.
 	defer timer.Stop()
 	for delay := discoveryMinBackoff; ; delay = min(2*delay, discoveryMaxBackoff) {
 		select {
@@ -99,9 +99,9 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 	return nil
 }
 
-// refreshMembers fetches the membership from a healthy node and reports whether there is
-// a leader. It also returns true if the token may not read the membership, since retrying
-// would not help.
+// refreshMembers fetches the membership from a healthy node and reports whether there is a leader. After
+// false, discovery is repeated soon. If the token is not allowed to read the membership, the result is
+// therefore true, since repeating would not help.
 func (c *core) refreshMembers(ctx context.Context) bool {
 	// Any healthy node will do, even a distant one, because no call waits for this request.
 	e, healthy := c.nodes.pick(toNear, nearAttempts)

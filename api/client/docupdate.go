@@ -4,8 +4,8 @@ import (
 	"context"
 )
 
-// An Update changes the first documents that match a filter. Fields are named by paths
-// such as "address.city".
+// An Update changes the documents that match Filter, in the order of Sort and up to Limit of them. Fields
+// are named by paths such as "address.city".
 type Update struct {
 	// Filter selects the documents. It must not be empty.
 	Filter Filter `json:"filter"`
@@ -53,15 +53,14 @@ func (d Documents) UpdateMatching(ctx context.Context, u Update) ([]Document, er
 	return w.documents(), nil
 }
 
-// txUpdate is an update by filter.
+// txUpdate is the JSON form of a transaction operation that updates the documents matching a filter.
 type txUpdate struct {
 	Op         string `json:"op"`
 	Collection string `json:"collection"`
 	Update
 }
 
-// UpdateDocuments changes the first documents that match a filter, as
-// [Documents.UpdateMatching] does.
+// UpdateDocuments changes up to u.Limit documents that match u.Filter, as [Documents.UpdateMatching] does.
 func (tx *Tx) UpdateDocuments(collection string, u Update) *UpdatedDocuments {
 	updated := &UpdatedDocuments{}
 	tx.add(withStoreTime{txUpdate{"doc.update", collection, u}}, updated)

@@ -40,8 +40,12 @@ const (
 	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
 	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
-	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the WithKey key was used for a different write
-	ErrIdempotencyExpired   Code = "idempotency_expired"    // the WithKey key may have been forgotten
+	// ErrIdempotencyMismatch means that the idempotency key passed to WithKey was already used for a
+	// different write.
+	ErrIdempotencyMismatch Code = "idempotency_mismatch"
+	// ErrIdempotencyExpired means that the idempotency key passed to WithKey is so old that the cluster may
+	// have forgotten it.
+	ErrIdempotencyExpired Code = "idempotency_expired"
 	// ErrRateLimited means that the token has exceeded its rate limit or its limit on open streams. The
 	// request had no effect.
 	ErrRateLimited         Code = "rate_limited"
@@ -55,9 +59,11 @@ const (
 
 // Error codes of locks and queues.
 const (
-	ErrLocked    Code = "locked"     // TryLock found the lock held
-	ErrLockLost  Code = "lock_lost"  // the lock has expired or may have expired
-	ErrClaimLost Code = "claim_lost" // the job has been claimed again, deleted or settled
+	ErrLocked   Code = "locked"    // TryLock found the lock held
+	ErrLockLost Code = "lock_lost" // the lock has expired or may have expired
+	// ErrClaimLost means that a worker no longer holds its job: the job has been claimed again, deleted,
+	// acknowledged or given back.
+	ErrClaimLost Code = "claim_lost"
 )
 
 // ErrUnknownOutcome is wrapped in the error of a write that got no response and may have

@@ -28,8 +28,8 @@ const (
 	// continues after the gap. Event.Reason is "history_gone", "restored", or "other_cluster"
 	// if the position came from an unrelated cluster; the offsets then start over.
 	Gap = "gap"
-	// Progress reports that the stream has passed Event.Offset, counting events that were
-	// not selected. It is sent if Events.Progress is set, and at the end of a snapshot.
+	// Progress reports that all selected events up to Event.Offset have been delivered, even if the event
+	// at that offset was not selected. It is sent if Events.Progress is set, and at the end of a snapshot.
 	Progress = "progress"
 	// Snapshot starts a snapshot: the consumer must discard its state. The current items
 	// follow, and then a Progress event. It is sent only if Events.Snapshot is set.
@@ -63,8 +63,9 @@ type Event struct {
 	// Reason is the cause of a StateDeleted event: "explicit", "ttl", or "unmatched" if the item is no
 	// longer selected. See [Gap] for the reasons of a gap.
 	Reason string
-	// Position is the index that the document has in the sorted selection after the next Progress event. It
-	// is set in StateUpdated events if Events.Sort or Events.Limit is used.
+	// Position is the document's index in the sorted list of selected documents, once all changes up to the
+	// next Progress event have been applied. It is set in StateUpdated events if Events.Sort or
+	// Events.Limit is used.
 	Position int
 
 	// Collection and ID identify the changed document or vector.

@@ -119,8 +119,8 @@ func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header h
 		req.Header["Kiss-Strict"] = []string{"1"}
 	}
 	if r.kind == read {
-		// A nil value is not sent, but lets net/http retry if the server has closed an idle
-		// connection.
+		// net/http treats a request with this header as safe to retry if the server has closed an idle
+		// connection. The nil value has that effect without sending the header.
 		req.Header["Idempotency-Key"] = nil
 	}
 	credential := r.credential
@@ -144,7 +144,7 @@ func (c *core) roundTrip(ctx context.Context, e *endpoint, r *request, header ht
 		return nil, err
 	}
 	c.reached.Store(true)
-	if res.Request == nil { // A custom transport may leave it unset.
+	if res.Request == nil { // A custom transport may leave res.Request unset.
 		res.Request = req
 	}
 	return res, nil

@@ -23,8 +23,9 @@ func Fields(fields ...string) FindOption {
 	return func(query map[string]any) { query["fields"] = fields }
 }
 
-// totalLimit is the type under which Limit stores its value in a query. It distinguishes that value from
-// the page size, which is a plain int.
+// totalLimit is the type of the value that the Limit option stores in query["limit"]. The separate type
+// distinguishes a limit on all results from the page size, which is stored under the same key as a plain
+// int.
 type totalLimit int
 
 // Limit makes Find return at most n documents or points.
@@ -83,7 +84,8 @@ func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, p
 		Points []Point
 	}
 	err := v.client.post(ctx, read, query, &page, "vector", v.name, "find")
-	// A node of version 0.4 answers not_found, which callers would take for a missing collection.
+	// A node of version 0.4 lacks this route and answers not_found. Change the error, because callers would
+	// take it for a missing collection.
 	if refused, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(refused.Message, "no such route") {
 		refused.Code = ErrMethodNotAllowed
 		refused.Message = "the node cannot find or count vectors until it is upgraded"

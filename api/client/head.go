@@ -13,12 +13,12 @@ import (
 // again soon does not need a new stream.
 const headLinger = 2 * time.Second
 
-// A head is the first document in line at one offset: the holder of a lock, or the next job of a queue. It
-// is immutable.
+// A head is an immutable record of which document comes first in a lock or a queue at a given offset. That
+// document is the holder of the lock, or the next job of the queue.
 type head struct {
 	// Event holds the document. Its ID is empty if there is no document.
 	Event
-	// offset is the offset of the live view, or zero while the view is loading.
+	// offset is the store offset that this head reflects, or zero while the initial state is still loading.
 	offset uint64
 	// received is the local time at which the view reached offset.
 	received time.Time
@@ -46,7 +46,8 @@ type headWatch struct {
 
 	// waiters counts the callers that use the watch. It and linger are guarded by headWatches.mu.
 	waiters int
-	// linger ends the watch after headLinger without waiters. It is nil while there are waiters.
+	// linger is the timer that ends the watch once it has had no waiters for headLinger. It is nil while
+	// there are waiters.
 	linger *time.Timer
 }
 
@@ -58,8 +59,8 @@ type headWatches struct {
 	closed bool
 }
 
-// join returns the watch for key. If none is running, it starts one on the documents that want selects. The
-// caller must call leave.
+// join returns the watch for key. If none is running, it starts a watch on the documents selected by the
+// "want" argument. The caller must call the returned function when it no longer needs the watch.
 func (s *headWatches) join(c *Client, key headKey, want Events) (_ *headWatch, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,8 +124,8 @@ func (s *headWatches) endIfUnused(key headKey, w *headWatch) {
 	}
 }
 
-// run publishes the document with the lowest id after each change of the view, and
-// finally the error that ends it.
+// run follows a live view of the selected documents. After each change, it stores the document with the
+// lowest id in w.current. When the view ends, it stores the error there instead.
 func (w *headWatch) run(ctx context.Context, c *Client, want Events) {
 	for view, err := range c.View(ctx, want) {
 		next := &head{received: time.Now(), err: err, outdated: make(chan struct{})}
@@ -143,9 +144,9 @@ func (w *headWatch) run(ctx context.Context, c *Client, want Events) {
 // writeGrace is how long a write to a lock or queue may continue after its caller's context has ended.
 const writeGrace = 5 * time.Second
 
-// withGrace returns a context that ends writeGrace after ctx. It is meant for writes that take a lock or
-// claim a job: if their response were never read, other clients would have to wait for the lock or claim to
-// expire.
+// withGrace returns a context that stays valid for a grace period (writeGrace) after ctx has ended. It is
+// meant for writes that take a lock or claim a job. If such a write were interrupted, the client could hold
+// the lock or job without knowing it, and other clients would have to wait for it to expire.
 func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	graced, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {

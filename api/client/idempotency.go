@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// newKey returns a new idempotency key, a UUIDv7. The nodes compare its timestamp with the timestamps of
-// evicted keys, so it must follow the nodes' clock. skew is how far that clock is ahead of the local clock.
+// newKey returns a new idempotency key, a UUIDv7. Nodes refuse a key whose timestamp is older than the keys
+// that they have already evicted, so the timestamp must follow the nodes' clock. skew is how far that clock
+// is ahead of the local clock.
 func newKey(skew time.Duration) string { return uuid7(time.Now().Add(skew)) }
 
-// forPart returns the client for one request of a call that needs several. Part 0 uses the
-// caller's idempotency key, and later parts derive their keys from it.
+// forPart returns the client with which to send request number "part" of a call that is split into several
+// requests. Part 0 uses the caller's idempotency key, and later parts use keys derived from it.
 func (c *Client) forPart(part int) *Client {
 	if c.key == "" || part == 0 {
 		return c

@@ -10,9 +10,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite js/kissvdb.js")
 
-// These patterns match the import and export statements that the modules in js/src may use. Imports must
-// not rename, and top-level names must be unique across modules. tsc reports a violation when it checks the
-// joined file.
+// These patterns match the import and export statements that the modules in js/src may use. The modules are
+// concatenated into one file, so imports must not rename anything, and top-level names must be unique
+// across modules. tsc reports a violation when it checks the concatenated file.
 var (
 	jsImport     = regexp.MustCompile(`(?m)^(?:import|export) \{([^}]*)\} from '\./(\w+\.js)';\n`)
 	jsTypeImport = regexp.MustCompile(`(?m)^/\*\* .*@typedef \{import\(.*\*/\n`)
@@ -34,8 +34,8 @@ func TestJoinedJavaScript(t *testing.T) {
 	}
 }
 
-// joinModules returns one module with the comment and the exports of index.js. The other modules follow
-// in the order in which JavaScript evaluates them.
+// joinModules concatenates the modules in js/src into a single module. It begins with the comment and the
+// exports of index.js. The other modules follow in the order in which JavaScript evaluates them.
 func joinModules(t *testing.T) string {
 	read := func(name string) string {
 		text, err := os.ReadFile("js/src/" + name)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// A Job is a claim on a job of a [Queue]. Settle it with [Job.Ack], [Tx.Ack] or [Job.Retry].
-// Its methods fail with [ErrClaimLost] if the job has been claimed or pushed again, deleted or
-// settled. The worker may change its document, except for "due", "attempts" and "_claim". The
-// methods are safe for concurrent use.
+// A Job is a job of a [Queue] that this worker has claimed. The worker must settle it, which means ending
+// the claim with [Job.Ack], [Tx.Ack] or [Job.Retry]. The methods fail with [ErrClaimLost] if the job has
+// since been claimed or pushed again, deleted or settled. The worker may change the job's document, except
+// for the fields "due", "attempts" and "_claim". The methods are safe for concurrent use.
 type Job struct {
 	ID       string
 	Payload  json.RawMessage
@@ -28,9 +28,10 @@ type Job struct {
 	settled  bool
 }
 
-// observe records doc, the job's document after a claim or an update, and returns its fields. The filter
-// j.held checks "attempts" and "due" as well as the claim id, because workers of version 0.3 claim a job
-// without changing the claim id.
+// observe records doc, the job's document after a claim or an update, and returns its fields. It rebuilds
+// j.held, the filter that stops matching once another worker has claimed the job. The filter checks
+// "attempts" and "due" as well as the claim id, because workers of version 0.3 claim a job without changing
+// the claim id.
 func (j *Job) observe(doc Document) map[string]json.RawMessage {
 	j.revision = doc.Revision
 	var fields map[string]json.RawMessage
@@ -69,7 +70,7 @@ func (j *Job) commitAck(ctx context.Context, tx *Tx) error {
 	return err
 }
 
-// txAck is the delete that acknowledges a job.
+// txAck is the transaction operation that acknowledges a job by deleting its document.
 type txAck struct {
 	Op         string `json:"op"`
 	Collection string `json:"collection"`
@@ -109,8 +110,9 @@ func (a *txAck) refresh(ctx context.Context) (changed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
-	// The update above added one revision. If that is the only difference, the mismatch was caused by the
-	// transaction itself changing the job.
+	// The update above has itself increased the revision by one, so only a larger increase shows that
+	// someone else has modified the document. Otherwise the transaction caused the mismatch by changing the
+	// job before acknowledging it, and a retry would fail again.
 	changed = revision > a.IfRevision+1
 	a.IfRevision = revision
 	return changed, nil
@@ -128,8 +130,8 @@ func (j *Job) isSettled() bool {
 	return j.settled
 }
 
-// Retry gives the job back, to be due after delay. After its last attempt, it becomes a
-// dead letter instead.
+// Retry returns the job to the queue, where it becomes due again after the given delay. If the job has used
+// up its [MaxAttempts], it becomes a dead letter instead.
 func (j *Job) Retry(ctx context.Context, delay time.Duration) error {
 	if limit := j.queue.maxAttempts; limit > 0 && j.Attempts >= limit {
 		return bury(ctx, j.settle)
@@ -137,7 +139,7 @@ func (j *Job) Retry(ctx context.Context, delay time.Duration) error {
 	return j.settle(ctx, dueAfter(delay))
 }
 
-// Extend makes the claim last for timeout from now.
+// Extend renews the claim, so that it expires after the given timeout, counted from now.
 func (j *Job) Extend(ctx context.Context, timeout time.Duration) error {
 	_, err := j.update(ctx, dueAfter(timeout), false)
 	return err
@@ -145,8 +147,9 @@ func (j *Job) Extend(ctx context.Context, timeout time.Duration) error {
 
 func dueAfter(d time.Duration) Update { return Update{Set: map[string]any{"due": StoreTime(d)}} }
 
-// bury turns a job into a dead letter by passing an update to apply. If the document has no room for the
-// timestamp "failed_at", bury tries the shorter value 1, and then omits the field.
+// bury turns a job into a dead letter, which is never retried. The apply callback performs the update. If a
+// timestamp in "failed_at" would make the document too large, bury stores the shorter value 1 instead, and
+// as a last resort omits the field.
 func bury(ctx context.Context, apply func(context.Context, Update) error) (err error) {
 	for _, set := range []map[string]any{{"failed_at": StoreTime(0)}, {"failed_at": 1}, nil} {
 		if err = apply(ctx, Update{Set: set, Unset: []string{"due"}}); !errors.Is(err, ErrPayloadTooLarge) {
@@ -169,8 +172,8 @@ func (j *Job) revoke(ctx context.Context, u Update) error {
 	return j.settle(ctx, u)
 }
 
-// update applies u to the job if this claim is still valid, and returns j.revision. If settles is set, the
-// update ends the claim.
+// update applies u to the job if this claim is still valid, and returns j.revision. If the "settles"
+// argument is true, the update ends the claim.
 func (j *Job) update(ctx context.Context, u Update, settles bool) (revision uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

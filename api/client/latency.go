@@ -19,9 +19,9 @@ const (
 	pingInterval = 5 * time.Second
 	// pingWarmup is used instead of pingInterval until pingsKept pings have been recorded.
 	pingWarmup = 250 * time.Millisecond
-	// A node counts as near if its latency is at most 1.5 times the lowest median ping time of any node,
-	// plus nearMargin. Medians rise when the client or all nodes are busy, so one unusually fast ping does
-	// not make the other nodes look distant.
+	// A node counts as near if its fastest ping takes at most 1.5 times a baseline, plus nearMargin. The
+	// baseline is the lowest median ping time of any node. A median is used so that, when the client or all
+	// nodes are busy, one unusually fast ping does not make the other nodes look distant.
 	nearMargin = 5 * time.Millisecond
 	// unanswered is the duration recorded for a failed ping.
 	unanswered time.Duration = math.MaxInt64
@@ -57,8 +57,8 @@ func (c *core) measure(ctx context.Context) {
 	}
 }
 
-// ping returns how long e takes to answer a request that needs no work, or unanswered. It sends no
-// credential, so it does not count toward the rate of a token.
+// ping returns how long e takes to answer a trivial request. If the request fails, it returns the constant
+// "unanswered". It sends no credential, so it does not count toward a token's rate limit.
 func (c *core) ping(ctx context.Context, e *endpoint) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

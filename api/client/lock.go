@@ -56,8 +56,8 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*
 	return c.lock(ctx, name, ttl, (*Lock).checkFirst)
 }
 
-// lock enqueues a waiter and calls acquire. It starts over if the waiter's document expires in the
-// meantime.
+// lock joins the lock's queue by creating a document, and then calls acquire, which decides whether and how
+// long to wait. It starts over if the document expires in the meantime.
 func (c *Client) lock(
 	ctx context.Context, name string, ttl time.Duration, acquire func(*Lock, context.Context) error,
 ) (*Lock, error) {
@@ -114,13 +114,14 @@ func (l *Lock) enqueue(ctx context.Context) error {
 	return nil
 }
 
-// renew touches the document three times per TTL, until l is unlocked or lost. renewed is
-// when the last successful write was sent.
+// renew extends the expiry of the lock's document three times per TTL, until l is unlocked or lost. The
+// argument is the time at which the last successful write of the document was sent.
 func (l *Lock) renew(renewed time.Time) {
 	defer close(l.renewal)
 	for l.ctx.Err() == nil {
-		// Give the lock up an eighth of the TTL early, because the store's clock may run 10% faster than
-		// the local clock.
+		// If no renewal succeeds, consider the lock lost an eighth of the TTL before it should expire. The
+		// store's clock may run 10% faster than the local clock, and the holder must stop before another
+		// client can get the lock.
 		ctx, cancel := context.WithDeadline(l.ctx, renewed.Add(l.ttl-l.ttl/8))
 		var err error
 		for wait := time.Until(renewed.Add(l.ttl / 3)); sleep(ctx, wait); wait = l.ttl / 20 {
@@ -143,8 +144,9 @@ func (l *Lock) lost(why string) error {
 	return newError(ErrLockLost, "the lock %q is lost: %s", l.name, why)
 }
 
-// checkHolder returns nil if l holds the lock, ErrLocked if l must wait, and ErrLockLost if its document is
-// gone. first is the lowest id among the lock's documents, read at offset l.token or later.
+// checkHolder returns nil if l holds the lock, ErrLocked if l must wait, and ErrLockLost if l's document is
+// gone. The argument is the lowest id among the lock's documents, which identifies the holder. It must come
+// from a read that reflects the creation of l's document, at offset l.token.
 func (l *Lock) checkHolder(first string) error {
 	switch {
 	case first == l.id:
@@ -155,8 +157,8 @@ func (l *Lock) checkHolder(first string) error {
 	return newError(ErrLocked, "the lock %q is held", l.name)
 }
 
-// checkFirst reads the lock's first document and returns nil if that shows l to be the holder. See
-// checkHolder for the errors.
+// checkFirst reads the lock's document with the lowest id, which belongs to the current holder, and returns
+// nil if it is l's document. See checkHolder for the errors.
 func (l *Lock) checkFirst(ctx context.Context) error {
 	reader := l.client.MinOffset(l.token)
 	reader.linearizable = false

@@ -34,8 +34,9 @@ var nodeURL = sync.OnceValue(func() string {
 	return url
 })
 
-// startNode runs a node as a process. If a test imported the server, go mod tidy would download the
-// server's dependencies for every user of the client. Tests with clusters are in e2e/clients.
+// startNode runs a node as a child process. The tests of this package must not import the server, or go mod
+// tidy would download the server's dependencies for every user of the client. Tests with clusters are in
+// e2e/clients.
 func startNode() (url string, err error) {
 	dir, err := os.MkdirTemp("", "kissvdb-examples")
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 // An endpoint is a URL at which a node may be reached.
 type endpoint struct {
 	url string
-	// configured is set if the URL was given by the user. A discovered endpoint must prove its identity
-	// first.
+	// configured is true if the URL comes from Config.Endpoints. Any other URL was discovered, and is used
+	// only after it has responded with the expected member id and cluster id.
 	configured bool
 
 	// probing is a semaphore that is held during a probe.
 	probing chan struct{}
-	// readyAt is the time of the last successful probe. It is guarded by probing.
+	// readyAt is the time of the last successful probe. It is guarded by the probing semaphore.
 	readyAt time.Time
 
 	// The remaining fields are guarded by nodes.mu.
@@ -36,7 +36,7 @@ type nodes struct {
 	all      []*endpoint
 	cluster  string // the cluster id, or empty if unknown
 	leader   string // the leader's member id, or empty if unknown
-	next     int    // the round-robin index into all
+	next     int    // the round-robin index into the slice of all endpoints
 	nextNear int    // the round-robin index for calls that prefer near nodes
 }
 
@@ -107,7 +107,8 @@ func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bo
 }
 
 // markUp records that e has responded with the given member id and cluster id. It returns false if e is a
-// discovered URL that leads to some other server in the client's network.
+// discovered URL and these ids are not the expected ones. That happens if the URL which a member advertises
+// leads to a different server from where the client runs.
 func (n *nodes) markUp(e *endpoint, id, cluster string) (ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -144,15 +145,15 @@ func (n *nodes) unverified() []*endpoint {
 	})
 }
 
-// others returns all endpoints other than except, which may be nil.
+// others returns all endpoints except the given one. If the argument is nil, it returns all endpoints.
 func (n *nodes) others(except *endpoint) []*endpoint {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool { return e == except })
 }
 
-// update applies a node's view of the cluster: the leader, the members and their URLs. A
-// new URL starts as down, so one that is unreachable from here never delays a request.
+// update applies a node's view of the cluster: the leader, the members and their URLs. A new URL is marked
+// as down until a probe succeeds, so a URL that this client cannot reach never delays a request.
 func (n *nodes) update(view *Cluster) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -186,8 +187,8 @@ func (m *Member) urls() (urls []string) {
 	return urls
 }
 
-// hasURL reports whether the member may still be at url. Nodes of earlier releases, and
-// nodes that are down, do not report all their URLs.
+// hasURL reports whether url may still belong to the member. It is also true if the member has no list of
+// URLs, because nodes of earlier releases and nodes that are down do not report all their URLs.
 func (m *Member) hasURL(url string) bool { return len(m.URLs()) == 0 || slices.Contains(m.urls(), url) }
 
 // safe reports whether a discovered URL may be used. If all configured endpoints are

@@ -42,8 +42,9 @@ func TestUpdateNodes(t *testing.T) {
 	}
 }
 
-// TestSeveralURLs models a client inside a container network, whose nodes also
-// advertise ports of the host.
+// TestSeveralURLs simulates nodes that advertise two URLs each, one in a container network and one on the
+// host. The client must ignore a URL at which the wrong node responds, and use only one URL per node at a
+// time.
 func TestSeveralURLs(t *testing.T) {
 	member := func(id, port string) Member {
 		outside := "http://127.0.0.1:" + port
@@ -77,7 +78,8 @@ func TestSeveralURLs(t *testing.T) {
 		t.Error("the other URL is not tried when the first fails")
 	}
 	n.markUp(outside, "n2", "c")
-	// An old node reports no list of URLs. A node that has moved reports a different list.
+	// If a member reports no list of URLs, as older nodes do, its known URLs must be kept. If it reports a
+	// list, the URLs that are missing from the list must be dropped.
 	for _, urls := range [][]string{nil, {"http://127.0.0.1:9927"}} {
 		view.Members[1].lists = &memberLists{URLs: urls}
 		n.update(view)

@@ -17,9 +17,10 @@ var (
 	longNumber     = regexp.MustCompile(fmt.Sprintf(`[\d.]{%d}`, floatDigits+1))
 )
 
-// restoreNumbers undoes the precision loss of decoding the JSON text old into float64s. It returns value
-// with each rounded float64 replaced by the original literal from old. It fails if that is ambiguous,
-// because several literals round to the same float64.
+// restoreNumbers undoes the precision loss from decoding JSON numbers into float64s. Its arguments are the
+// original JSON text and a value derived from that text. It returns the value with each rounded float64
+// replaced by the original number. It fails if that is ambiguous, because several numbers in the text round
+// to the same float64.
 func restoreNumbers(old []byte, value any) (any, error) {
 	if !longNumber.Match(old) {
 		return value, nil
@@ -28,7 +29,7 @@ func restoreNumbers(old []byte, value any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// literals maps the JSON encoding of a float64 to the literals in old that round to it.
+	// literals maps the JSON encoding of a float64 to the numbers in the original text that round to it.
 	literals := map[string][]string{}
 	floats := map[float64]bool{}
 	collectFloats(reflect.ValueOf(value), floats)

@@ -40,9 +40,10 @@ type QueueOption func(*Queue)
 // enforce the limit, so all workers should use the same value. Zero means no limit.
 func MaxAttempts(n int) QueueOption { return func(q *Queue) { q.maxAttempts = n } }
 
-// OnWarning calls warn, instead of Config.Logger, with each problem that does not stop a worker: a
-// claim has set a job aside as a dead letter, or [Queue.Work] could not settle a job because its
-// claim was lost. The error names the job.
+// OnWarning sets a callback for problems that do not stop a worker, which are otherwise logged to
+// Config.Logger. There are two such problems: a job was turned into a dead letter while it was being
+// claimed, or [Queue.Work] could not acknowledge or retry a job because its claim was lost. The error names
+// the job.
 func OnWarning(warn func(error)) QueueOption { return func(q *Queue) { q.onWarning = &warn } }
 
 // Queue returns the queue in the named collection of documents.
@@ -64,8 +65,8 @@ func (q *Queue) warn(err error) {
 
 func (q *Queue) jobs() Documents { return q.client.Documents(q.name) }
 
-// Push adds a job that is due after delay, and returns its id. payload can be anything
-// that json.Marshal accepts. With [Client.WithKey], the key is the id.
+// Push adds a job that becomes due after the given delay, and returns its id. payload can be anything that
+// json.Marshal accepts. With [Client.WithKey], the idempotency key is also used as the job's id.
 func (q *Queue) Push(ctx context.Context, payload any, delay time.Duration) (id string, err error) {
 	id = cmp.Or(q.pushKey, uuid7(time.Now()))
 	jobs := q.client.WithKey(q.pushKey).Documents(q.name)
@@ -89,8 +90,8 @@ func pushUpdate(id string, payload any, delay time.Duration) Update {
 	return Update{Filter: Filter{"$id": id}, Upsert: true, Set: set}
 }
 
-// Claim waits until a job is due or ctx is done. It hides the job from other workers for
-// timeout. Unless it is acknowledged, retried or extended by then, the job is due again.
+// Claim waits until a job is due or ctx is done. The returned job is hidden from other workers until the
+// timeout has elapsed. Unless it is acknowledged, retried or extended by then, the job becomes due again.
 func (q *Queue) Claim(ctx context.Context, timeout time.Duration) (*Job, error) {
 	if job, err := q.TryClaim(ctx, timeout); job != nil || err != nil {
 		return job, err
@@ -152,17 +153,19 @@ func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) 
 	}
 }
 
-// untilClaim returns how long to wait before claiming first, the next job of a queue. backoff is zero
-// unless an earlier attempt to claim it has found nothing.
+// untilClaim returns how long to wait before trying to claim the given job, which is the next job of its
+// queue. backoff is zero unless an earlier attempt to claim it has found no due job.
 //
-// The event's timestamp is the time of the store's last write, which may be long ago, so it gives only an
-// upper bound for the wait. The local clock may give a shorter wait.
+// Jobs become due by the store's clock, which the client can only estimate. first.Time is the store's time
+// at its last write, which may be long ago, so a wait computed from it is only an upper bound. If the job
+// is due sooner by the local clock, the shorter wait is used.
 func untilClaim(first *head, backoff time.Duration) time.Duration {
 	var fields map[string]json.RawMessage
 	if first.ID == "" || first.Decode(&fields) != nil {
 		return math.MaxInt64
 	}
-	// The view selects only numeric values. A value out of range parses as infinity.
+	// The error can be ignored: only jobs with a numeric "due" are watched, and a number that is out of
+	// range parses as infinity.
 	ms, _ := strconv.ParseFloat(string(fields["due"]), 64)
 	due := time.UnixMilli(int64(min(ms, 1<<53)))
 	latest := due.Sub(first.Time) - time.Since(first.received)

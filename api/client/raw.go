@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Call sends a request to a route that has no method in this package, such as one added
-// by a newer server. path includes the query string. body is nil or any value that
-// json.Marshal accepts. The response is unmarshaled into into; pass a *json.RawMessage to
-// keep it undecoded. Every method except GET is treated as a write and takes effect once.
+// Call sends a request to a route that has no method in this package, such as a route added by a newer
+// server. path includes the query string. body is nil or any value that json.Marshal accepts. The response
+// is unmarshaled into the last argument; pass a *json.RawMessage to keep it undecoded. Every HTTP method
+// except GET is treated as a write, and takes effect only once even if it is retried.
 func (c *Client) Call(ctx context.Context, method, path string, body, into any) error {
 	if !strings.HasPrefix(path, "/") {
 		return newError(ErrInvalidArgument, "the path must begin with /")

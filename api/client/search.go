@@ -10,12 +10,14 @@ import (
 
 // A TextSearch is a ranked search of documents. All fields are optional.
 type TextSearch struct {
-	// Text is the query as people type it. Any word may match; "a phrase" must occur, -word
-	// must not, and wor* is a prefix. Without a word, all documents match, in id order.
+	// Text is the query as people type it into a search box. By default, a document matches if it contains
+	// any of the words. A phrase in double quotes must occur, a word with a leading minus must not occur,
+	// and a word with a trailing * is a prefix. If Text has no words, all documents match, in id order.
 	Text string `json:"text"`
 	// Language, such as "english", selects the rules for stemming and stop words.
 	Language string `json:"language,omitzero"`
-	// In maps the fields to search to their weights. Nil searches all fields.
+	// The In field restricts the search to the named document fields, and gives each of them a weight. Nil
+	// searches all fields.
 	In map[string]float64 `json:"in,omitzero"`
 	// Prefix treats the last word of Text as possibly unfinished.
 	Prefix bool `json:"prefix,omitzero"`
@@ -105,8 +107,8 @@ type Fragment struct {
 	Match bool   `json:"match"` // whether the fragment is highlighted
 }
 
-// Fragments splits the string in a field at the boundaries of its highlights. field has
-// the form of the keys of Highlights. The result is nil if Doc has no such string.
+// Fragments splits the text of a document field into highlighted and plain parts. The field is named in the
+// same way as in Highlights. The result is nil if Doc has no string in that field.
 func (h *DocumentHit) Fragments(field string) (fragments []Fragment) {
 	runes, at := []rune(h.text(field)), 0
 	advance := func(to int, match bool) {

@@ -14,8 +14,8 @@ type session struct {
 
 func newSession(offset uint64) *session { return &session{offset: offset, combiners: newCombiners()} }
 
-// observe records the offset of a response. A different cluster, such as a restored one,
-// resets the session.
+// observe records the offset of a response. If the response comes from a different cluster, for example
+// after a restore from a backup, the session forgets its earlier offset.
 func (s *session) observe(cluster string, offset uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -133,8 +133,9 @@ func (c *Client) sqlRequest(k kind, body sqlBody) (r *request, err error) {
 		r.path = "/v1/sql/exec"
 	}
 	if slices.ContainsFunc(body.Statements, func(s Statement) bool { return s.wire().ExpectRows != nil }) {
-		// An old node would silently ignore expect_rows inside a statement. Make it refuse the request
-		// instead, by adding a top-level field that was introduced in the same version.
+		// An older node would silently ignore expect_rows inside a statement, but it rejects unknown
+		// top-level fields. Send "infinity", which was introduced together with expect_rows, so that such a
+		// node refuses the request.
 		body.Infinity = "null"
 	}
 	if c.arrays {

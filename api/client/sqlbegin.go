@@ -15,7 +15,8 @@ const (
 	// calls wait in the client instead of joining the cluster's queue for the write lock.
 	maxOrphans = 8
 	// orphanLinger is how long Close waits for the requests of canceled Begin calls. A request that takes
-	// longer is queued for the write lock, and its node withdraws it when the connection closes.
+	// longer can safely be interrupted: it is still waiting for the write lock, and the node withdraws it
+	// when the connection closes.
 	orphanLinger = time.Second
 )
 
@@ -45,8 +46,8 @@ func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error
 }
 
 // awaitBegin calls sendBegin, but returns early if ctx ends. The request then continues in the background
-// as an orphan. It must not be interrupted, because releasing the write lock requires the transaction id
-// from the response.
+// (see orphan). It must not be interrupted, because it may have taken the write lock, which can be released
+// only with the transaction id from the response.
 func (c *Client) awaitBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
 	type outcome struct {
 		tx  *SQLTx
@@ -84,7 +85,9 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	var begun struct{ Transaction string }
 	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
 	if r.sql.timeout <= transactionLifetime {
-		r.sql.timeout = 0 // Sending a shorter timeout would reduce the transaction's lifetime.
+		// On a begin request, the timeout sets the lifetime of the whole transaction. Omit it unless it is
+		// longer than the default lifetime.
+		r.sql.timeout = 0
 	}
 	r.sql.announcesDrafts = !c.core.cfg.NoDrafts
 	if err := c.do(ctx, r, &begun); err != nil {
@@ -116,7 +119,8 @@ func (o orphan) ended() bool {
 	}
 }
 
-// orphans holds the orphans of a client, oldest first.
+// orphans holds a client's begin requests that are still in flight after their callers have given up,
+// oldest first.
 type orphans struct {
 	mu  sync.Mutex
 	all []orphan
@@ -128,7 +132,7 @@ func (s *orphans) add(o orphan) {
 	s.all = append(slices.DeleteFunc(s.all, orphan.ended), o)
 }
 
-// running returns the orphans that have not ended.
+// running returns the abandoned begin requests that are still in flight.
 func (s *orphans) running() []orphan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +140,7 @@ func (s *orphans) running() []orphan {
 	return slices.Clone(s.all)
 }
 
-// awaitRoom waits until fewer than maxOrphans orphans are running, or ctx is done.
+// awaitRoom waits until fewer than maxOrphans abandoned begin requests are in flight, or ctx is done.
 func (s *orphans) awaitRoom(ctx context.Context) {
 	for running := s.running(); len(running) >= maxOrphans; running = s.running() {
 		select {
@@ -147,7 +151,7 @@ func (s *orphans) awaitRoom(ctx context.Context) {
 	}
 }
 
-// close returns when all orphans have ended. It interrupts them after orphanLinger.
+// close waits until all abandoned begin requests have ended. It interrupts them after orphanLinger.
 func (s *orphans) close() {
 	running := s.running()
 	interrupt := time.AfterFunc(orphanLinger, func() {

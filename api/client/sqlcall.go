@@ -11,8 +11,9 @@ import (
 // sqliteBusy is the SQLiteCode that reports a timeout while waiting for the write lock.
 const sqliteBusy = "SQLITE_BUSY"
 
-// draftsMark is the prefix that a node adds to a transaction id if it agrees to use drafts (see journal). A
-// commit that uses the prefixed id must name the position of the last statement.
+// draftsMark is the prefix that a node adds to a transaction id if it agrees to answer statements before
+// they are replicated (see journal). A commit that uses the prefixed id must identify the last statement in
+// the Kiss-Step header, so that the node can detect missing statements.
 const draftsMark = "0"
 
 // WithBusyTimeout returns a client whose SQL requests wait at most timeout for the write lock. After that,
@@ -33,10 +34,12 @@ type sqlCall struct {
 	timeout time.Duration
 	began   time.Time
 
-	// announcesDrafts makes a begin request tell the node that the client supports drafts (see journal).
+	// announcesDrafts makes a begin request tell the node that it may answer statements before they are
+	// replicated, because the client can resend them (see journal).
 	announcesDrafts bool
 
-	// after is the position of the transaction's previous statement, or empty if there is none.
+	// The field "after" identifies the transaction's previous statement, in the format of the Kiss-Step
+	// header. It is empty if there is no such statement.
 	after    string
 	mayDraft bool
 	// redo resends the transaction's unreplicated statements.
@@ -49,8 +52,9 @@ func (c *Client) newSQLCall() *sqlCall {
 	return &sqlCall{busyTimeout: c.busyTimeout, timeout: c.statementTimeout, began: time.Now()}
 }
 
-// addHeaders adds the SQL headers for the given attempt. Only the first attempt may be answered as a draft,
-// before replication. A retry must go through the Raft log, which decides which attempt counts.
+// addHeaders adds the SQL headers for the given attempt. Only the first attempt allows the node to respond
+// before the statement is replicated. A retry must go through the Raft log, because an earlier attempt may
+// have run too, and the log determines which of them takes effect.
 func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	if s == nil {
 		return
@@ -71,8 +75,9 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 
 func (s *sqlCall) busyLeft() time.Duration { return max(*s.busyTimeout-time.Since(s.began), 0) }
 
-// waitedEnough reports whether refused means that the busy timeout has elapsed. It allows a margin of one
-// eighth, because the store's clock may run a little fast.
+// waitedEnough reports whether the given error means that the request has waited its whole busy timeout for
+// the write lock. Up to an eighth of the timeout may remain by the local clock, because the store's clock
+// may run a little fast.
 func (s *sqlCall) waitedEnough(refused *Error) bool {
 	return s != nil && s.busyTimeout != nil && refused.SQLiteCode == sqliteBusy && s.busyLeft() <= *s.busyTimeout/8
 }
@@ -97,8 +102,8 @@ func (s *sqlCall) repair(ctx context.Context, err error) error {
 // statement that one node has run and answered but that is not yet in the Raft log. Only one call uses a
 // journal at a time.
 type journal struct {
-	// enabled is set if the node has agreed to use drafts. Otherwise the journal stays empty, and each
-	// statement is replicated before it is answered.
+	// enabled is set if the node has agreed to answer statements before they are replicated. Otherwise no
+	// statement ever has to be resent, and the journal stays empty.
 	enabled bool
 	// position identifies the last answered statement, as reported in the Kiss-Step header. It is empty if
 	// no node has reported a position.
@@ -111,8 +116,8 @@ type draft struct {
 	position string
 }
 
-// note records a statement, given its response header and request body, and drops the drafts that have
-// since reached the Raft log.
+// note adds an answered statement to the journal, given its response header and request body. It drops the
+// statements that have since reached the Raft log, which never have to be resent.
 func (j *journal) note(header http.Header, body []byte) {
 	position := header.Get("Kiss-Step")
 	if !j.enabled || position == "" {
@@ -125,8 +130,9 @@ func (j *journal) note(header http.Header, body []byte) {
 	j.drafts = j.drafts[max(len(j.drafts)-int(missing), 0):]
 }
 
-// redo resends the drafts so that they are written to the Raft log. If the transaction has already ended,
-// redo returns nil, and the retry of the original request finds out how it ended.
+// redo resends the statements that may not be replicated yet, so that they are written to the Raft log. If
+// the transaction has already ended, redo returns nil; the caller then retries its own request, whose
+// response tells how the transaction ended.
 func (j *journal) redo(ctx context.Context, c *Client) error {
 	if len(j.drafts) == 0 {
 		return newError(ErrTransactionEnded, "the cluster has lost statements of the transaction")

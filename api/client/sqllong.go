@@ -17,8 +17,8 @@ const (
 	// timeoutsPerCall is how long a call may take, as a multiple of its statement timeout: one timeout to
 	// wait for the write lock, one to run the statement, and two to wait for slower nodes.
 	timeoutsPerCall = 4
-	// longAttempt is the duration after which a failed attempt is assumed to have been waiting for a
-	// running statement.
+	// longAttempt is the minimum duration of a failed attempt for the client to assume that the statement
+	// was running, rather than that the cluster was unavailable. See wasRunning.
 	longAttempt = time.Second
 )
 
@@ -46,9 +46,10 @@ func (c *Client) AbortSQL(ctx context.Context) (aborted bool, err error) {
 	return out.Aborted, err
 }
 
-// wasRunning reports whether the attempt that started at the time sent and failed with err may have been
-// waiting for a long statement. If so, the retry period starts again. Retries that find the cluster
-// unavailable do not count, so an outage ends the call as usual.
+// wasRunning reports whether an attempt, sent at the given time, may have failed with err while its long
+// statement was still running. If so, the caller restarts the retry period (Config.RetryFor), which the
+// statement alone could use up. The result is false for retries that find the cluster unavailable, so an
+// outage ends the call as usual.
 func (s *sqlCall) wasRunning(attempt int, sent time.Time, err error) bool {
 	if s == nil || s.timeout == 0 || time.Since(sent) < longAttempt || time.Since(s.began) > timeoutsPerCall*s.timeout {
 		return false

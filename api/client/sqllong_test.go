@@ -64,8 +64,9 @@ func TestStatementTimeoutInTransaction(t *testing.T) {
 	}
 }
 
-// TestLongStatementRetries checks the retries of a statement whose connection breaks twice, after ten
-// minutes of simulated time.
+// TestLongStatementRetries breaks the connection of a long statement twice, each time after ten simulated
+// minutes. The client must retry with the same idempotency key, and must eventually give up if the cluster
+// is down or the statement never finishes.
 func TestLongStatementRetries(t *testing.T) {
 	for name, c := range map[string]struct {
 		then, want error

@@ -109,8 +109,8 @@ func (tx *SQLTx) startKeepAlive(ctx context.Context, interval time.Duration) {
 // no longer open.
 func (tx *SQLTx) Ping(ctx context.Context) error {
 	k, sql := read, "SELECT 1"
-	// A query would pin the snapshot of a deferred transaction, so send a statement that fails without
-	// effect instead.
+	// The first read of a deferred transaction fixes the snapshot that it sees, so a ping must not read.
+	// Instead, release a savepoint that does not exist, which fails without effect.
 	if tx.mode == Deferred {
 		k, sql = write, `RELEASE "keep alive"`
 	}
@@ -118,7 +118,8 @@ func (tx *SQLTx) Ping(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A ping must not time out while it waits behind a long statement, nor extend the transaction's lifetime.
+	// Send the ping without a statement timeout. With one, it could time out while it waits behind a long
+	// statement, or extend the transaction's lifetime.
 	r.sql.timeout = 0
 	if err := tx.c.do(ctx, r, nil); !errors.Is(err, ErrSQLite) {
 		return err
@@ -164,8 +165,8 @@ func (tx *SQLTx) check() error {
 	return nil
 }
 
-// inTurn waits for the transaction's earlier calls, calls send to send r, and records the response in the
-// journal. If tx is nil, it only calls send.
+// inTurn waits until the transaction's earlier calls have ended, and then runs the callback, which must
+// send r. It records the response in tx.journal. If tx is nil, it only runs the callback.
 func (tx *SQLTx) inTurn(ctx context.Context, r *request, send func() error) error {
 	if tx == nil {
 		return send()
@@ -197,9 +198,11 @@ func (tx *SQLTx) awaitTurn(ctx context.Context) error {
 }
 
 // write sends statements that modify the database. If their outcome is unknown, it rolls the transaction
-// back, because the caller could not know what a commit would write. The idempotency key is set explicitly
-// so that a retry never replaces it: ErrIdempotencyExpired may mean that the statements have run and their
-// result is lost.
+// back, because the caller could not know what a commit would write.
+//
+// It sets the idempotency key explicitly, because the client would replace a generated key after
+// ErrIdempotencyExpired and retry. In a transaction, that error can mean that the statements have run and
+// only their result is lost, so such a retry could run them twice.
 func (tx *SQLTx) write(ctx context.Context, r *request, into any) error {
 	r.sql.mayDraft = true
 	return tx.inTurn(ctx, r, func() error {
@@ -253,8 +256,9 @@ func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
 func (tx *SQLTx) end(path string) *request {
 	tx.stopKeepAlive()
 	tx.keepingAlive.Wait()
-	// Remove draftsMark from the id. With the prefix, a node refuses a commit that names no statement
-	// position, and a transaction that has not written has none.
+	// Remove the prefix draftsMark from the id. With the prefix, a node requires the commit to identify the
+	// transaction's last statement (Kiss-Step), which is impossible if the transaction has not written
+	// anything.
 	body, _ := marshal(sqlBody{Transaction: strings.TrimPrefix(tx.id, draftsMark)}) // Encoding a string cannot fail.
 	return &request{kind: write, method: http.MethodPost, path: path, body: body, sql: &sqlCall{}}
 }

@@ -68,7 +68,7 @@ type put struct {
 	IfRevision *uint64 `json:"if_revision,omitempty"`
 }
 
-// ttl is a PutOption.
+// ttl is the PutOption that TTL returns.
 type ttl time.Duration
 
 // TTL makes the key expire after d. A put with neither TTL nor [KeepTTL] clears the key's
@@ -79,7 +79,7 @@ func (d ttl) put(p *put) { p.TTL = ttlMillis(time.Duration(d)) }
 
 func ttlMillis(d time.Duration) *int64 { return new(max(d.Milliseconds(), 0)) }
 
-// keepTTL is a PutOption.
+// keepTTL is the PutOption that KeepTTL returns.
 type keepTTL struct{}
 
 // KeepTTL makes a put preserve the key's expiry. It cannot be combined with [TTL].
@@ -166,8 +166,8 @@ func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption
 	return c.delete(ctx, &txState{Op: "state.delete", Key: key}, options, "state", key)
 }
 
-// delete sends a DELETE request to the path made of names. If the call is combined with other calls, op is
-// sent instead.
+// delete sends a DELETE request to the path with the given segments. op describes the same delete as a
+// transaction operation, which is used if the call is combined with other calls into one request.
 func (c *Client) delete(ctx context.Context, op *txState, options []DeleteOption, names ...string) (bool, error) {
 	route, err := path(names...)
 	if err != nil {

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// An encoded StoreTime starts with storeTimeMark. As JSON, the mark means the same as storeTimePrefix, but
-// its escaped letter lets the client tell a StoreTime from user data with a "$now" field, however deeply it
-// is nested.
+// An encoded StoreTime starts with storeTimeMark, which is storeTimePrefix with the letter "o" escaped.
+// Both mean the same in JSON, but the unusual spelling lets a plain text search tell a StoreTime from user
+// data that has a "$now" field.
 const (
 	storeTimeMark   = `{"$n\u006fw":`
 	storeTimePrefix = `{"$now":`
 )
 
-// StoreTime stands for the store's time plus offset, in Unix milliseconds. It may occur in
-// the Filter and in the values of Set of an [Update]. Anywhere else, and within a [Literal], the
-// call fails with [ErrInvalidArgument].
+// StoreTime returns a placeholder that the store replaces with its current time plus offset, in Unix
+// milliseconds. It may be used in the Filter of an [Update] and in the values of its Set. Anywhere else,
+// and within a [Literal], it makes the call fail with [ErrInvalidArgument].
 func StoreTime(offset time.Duration) any {
 	return json.RawMessage(fmt.Sprint(storeTimeMark, offset.Milliseconds(), "}"))
 }
 
-// Literal stands for value in the Set of an [Update], even if value contains something
-// that looks like a [StoreTime]. Use it for data that comes from users.
+// Literal wraps a value for the Set of an [Update], so that it is stored as it is, even if it contains
+// something that looks like a [StoreTime]. Use it for data that comes from users.
 func Literal(value any) any { return map[string]any{"$literal": raw{value}} }
 
 // withStoreTime wraps a part of a request in which the node resolves a StoreTime.

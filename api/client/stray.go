@@ -34,7 +34,8 @@ type strays struct {
 	all []stray
 }
 
-// add records a canceled write. r is the write's standalone request, from which add takes the key.
+// add records a canceled write. r is the request that the write would have used had it not been combined
+// with other calls; it serves only to find the key being written.
 func (s *strays) add(r *request, settled <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

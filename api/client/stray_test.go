@@ -18,8 +18,9 @@ type ending struct {
 	node, body string
 }
 
-// A heldGroup is a shared request that puts the document c/stale and the key "stays". It also acts as its
-// client's transport, so that the test decides how each attempt ends.
+// A heldGroup is a test client that has combined two puts, of the document c/stale and of the key "stays",
+// into one request. It is also its own HTTP transport, so that the test decides how each attempt of that
+// request ends.
 type heldGroup struct {
 	*Client
 	attempts chan heldRequest

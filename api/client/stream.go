@@ -31,8 +31,8 @@ var (
 type Events struct {
 	// After is the offset after which the stream starts, or Now or Oldest.
 	After uint64
-	// Cluster is the Event.Cluster that was stored with After. It defaults to the last cluster that the
-	// client saw.
+	// Cluster is the id of the cluster that the offset in After belongs to, as reported in Event.Cluster.
+	// It defaults to the last cluster that the client saw.
 	Cluster string
 	// Types lists the event types to select. Nil selects all types.
 	Types     []string
@@ -53,9 +53,10 @@ type Events struct {
 	// stream resumes there without a snapshot, which requires the same grants as before.
 	Snapshot bool
 
-	// Sort and Limit select the first Limit documents of Collection, in the order of
-	// [SortBy]. They require Snapshot. Changes then come in groups, each closed by a Progress
-	// event, and each reconnect starts with a snapshot. [Client.View] keeps the order.
+	// Sort and Limit restrict the stream to the first documents of Collection: Sort orders them as [SortBy]
+	// does, and Limit is their maximum number. Both require Snapshot. Changes then arrive in groups, each
+	// followed by a Progress event, and each reconnect starts with a new snapshot. [Client.View] turns
+	// these events into a sorted list.
 	Sort  []string
 	Limit int
 }
@@ -161,7 +162,9 @@ func (s *stream) request() (*request, error) {
 		if s.position != 0 {
 			query.Set("lastEventId", strconv.FormatUint(s.position, 10))
 		}
-	case s.position == Now: // "Now" must not precede what this client has already seen.
+	// Make a lagging node catch up with this client first, so that the stream does not start before changes
+	// that the client has already seen.
+	case s.position == Now:
 		query.Set("since", "now")
 		query.Set("min_offset", strconv.FormatUint(s.requiredOffset(), 10))
 	case s.position == Oldest:
@@ -248,9 +251,11 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	}
 }
 
-// idleTimeout returns how long the connection may stay silent before it is reopened. The timeout is short
-// while a view waits for the end of a transaction. If the transaction's last event is not selected, nodes
-// of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
+// idleTimeout returns how long the connection may stay silent before it is reopened.
+//
+// The timeout is short while a live view has received only part of a transaction, as a workaround for nodes
+// of version 0.2. If the transaction's last event is filtered out, these nodes take 15 s to report that the
+// transaction is complete, but they report it at once on a new connection.
 func (s *stream) idleTimeout() time.Duration {
 	if s.want.Snapshot && s.position != 0 && s.position < s.txEnd && !s.want.ordered() {
 		return requestCheckInterval
@@ -280,8 +285,9 @@ func (s *stream) opened(e *endpoint, res *http.Response) error {
 	return nil
 }
 
-// handleHello handles the hello frame of a connection that was opened with minOffset. The client compares
-// the cluster ids itself, because older nodes ignore the request header Kiss-Cluster.
+// handleHello handles the "hello" frame that starts each connection, and checks that the stream's position
+// belongs to the node's cluster. The client has to check this itself, because older nodes ignore the
+// request header Kiss-Cluster. minOffset is the offset that the request asked the node to wait for.
 func (s *stream) handleHello(f *frame, cluster string, minOffset uint64) error {
 	var hello struct {
 		Cluster string `json:"cluster"`
@@ -301,15 +307,18 @@ func (s *stream) handleHello(f *frame, cluster string, minOffset uint64) error {
 		s.position, s.gapDue = 0, !s.want.Snapshot
 		return errReopen
 	case s.requiredOffset() < minOffset:
-		return errReopen // minOffset belongs to another cluster, so the node must not wait for it.
+		// The request asked the node to wait for an offset of a different cluster. Reconnect without that
+		// offset.
+		return errReopen
 	case s.gapDue:
 		return s.deliver(otherClusterGap(hello.Oldest - 1))
 	}
 	return nil
 }
 
-// resumesIn reports whether the stream's position is valid in cluster. It is also valid in a cluster
-// restored from a backup of s.cluster, which reports any gap itself.
+// resumesIn reports whether the stream can continue from its position in the cluster with the given id.
+// That includes a cluster restored from a backup of s.cluster, because its nodes send a Gap event for any
+// missing events.
 func (s *stream) resumesIn(cluster string) bool {
 	switch {
 	case s.cluster == "" || s.cluster == cluster:
@@ -327,7 +336,7 @@ func restoredFrom(cluster, parent string) bool {
 }
 
 // otherClusterGap builds the gap frame that a node would send for a position from an unrelated cluster. The
-// gap ends at the offset to.
+// argument is the last offset of the gap.
 func otherClusterGap(to uint64) *frame {
 	data := fmt.Appendf(nil, `{"from_offset":1,"to_offset":%d,"dropped":%[1]d,"reason":"other_cluster"}`, to)
 	return &frame{event: Gap, id: to, hasID: true, data: data}
@@ -353,7 +362,7 @@ func (s *stream) deliver(f *frame) error {
 		e.Type = Snapshot
 	case Gap:
 		if f.id == s.position && !s.gapDue {
-			return nil // This gap was already reported through otherClusterGap.
+			return nil // Skip the node's gap frame, because handleHello has already reported the same gap.
 		}
 		s.gapDue = false
 		e, err = decodeGap(f)

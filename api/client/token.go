@@ -42,8 +42,9 @@ func grants(credential string) string {
 	return string(text)
 }
 
-// sameBearer reports whether credentials a and b have the same subject and permissions, and therefore the
-// same namespace of idempotency keys. A write that is retried in another namespace could take effect twice.
+// sameBearer reports whether credentials a and b have the same subject and permissions. The cluster keeps
+// idempotency keys separately for each such identity, so a write that is retried under another identity
+// could take effect twice.
 func sameBearer(a, b string) bool {
 	first, second := claimsOf(a), claimsOf(b)
 	for _, name := range []string{"sub", "read", "write", "rules"} {

@@ -21,8 +21,8 @@ import (
 const maxInlineBody = 32 << 10
 
 // A transport runs small plain-HTTP requests inline, on the caller's goroutine, and passes all other
-// requests to an http.Transport. http.Transport hands each request to two other goroutines, which takes a
-// third of the request's time on a fast network.
+// requests to an http.Transport. Running inline is faster: http.Transport hands each request to two other
+// goroutines, and on a fast network these handoffs take a third of the request's time.
 type transport struct {
 	general *http.Transport
 
@@ -133,7 +133,8 @@ func (t *transport) CloseIdleConnections() {
 	clear(t.idle)
 }
 
-// An inlineConn is a connection that no goroutine reads while it is idle.
+// An inlineConn is a connection whose requests run on the caller's goroutine. Unlike with http.Transport,
+// no background goroutine reads it while it is idle.
 type inlineConn struct {
 	address string
 	socket  net.Conn

@@ -217,7 +217,9 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 	for {
 		refusal := c.commit(ctx, tx)
 		ack := tx.refusedAck(refusal)
-		if ack == nil || c.key != "" { // The caller's idempotency key cannot be reused for a changed request.
+		// A retry would change the revision in the request, so it is impossible if the caller has fixed the
+		// idempotency key.
+		if ack == nil || c.key != "" {
 			return refusal
 		}
 		if changed, err := ack.refresh(ctx); !changed {
@@ -229,8 +231,9 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 func (c *Client) commit(ctx context.Context, tx *Tx) error {
 	members := map[string]any{"operations": tx.operations}
 	if slices.ContainsFunc(tx.operations, func(op any) bool { x, _ := op.(txExec); return x.ExpectRows != nil }) {
-		// An old node would silently ignore expect_rows inside an operation. Make it refuse the request
-		// instead, by adding a top-level field that was introduced in the same version.
+		// An older node would silently ignore expect_rows inside an operation, but it rejects unknown
+		// top-level fields. Send "rows", which was introduced together with expect_rows, so that such a
+		// node refuses the request.
 		members["rows"] = "objects"
 	}
 	body, err := encode(members)

@@ -7,14 +7,13 @@ import (
 	"time"
 )
 
-// Update atomically replaces the value of key with the result of change. It reads the
-// key, calls change, and writes the result on condition that the revision is unchanged.
-// After a conflict it starts again, so change may be called more than once. If the key
-// does not exist, change receives an Item with revision 0. If change returns an error,
-// Update returns it.
+// Update atomically replaces the value of key with the result of the change callback. It reads the key,
+// calls the callback, and writes the result on condition that the revision is unchanged. After a conflict
+// it starts again, so the callback may run more than once. If the key does not exist, the callback receives
+// an Item with revision 0. If the callback returns an error, Update returns it.
 //
-// The key keeps its expiry unless options includes a [TTL]. A number that change decodes
-// to a float64 and leaves unmodified keeps all its digits.
+// The key keeps its expiry unless options includes a [TTL]. If the callback decodes a long number to a
+// float64 and leaves it unmodified, the number is written back with all its original digits.
 func (c *Client) Update(
 	ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption,
 ) (Item, error) {
@@ -24,9 +23,8 @@ func (c *Client) Update(
 	})
 }
 
-// Update atomically replaces a document with the result of change, as [Client.Update]
-// does for a key. If the document does not exist, change receives a Document with
-// revision 0.
+// Update atomically replaces a document with the result of the change callback, as [Client.Update] does for
+// a key. If the document does not exist, the callback receives a Document with revision 0.
 func (d Documents) Update(
 	ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption,
 ) (Document, error) {
@@ -95,7 +93,9 @@ func replace[T any](c *Client, old Item, value any, options []PutOption, write w
 		return written, err
 	}
 	now := time.Now()
-	if !refused.date.IsZero() { // Prefer the node's clock, which the Date header truncates to seconds.
+	// Use the node's clock. The Date header gives it only in whole seconds, so clamp the local time to that
+	// second.
+	if !refused.date.IsZero() {
 		now = refused.date.Add(min(max(now.Sub(refused.date), 0), time.Second))
 	}
 	return write(c, value, append(options, TTL(old.Expires.Sub(now)))...)

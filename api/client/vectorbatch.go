@@ -63,7 +63,7 @@ func (b vectorBatch[T]) write(ctx context.Context) (refused []error, err error) 
 	return refused, nil
 }
 
-// writePart sends size items in one request, and returns the error of each.
+// writePart sends b.items[start:start+size] in one request, and returns the error of each item.
 func (b vectorBatch[T]) writePart(ctx context.Context, start, size int) (refused []error, err error) {
 	r := &request{kind: write, method: http.MethodPost}
 	if r.path, err = path("vector", b.vectors.name, b.verb); err != nil {

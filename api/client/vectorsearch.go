@@ -35,7 +35,8 @@ type Search struct {
 	WithVector bool
 	// Language is the language of Text, as in a [TextSearch].
 	Language string
-	// In maps the metadata fields in which Text is searched to their weights. Nil searches all fields.
+	// The In field restricts the search for Text to the named metadata fields, and gives each of them a
+	// weight. Nil searches all fields.
 	In map[string]float64
 	// Prefix treats the last word of Text as possibly unfinished.
 	Prefix bool
@@ -82,8 +83,9 @@ type Hit struct {
 	Meta   json.RawMessage `json:"meta"`            // null unless Search.WithMeta is set
 	Vector []float32       `json:"vector,omitzero"` // nil unless Search.WithVector is set
 
-	// VectorScore and TextScore are the scores in the two rankings of a search with Text.
-	// A score is nil if its ranking lacks the hit. Nodes of version 0.4 report neither.
+	// VectorScore and TextScore are set by a search with Text, which combines a ranking by vector
+	// similarity with a ranking by text relevance. Each is the hit's score in one ranking, or nil if the
+	// hit is not in that ranking. Nodes of version 0.4 report neither.
 	VectorScore *float64 `json:"vector_score,omitzero"`
 	TextScore   *float64 `json:"text_score,omitzero"`
 }
@@ -101,8 +103,8 @@ func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
 	body := map[string]any{"searches": searches}
 	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
-		// Nodes of version 0.2 would silently ignore these options within a batch. This top-level field
-		// makes them refuse the request instead.
+		// Nodes of version 0.2 would silently ignore these options within a batch. They do reject unknown
+		// top-level fields, so add one that they do not know to make them refuse the request.
 		body["include_vector"] = false
 	}
 	var out struct{ Results []struct{ Hits []Hit } }

@@ -15,9 +15,10 @@ type View struct {
 	Vectors map[[2]string]Event
 	// Documents lists the documents in order, if Events.Sort or Events.Limit is set.
 	Documents []Event
-	// Change is the latest change. After a reload, its type is Snapshot.
+	// Change is the latest change. Its type is Snapshot if the whole view has just been loaded or reloaded.
 	Change Event
-	// Changes lists all changes since the previous iteration. It is nil after a reload.
+	// Changes lists all changes since the previous iteration. It is nil if the whole view has just been
+	// loaded or reloaded.
 	Changes []Event
 }
 
@@ -82,7 +83,8 @@ func (v *viewBuilder) add(e Event) bool {
 		return true
 	case e.Type == Progress:
 		return v.commit(e.Offset)
-	// First finish an earlier transaction, whose last event may have been filtered out.
+	// Before handling e, apply the pending events of any transaction that ended before e. Its end has gone
+	// unnoticed if its last event was filtered out.
 	case !v.commit(e.Offset - 1):
 		return false
 	}
@@ -104,8 +106,8 @@ func (v *viewBuilder) commit(offset uint64) bool {
 	return v.publish(end)
 }
 
-// commitGroup applies the pending events of an ordered view, which are complete at offset.
-// Updates come in ascending order of their positions.
+// commitGroup applies the pending events to a sorted view, once a Progress event at offset has shown that
+// they are complete. The node sends the updates in ascending order of Event.Position.
 func (v *viewBuilder) commitGroup(offset uint64) bool {
 	if len(v.pending) == 0 {
 		return true

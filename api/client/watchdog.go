@@ -19,10 +19,10 @@ const (
 
 var errNodeFailed = errors.New("the node is unhealthy and another node is ready")
 
-// watchdog returns a context for a request to e. While the request is pending, it probes
-// e at each interval, and cancels the context with errNodeFailed if e is unhealthy and
-// another node is healthy. So a slow search, or a write that waits for an election, is not
-// interrupted. The caller must call stop when the request has ended.
+// watchdog returns a context for a request to e. While the request is pending, it probes e at each
+// interval, and cancels the context with errNodeFailed if e is unhealthy and another node is healthy.
+// Unlike a fixed timeout, this interrupts neither a slow search on a healthy node, nor a write during an
+// election, when no other node could do better. The caller must call stop when the request has ended.
 func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
 	if c.only != nil {
 		return ctx, func() {} // There is no node to fail over to.

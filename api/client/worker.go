@@ -34,7 +34,8 @@ func (q *Queue) Work(ctx context.Context, timeout time.Duration, handle func(con
 	return err
 }
 
-// run calls handle, and extends the claim three times per timeout in the meantime.
+// run calls the handle callback for j. While the callback runs, it extends the claim on the job at
+// intervals of timeout/3.
 func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(context.Context, *Job) error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -100,8 +101,8 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 	return q.Claim(ctx, timeout)
 }
 
-// admitOrAwait returns the job in claimed, the result of a claim request. If claimed holds no job that may
-// run, it waits for the next job, as [Queue.Claim] does.
+// admitOrAwait turns the documents that a claim request has returned into a Job. If there is no such
+// document, or its job must not run, admitOrAwait waits for the next job, as [Queue.Claim] does.
 func (q *Queue) admitOrAwait(ctx context.Context, claimed []Document, timeout time.Duration) (*Job, error) {
 	if len(claimed) == 0 {
 		return q.await(ctx, timeout)

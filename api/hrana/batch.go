@@ -20,16 +20,20 @@ const (
 
 // batchRun holds the state of a batch while it runs.
 //
-// Each log record costs a round of replication. To save rounds, consecutive writes that each depend only on
-// the success of the previous write form a group, which is tried as one record. A whole transaction of such
-// writes also forms a group. A group that is rejected has no effect. It is then split and retried until the
-// failing step is the first of its group.
+// Each log record costs a round of replication, so consecutive writes are grouped into one record where
+// possible. A write can join a group if its only condition is that the previous step has succeeded. A whole
+// transaction of such writes, from BEGIN to COMMIT, can also be one group.
+//
+// If one statement of a group fails, the whole group has no effect, although the steps before that
+// statement should have succeeded. The group is therefore split and retried until the failing step is the
+// first of its group.
 type batchRun struct {
 	s       *stream
 	steps   []step
 	results []*result
 	errs    []error
-	// splitAt is the index of a step that must begin a new group.
+	// splitAt is the index of a step that has failed in the middle of a group of writes. When the writes
+	// are retried, that step begins a new group.
 	splitAt int
 	// groupFrom is the index of the first step that may be grouped. Earlier steps run one at a time.
 	groupFrom int
@@ -76,8 +80,8 @@ func (s *stream) sequence(ctx context.Context, t text) error {
 	return err
 }
 
-// run runs the steps of the batch. It calls failed for each step that fails, and continues only if failed
-// returns true.
+// run runs the steps of the batch. After each step that fails, it calls the callback with the step's index,
+// and continues only if the callback returns true.
 func (b *batchRun) run(ctx context.Context, failed func(step int) bool) {
 	b.results, b.errs = make([]*result, len(b.steps)), make([]error, len(b.steps))
 	for i := range b.steps {
@@ -145,7 +149,8 @@ func (b *batchRun) writesBeforeEnd(ctx context.Context, i int) bool {
 	return false
 }
 
-// writes runs the group of writes that begins at step i. first is the prepared statement of that step.
+// writes runs the write at step i, together with the following writes that can share its log record. The
+// last argument is the prepared statement of step i.
 func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 	for {
 		group, _ := b.gather(ctx, i, []*statement{first}, b.s.Tx.ID != "")
@@ -158,7 +163,8 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 		switch {
 		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
 			return err
-		// Do not split the group: a part of it could fail the foreign key check on its own.
+		// Do not retry these writes in smaller groups. Even with PRAGMA foreign_keys=OFF, the constraints
+		// are checked at each commit, and a part of the group could violate them on its own.
 		case b.s.Tx.ID == "" && b.s.ForeignKeysOff:
 			return err
 		case b.s.Tx.ID != "" && b.s.db.ended(ctx, b.s.Tx.ID):
@@ -171,7 +177,8 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 	}
 }
 
-// transaction tries to run the BEGIN at step i and the steps up to its COMMIT as one group.
+// transaction tries to run a whole transaction, from the BEGIN at step i to its COMMIT, as a single log
+// record.
 func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error) {
 	group, next := b.gather(ctx, i, []*statement{nil}, true)
 	if len(group) == 1 || next == nil || next.Verb != syntax.VerbCommit {
@@ -190,9 +197,9 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 	return true, err
 }
 
-// gather appends to group the consecutive writes after step i that each depend only on the success of the
-// previous step. If the statement after them has such a condition too but is not a write, gather returns it
-// as next.
+// gather extends group, which begins at step i, with the following writes whose only condition is that the
+// previous step has succeeded. If it stops at a statement that has such a condition but is not a write, for
+// example a COMMIT, it returns that statement as its second result.
 func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx bool) (_ []*statement, next *statement) {
 	for size := 0; i >= b.groupFrom && len(group) < maxGroup && size < maxGroupBytes; {
 		j := i + len(group)
@@ -221,7 +228,9 @@ func (c *condition) follows(i int, inTx bool) bool {
 	switch {
 	case c == nil:
 		return false
-	case c.Type == "and" && len(c.Conds) == 2 && inTx: // Hrana 3 clients send "ok and not is_autocommit".
+	// Hrana 3 clients use the condition "the previous step has succeeded, and a transaction is open".
+	// Within a transaction, only the first part matters.
+	case c.Type == "and" && len(c.Conds) == 2 && inTx:
 		second := &c.Conds[1]
 		return c.Conds[0].follows(i, inTx) && second.Type == "not" && second.Cond.Type == "is_autocommit"
 	}

@@ -144,7 +144,8 @@ func TestSequence(t *testing.T) {
 	c.want("SELECT v FROM t ORDER BY id", "; aa")
 }
 
-// TestForeignKeysOff replaces a parent table with foreign keys turned off, as migration tools do.
+// TestForeignKeysOff rebuilds a parent table with foreign keys turned off, as migration tools do, and
+// checks that the rows of its child table survive.
 func TestForeignKeysOff(t *testing.T) {
 	c := connect(t)
 	c.must("CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 'a')", "INSERT INTO child VALUES (1)")
@@ -166,7 +167,8 @@ func TestForeignKeysOff(t *testing.T) {
 	c.want("SELECT count(*) FROM child", "0")
 }
 
-// TestForeignKeysOffAfterBegin turns foreign keys off inside a transaction, as Drizzle's migrations do.
+// TestForeignKeysOffAfterBegin checks that PRAGMA foreign_keys=OFF takes effect inside a transaction, where
+// Drizzle's migrations send it, and lasts only until that transaction ends.
 func TestForeignKeysOffAfterBegin(t *testing.T) {
 	c := connect(t)
 	c.must("CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 'a')", "INSERT INTO child VALUES (1)")

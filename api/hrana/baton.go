@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// These constants limit the SQL texts that a stream stores with store_sql. The texts are part of the baton,
-// so the client sends them with every request.
+// These constants limit the SQL texts that a stream stores with store_sql. The texts must stay small,
+// because they are part of the baton, the encoded stream state that the client sends with every request.
 const (
 	maxStored      = 1024
 	maxStoredBytes = 2 << 20
@@ -26,7 +26,8 @@ const (
 // ordinary requests, permissions are checked for each statement, and only the principal that began a
 // transaction can use it.
 type state struct {
-	// Requests counts the requests of the stream, so that consecutive batons differ.
+	// Requests counts the requests of the stream, so that the encoded state (the baton) differs from one
+	// response to the next.
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
@@ -40,7 +41,8 @@ type state struct {
 type transaction struct {
 	// ID is empty if no transaction is open.
 	ID string `json:"id"`
-	// After carries node.SQLTransaction.After from one request to the next.
+	// After identifies the last statement whose result the client has received, so that the node that
+	// serves the next request can detect lost statements. See node.SQLTransaction.After.
 	After record.SQLPosition `json:"after,omitzero"`
 	// Failed is true if the last statement has failed, which may have ended the transaction.
 	Failed bool `json:"failed,omitzero"`
@@ -81,8 +83,8 @@ func (st *state) decode(baton string) error {
 	return err
 }
 
-// suspend is called at the end of a request. It returns the baton for the next request, unless the stream
-// is closed.
+// suspend is called at the end of a request. Unless the stream is closed, it encodes the stream's state as
+// a baton, which the client sends back with its next request.
 func (s *stream) suspend(ctx context.Context) continuation {
 	if errors.Is(ctx.Err(), context.Canceled) && s.Tx.ID != s.resumed {
 		// The client has disconnected and will never receive the id of the new transaction, so roll it
@@ -100,7 +102,7 @@ func (s *stream) suspend(ctx context.Context) continuation {
 }
 
 // store saves sql under id for later statements. The size limit does not apply if this request closes the
-// stream, because the text then never goes into a baton.
+// stream, because the text then never has to be sent to the client as part of the stream's state.
 func (s *stream) store(id int32, sql string) error {
 	if _, used := s.Stored[id]; used {
 		return fault.New(fault.InvalidArgument, "sql_id %d is in use", id)

@@ -16,8 +16,9 @@ const (
 	// firstPause and maxPause bound the exponential backoff between retries.
 	firstPause = 5 * time.Millisecond
 	maxPause   = 250 * time.Millisecond
-	// maxReserve caps the period before the request's deadline in which no retry is started. A retry that
-	// is cut off by the deadline could turn a definite failure into an unknown outcome.
+	// No retry is started in the last quarter of a request's time, or in the last maxReserve if that is
+	// shorter. A retry that is cut off by the deadline could turn a definite failure into an unknown
+	// outcome.
 	maxReserve = 2 * time.Second
 )
 
@@ -46,9 +47,9 @@ func (d *database) transaction(tx string) *node.SQLTransaction {
 	return d.open
 }
 
-// flush replicates the drafts of tx, the statements that so far have run only on this node, because the
-// next request may reach another node. It returns the position of the transaction, which lets the next
-// request detect a failed flush.
+// flush replicates the statements of tx that so far have run only on this node, because the next request
+// may reach another node. It returns the position of the transaction's last statement. If replication has
+// failed, the next request notices that the log does not reach this position.
 func (d *database) flush(ctx context.Context, tx string) record.SQLPosition {
 	t := d.transaction(tx)
 	if t.Drafts > 0 {
@@ -86,7 +87,9 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 			case <-ctx.Done():
 			}
 		}
-		return errors.Join(unknown, err) // If unknown is set, it determines the error code.
+		// If an earlier attempt may have taken effect, its error comes first, so that it determines the
+		// error code.
+		return errors.Join(unknown, err)
 	}
 }
 
@@ -169,8 +172,8 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 		if tx != "" {
 			res, offset, err = d.transaction(tx).Query(ctx, q, true)
 		} else if res, offset, err = d.DB.Query(ctx, q, d.level()); sqliteCode(err) == "SQLITE_TOOBIG" {
-			// Streaming is only the fallback for large results, because few queries may stream
-			// concurrently.
+			// The result is too large for Query, so run the query again and stream its rows. Streaming is
+			// not the default, because a node allows only a few streaming queries at a time.
 			return d.stream(ctx, q, out)
 		}
 		if err != nil {

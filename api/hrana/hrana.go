@@ -40,7 +40,8 @@ type Client struct {
 	Log *slog.Logger
 	// Meter, if not nil, is charged for the cost of the client's statements.
 	Meter node.Meter
-	// Trusted is true unless the client uses a token. See record.SQLLimits.Trusted.
+	// Trusted is true unless the client uses a token. It exempts some schema changes from the usual SQL
+	// limits; see record.SQLLimits.Trusted.
 	Trusted bool
 
 	// Executed, if not nil, is called after write statements have run, with their transaction id and their
@@ -78,8 +79,8 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 }
 
 // Cursor runs the batch in the body of a cursor request and returns the result as lines of JSON. The lines
-// cannot be streamed, because the first line contains the baton, which is known only after the whole batch
-// has run.
+// cannot be streamed, because the first line contains the baton, which encodes the state of the stream
+// after the whole batch has run.
 func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	var r cursorRequest
 	if err := parse(body, &r); err != nil {

@@ -102,7 +102,8 @@ func TestStoredSQL(t *testing.T) {
 	c.want(object{"type": "close_sql", "sql_id": -1}, "")
 	c.want(run, "NOT_FOUND")
 
-	// The largest baton is accepted.
+	// Store as much SQL as the limits allow. The resulting stream state (the baton) must still be accepted
+	// in the next request.
 	var requests []any
 	for id := range maxStored {
 		requests = append(requests, store(id, strings.Repeat("\x01", maxStoredBytes/maxStored)))

@@ -21,8 +21,8 @@ const maxElements = 1 << 16
 // checker is implemented by the parts of a request that need validation after they are decoded.
 type checker interface{ check() error }
 
-// list is a JSON array whose elements are validated as they are decoded. That rejects tiny elements such as
-// {} early, so a decoded request takes only a small multiple of its encoded size in memory.
+// list is a JSON array whose elements are validated as they are decoded. Without that, a long array of tiny
+// invalid elements such as {} would take far more memory than its encoded size before it is rejected.
 type list[T any] []T
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.

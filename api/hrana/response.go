@@ -12,8 +12,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// maxResponseBytes limits the total size of the results of a request. A query that exceeds the limit fails.
-// A write that exceeds it is not undone; the rows that a write returns have a separate limit.
+// maxResponseBytes limits the total size of the results of a request. A query whose rows exceed the limit
+// fails. A write does not fail for this reason, because it has already taken effect; the rows that it
+// returns have a separate limit.
 const maxResponseBytes = 32 << 20
 
 var errTooLarge = &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_TOOBIG",

@@ -200,9 +200,9 @@ func (s *stream) noteOutcome(err error) error {
 
 // autocommit reports whether the stream is outside a transaction.
 //
-// A transaction can end unexpectedly because of its timeout, a limit, or a conflict clause. The stream
-// leaves such a transaction only when the client checks for autocommit or rolls back. Until then,
-// statements fail, so that the rest of a transaction never takes effect without its beginning.
+// A transaction can be rolled back unexpectedly because of its timeout, a limit, or a conflict clause. The
+// stream returns to autocommit mode only when the client asks whether it is in that mode, or rolls back.
+// Until then, statements fail, so that the rest of a transaction never takes effect without its beginning.
 func (s *stream) autocommit(ctx context.Context) bool {
 	if s.Tx.Failed && s.db.ended(ctx, s.Tx.ID) {
 		s.leave()

@@ -91,7 +91,8 @@ func TestRights(t *testing.T) {
 	reader.wantBatch(atomic("SAVEPOINT a", "WITH a AS (SELECT 1) SELECT * FROM a", "PRAGMA defer_foreign_keys=ON"), "||1|FORBIDDEN|-|")
 	reader.wantBatch(atomic("SELECT 1"), "|1||-")
 
-	// Another principal cannot use the transaction, even with its baton.
+	// A client with another identity cannot use the transaction, even if it presents the stream's state
+	// (the baton).
 	c.must("BEGIN", "INSERT INTO t VALUES (1, 'a')")
 	for _, sql := range []string{"SELECT v FROM t", "DELETE FROM t", "COMMIT"} {
 		other := *c

@@ -80,8 +80,9 @@ func (l *limiter) acquire(conn io.Closer) *slot {
 	return s
 }
 
-// chooseVictim returns the slot that a new connection evicts, if any, and whether the new
-// connection is a spare.
+// chooseVictim returns the slot of the connection that must be closed to make room for a new connection, if
+// any. It also reports whether the new connection is a spare, which means that it is accepted beyond
+// maxClients.
 func (l *limiter) chooseVictim(now time.Time) (victim *slot, spare bool) {
 	switch {
 	case l.pending.Len() >= maxPending:
@@ -118,8 +119,9 @@ func (l *limiter) releaseLocked(s *slot) {
 	}
 }
 
-// setState records that a connection has become active or idle. A spare connection that becomes active is
-// promoted to a regular client connection if there is room again.
+// setState records that a connection has become active or idle. If it becomes active and is a spare, which
+// means that it was accepted beyond the limit, it is promoted to a regular connection provided that there
+// is room again.
 func (l *limiter) setState(s *slot, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return

@@ -118,8 +118,9 @@ func TestSilentClientsAreEvicted(t *testing.T) {
 	f.await(func(l *limiter) bool { return l.clients <= maxConns })
 }
 
-// TestIdleSpareStaysSpare checks that evicting an idle spare connection does not free a regular client
-// slot. A spare connection can become idle after a preflight request, or with HTTP/2.
+// TestIdleSpareStaysSpare checks that evicting an idle spare connection, which was accepted beyond
+// MaxConns, does not make room for another regular connection. A spare connection can become idle after a
+// preflight request, or with HTTP/2.
 func TestIdleSpareStaysSpare(t *testing.T) {
 	f := newFixture(t, 1, 1)
 	f.want(f.dial(), "/stream", 200)

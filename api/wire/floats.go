@@ -11,10 +11,10 @@ import (
 // Parsing a vector is most of the work of an insert or a search before it reaches the
 // store, so it is done here in a single pass.
 
-// AppendFloats appends the numbers of the JSON array at the start of b to dst, each as
-// the nearest float32 in little endian. It returns the length of the array in b, or 0
-// if it is not an array of 1 to limit numbers in the range of float32. The caller then
-// determines the error.
+// AppendFloats appends the numbers of the JSON array at the start of b to dst, each as the nearest float32
+// in little endian. It returns the length in bytes of the array's text. The length is 0 if the array is
+// invalid or empty, has more elements than limit, or has a number outside the range of float32; the caller
+// must then find the exact error itself.
 func AppendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	if len(b) == 0 || b[0] != '[' {
 		return dst, 0
@@ -145,8 +145,9 @@ var (
 // all other bytes into values above 9.
 const eightZeros = 0x3030303030303030
 
-// nonDigitMask returns a word in which the highest bit of each byte is set if the byte is
-// above 9: adding 118 to the low 7 bits sets it, unless it was set already.
+// nonDigitMask returns a mask that has the highest bit set in each byte of word that is greater than 9.
+// Adding 118 (0x76) to the low 7 bits of a byte carries into the highest bit exactly if they exceed 9. The
+// OR with word covers bytes whose highest bit is already set.
 func nonDigitMask(word uint64) uint64 {
 	return (word&0x7f7f7f7f7f7f7f7f + 0x7676767676767676 | word) & 0x8080808080808080
 }

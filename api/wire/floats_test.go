@@ -104,8 +104,8 @@ func TestFloatsAgreeWithStrconv(t *testing.T) {
 	}
 }
 
-// TestFloatsAreFast checks that what clients send takes the fast path, and that
-// ambiguous cases are left to strconv.
+// TestFloatsAreFast checks that shortFloat handles the number formats that clients typically send, and that
+// it leaves numbers whose rounding is ambiguous to strconv.
 func TestFloatsAreFast(t *testing.T) {
 	short := func(text string) bool {
 		var window [floatWindow]byte

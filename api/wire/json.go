@@ -171,8 +171,8 @@ func CheckObject(v jsontext.Value, what string) error {
 }
 
 // DecodeObject decodes the object v into the struct that out points to, whose fields should use the types
-// in member.go. It returns the error for the first invalid field. Error messages refer to v by the text in
-// what.
+// in member.go. It returns the error for the first invalid field. The "what" argument describes v in error
+// messages, for example as "the body".
 func DecodeObject(v jsontext.Value, what string, out any) error {
 	if err := CheckObject(v, what); err != nil {
 		return err
@@ -215,7 +215,8 @@ func Lookup(object jsontext.Value, name string) jsontext.Value {
 	return nil
 }
 
-// Elements returns the elements of an array, or the names and values of an object in turn.
+// Elements iterates over the elements of an array. Given an object, it yields field names and values
+// alternately.
 func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
 	return func(yield func(jsontext.Value) bool) {
 		d := NewDecoder(array, skipDuplicateCheck)
@@ -231,7 +232,7 @@ func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
 	}
 }
 
-// Split returns the first limit elements of array, and the total number of elements.
+// Split returns the leading elements of array, at most limit of them, and the total number of elements.
 func Split(array jsontext.Value, limit int) (first []jsontext.Value, n int) {
 	for v := range Elements(array) {
 		if n < limit {
@@ -272,7 +273,8 @@ func DecodeList[T any](
 // IsNull reports whether v is JSON null, or nil because the field is missing.
 func IsNull(v jsontext.Value) bool { return v == nil || v.Kind() == 'n' }
 
-// Unquote returns the text of a JSON string. It is a slice of quoted if possible.
+// Unquote returns the text of a JSON string. If the string has no escape sequences, the result shares
+// memory with the argument.
 func Unquote(quoted jsontext.Value) []byte {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1]

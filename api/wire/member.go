@@ -15,15 +15,15 @@ import (
 // This file defines types for the JSON fields (members) of request bodies. Unlike Go's basic types, they
 // distinguish a missing field from an empty value, and their errors say what is expected.
 
-// memberError is an error about a JSON field whose name is not known yet. NameError inserts the name
-// between before and after.
+// memberError is an error about a JSON field whose name is not known yet. It holds the two parts of the
+// message between which NameError inserts the name.
 type memberError struct{ before, after string }
 
 // Error implements error.
 func (e *memberError) Error() string { return e.before + "the member " + e.after }
 
-// MustBe returns an error that says that a field must be want, but is v. NameError adds the name of the
-// field.
+// MustBe returns the error for a field with the invalid value v. The first argument describes what is
+// expected, such as "a string". NameError adds the name of the field.
 func MustBe(want string, v jsontext.Value) error {
 	return &memberError{after: fmt.Sprintf("must be %s, not %s", want, Clip(v))}
 }
@@ -206,8 +206,8 @@ func DecodeStrings(v jsontext.Value) ([]string, error) {
 	return all, nil
 }
 
-// DecodeChoice decodes a string that must equal first or second, and sets *isSecond accordingly. If v is
-// null, *isSecond is left unchanged.
+// DecodeChoice decodes a JSON string that must be one of the two given words, and sets *isSecond to whether
+// it is the second word. If v is null, *isSecond is left unchanged.
 func DecodeChoice(isSecond *bool, v jsontext.Value, first, second string) error {
 	var word OptionalText
 	if err := word.UnmarshalJSON(v); err != nil || word == nil {

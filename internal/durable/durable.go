@@ -28,8 +28,7 @@ const bufferBytes = 64 << 10
 // steps, the final fsync of a large file would block the fsyncs of other files.
 const FlushStep = 4 << 20
 
-// Write creates the file at path with the data that fill writes, atomically and
-// durably.
+// Write atomically and durably creates the file at path. The fill callback writes its content.
 func Write(path string, fill func(io.Writer) error) error { return WriteBy(os.Rename, path, fill) }
 
 // WriteBy is like Write, but calls rename instead of os.Rename to move the finished file into place. rename

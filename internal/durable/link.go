@@ -4,8 +4,9 @@ import "io"
 
 // Linker is implemented by readers that read a concatenation of files and can hard-link those files.
 type Linker interface {
-	// Link creates a hard link at path if the next size bytes are exactly one file, and reports whether it
-	// did. The caller must still read these bytes, because reading verifies them.
+	// Link checks whether the next bytes of the reader, of the given size, are exactly the content of one
+	// file. If so, it creates a hard link to that file at path. It reports whether it did. The caller must
+	// still read these bytes, because reading verifies them.
 	Link(path string, size int64) bool
 }
 

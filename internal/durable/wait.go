@@ -43,7 +43,8 @@ func Await[T any](open func() (T, error)) (opened T, err error) {
 	return opened, err
 }
 
-// Retry calls do again for as long as it fails because of too many open files, for up to a minute.
+// Retry calls the given function, and repeats the call for up to a minute while it fails because of too
+// many open files.
 func Retry(do func() error) error {
 	began := time.Now()
 	for {

@@ -43,7 +43,8 @@ func (s Signal) Notify() {
 	}
 }
 
-// Serve calls do after each notification, with a pause after each call, until ctx ends.
+// Serve runs the callback after each notification, and then sleeps for the given pause. It returns when ctx
+// ends.
 func (s Signal) Serve(ctx context.Context, pause time.Duration, do func(context.Context)) {
 	for {
 		select {

@@ -23,8 +23,8 @@ func WaitFor(t testing.TB, check func() error) {
 	}
 }
 
-// Eventually polls fact until it returns true. After a minute, it fails the test with the description in
-// what.
+// Eventually polls the given function until it returns true. After a minute, it fails the test. The "what"
+// argument describes the condition in the failure message.
 func Eventually(t testing.TB, what string, fact func() bool) {
 	t.Helper()
 	notYet := errors.New(what)

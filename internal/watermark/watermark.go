@@ -18,8 +18,9 @@ var ErrClosed = errors.New("closed while waiting")
 // Mark has the value 0. A Mark is safe for concurrent use.
 type Mark struct {
 	value atomic.Uint64
-	// lowest is a lower bound of the values being waited for. Set stores value and then loads lowest, while
-	// add stores lowest and then loads value, so a wakeup cannot be missed.
+	// lowest is a lower bound of the values being waited for, which lets Set skip the mutex when no waiter
+	// is due. Set stores m.value and then loads m.lowest, while m.add stores m.lowest and then loads
+	// m.value. At least one of them therefore sees the other's store, and no wakeup is missed.
 	lowest atomic.Uint64
 
 	// mu guards the following fields.

@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestWakesDueWaiters runs many concurrent calls to Wait while the value rises.
+// TestWakesDueWaiters runs many concurrent calls to Wait while the value rises. Each call must return, and
+// not before its value is reached.
 func TestWakesDueWaiters(t *testing.T) {
 	t.Parallel()
 	var w Mark

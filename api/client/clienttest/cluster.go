@@ -207,8 +207,9 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// serving returns an error while the node refuses reads or cannot vote. Start waits for it, because a
-// founding member that is stopped before it can vote is treated after a restart as if it had lost its data.
+// serving returns an error while the node refuses reads or cannot vote. Start waits until it returns nil,
+// so that a test can safely stop any node. An initial member that is stopped before it can vote is treated
+// after a restart as if it had lost its data.
 func (m *Member) serving() error {
 	for _, check := range m.Node.Health.Ready(context.Background()) {
 		if check.Name == "leader" && check.Err != nil {

@@ -12,7 +12,8 @@ type gate struct {
 
 	mu    sync.Mutex
 	conns map[*gatedConn]struct{}
-	// open is a closed channel while traffic may pass. freeze replaces it with a channel that blocks.
+	// Reads and writes first receive from the channel "open". It is normally closed, so that they proceed
+	// at once. freeze replaces it with a new channel, on which they block.
 	open chan struct{}
 }
 

@@ -31,8 +31,9 @@ type Member struct {
 	served chan error
 }
 
-// start calls open, and retries while a port is in use. A child process forked by a parallel test keeps a
-// listener open until it calls exec, even if the node has since closed the listener.
+// start calls m.open, and retries while a port is in use. A port can stay in use briefly after the node has
+// closed it, because a child process forked by a parallel test inherits the listener and holds it until it
+// calls exec.
 func (m *Member) start() error {
 	for deadline := time.Now().Add(bindTimeout); ; time.Sleep(pollInterval) {
 		err := m.open()

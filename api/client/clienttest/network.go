@@ -187,7 +187,8 @@ func (n *network) forward(dst, src net.Conn, l link, closed <-chan struct{}) {
 			}
 		}
 		if err != nil {
-			// A cut link delays the close too.
+			// While the link is cut, the other end must not notice that this end has closed, so wait until
+			// the link is healed.
 			_ = n.await(l, closed)
 			return
 		}

@@ -15,7 +15,8 @@ import (
 
 // Limits of the statements that are sent in one request.
 const (
-	// maxBatch leaves room for added pragmas within a node's limit of 1,024 statements.
+	// maxBatch is the maximum number of statements per request. It is well below a node's limit of 1,024,
+	// to leave room for the pragmas that the driver adds.
 	maxBatch      = 256
 	maxBatchBytes = 1 << 20
 )
@@ -249,9 +250,9 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	return r, nil
 }
 
-// dropsTable reports whether s is a DROP TABLE, which must run with foreign keys off. Programs that rebuild
-// a table rely on foreign keys being off by default in SQLite. With foreign keys on, DROP TABLE would
-// delete the rows that refer to the table.
+// dropsTable reports whether s is a DROP TABLE, which the driver runs with foreign keys off. Programs
+// rebuild a table by copying and dropping it, and expect SQLite's default of foreign keys being off.
+// KissVDB has them on, so DROP TABLE would otherwise delete the rows that refer to the table.
 func (s *statement) dropsTable() bool { return s.Word(0) == "DROP" && s.Word(1) == "TABLE" }
 
 // sendKeySettings sends the foreign key pragmas to the open transaction. Outside a transaction, it returns
@@ -261,8 +262,8 @@ func (c *conn) sendKeySettings(ctx context.Context, keys keySettings) ([]client.
 		c.keys.deferred = false // defer_foreign_keys lasts only until the next commit.
 		return keys.since(keySettings{}), nil
 	}
-	// The pragmas are sent in their own request, because a request that changes them and then fails would
-	// end the transaction.
+	// Send the pragmas in their own request. If they shared a request with a statement that fails, the node
+	// would end the whole transaction.
 	if pragmas := keys.since(c.tx.keys); pragmas != nil {
 		if _, err := c.tx.ExecAll(ctx, pragmas...); err != nil {
 			return nil, err

@@ -22,7 +22,8 @@ var (
 	keysDeferred = client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
 )
 
-// since returns the pragmas that change a node's settings from sent to k.
+// since returns the pragmas that bring a node's settings up to date with k. The argument holds the settings
+// that were last sent to the node.
 func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 	if k.off && !sent.off {
 		pragmas = append(pragmas, keysOff)
@@ -85,7 +86,8 @@ func isOn(value string) bool {
 // isOff reports whether a value in upper case turns a pragma off explicitly.
 func isOff(value string) bool { return slices.Contains([]string{"0", "OFF", "NO", "FALSE"}, value) }
 
-// defaultBusyTimeout is the default of client.Config.RetryFor.
+// defaultBusyTimeout is how long a connection waits for the write lock by default. It equals the default of
+// client.Config.RetryFor, which limits that wait.
 const defaultBusyTimeout = time.Minute
 
 // setBusyTimeout sets how long the connection waits for the write lock. It does not affect a transaction

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
-// maxParams is SQLite's highest number of a parameter.
+// maxParams is the highest parameter number that SQLite allows.
 const maxParams = 32766
 
 // A statement is one statement of a text, with the values of its parameters.
@@ -49,7 +49,8 @@ func (s *statement) verb() string {
 	return ""
 }
 
-// replaceCalls replaces each argumentless call of function in s with expression.
+// replaceCalls replaces each call of the named SQL function in s with the given expression. Only calls
+// without arguments are replaced.
 func (s *statement) replaceCalls(function, expression string) {
 	sql := s.SQL
 	for i, t := range slices.Backward(s.Tokens) {

@@ -14,9 +14,9 @@ import (
 // still open.
 const trustOpen = time.Second
 
-// A transaction is the open transaction of a connection. If the cluster ends it, the
-// connection keeps it until COMMIT or ROLLBACK, so that the statements of a sql.Tx or sql.Conn
-// fail instead of committing one by one.
+// A transaction is the open transaction of a connection. If the cluster ends it, for example after a
+// timeout, the connection still uses it until COMMIT or ROLLBACK. The remaining statements of a sql.Tx or
+// sql.Conn then fail, instead of being committed one by one in autocommit mode.
 type transaction struct {
 	*client.SQLTx
 	keys      keySettings // the foreign key settings already sent in this transaction
@@ -27,8 +27,9 @@ type transaction struct {
 	implicit bool
 }
 
-// ResetSession implements driver.SessionResetter. A connection may return to the pool after
-// BEGIN. The pool discards it if that transaction has ended.
+// ResetSession implements driver.SessionResetter. A program that runs BEGIN as a plain statement can return
+// a connection to the pool with its transaction open. If the cluster has since ended that transaction,
+// ResetSession makes the pool discard the connection.
 func (c *conn) ResetSession(ctx context.Context) error {
 	if c.tx == nil || time.Since(c.tx.confirmed) < trustOpen {
 		return nil

@@ -47,7 +47,7 @@ func encodeValue(value driver.Value) (any, error) {
 	return value, nil
 }
 
-// scanType returns the type that can hold the values of a column with a declared type.
+// scanType returns the Go type into which a column with the given declared SQL type can be scanned.
 func scanType(declared string) reflect.Type {
 	declared = strings.ToUpper(declared)
 	has := func(part string) bool { return strings.Contains(declared, part) }
