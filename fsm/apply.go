@@ -40,7 +40,9 @@ func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, err
 		return nil, f.failed
 	}
 	results, err := f.applyOrFail(n, index, term, entry)
-	if failed := f.spill.Err(); failed != nil { // The spill file is at fault, not the entry.
+	// If the file that holds the keys (see Config.Spill) has failed, report that error instead of blaming
+	// the entry.
+	if failed := f.spill.Err(); failed != nil {
 		f.failed = failed
 		return nil, failed
 	}
@@ -111,7 +113,8 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	// Publish sends the results of queued SQL requests, so nothing may fail after it.
+	// Publish must come last. It sends the results of queued SQL requests, and clients must not receive
+	// results from an entry that then fails.
 	f.sql.Publish()
 	return results.encoded, nil
 }
@@ -139,7 +142,8 @@ func (f *FSM) flush(index uint64) error {
 func (f *FSM) startChecksum(index uint64) error {
 	z, err := f.freeze(index, false)
 	if errors.Is(err, sqlite.ErrReplaying) || errors.Is(err, errSpilled) {
-		// The log is being replayed, so this checksum was computed when the entry was first applied.
+		// Skip the checksum. This is a replay of the log, and the checksum was computed when the entry was
+		// first applied.
 		f.checksums.skip(index)
 		return nil
 	}
@@ -149,9 +153,9 @@ func (f *FSM) startChecksum(index uint64) error {
 	return err
 }
 
-// startStores resets the event log and the SQL database before the first entry, if no
-// snapshot was restored. Replaying the log writes their content again. It fails if the data was
-// dropped.
+// startStores resets the event log and the SQL database before the first entry, if no snapshot was
+// restored. Replaying the log writes their content again. startStores returns an error if a failed Restore
+// has left the stores without their data.
 func (f *FSM) startStores() error {
 	if f.view.Dropped != nil {
 		return errDropped
@@ -175,7 +179,7 @@ func (f *FSM) startStores() error {
 }
 
 // publish makes the staged changes and their events visible, and wakes waiting readers. stampOnly is true
-// if the entry is a no-op whose only purpose is to carry the stamp that verifies the earlier entries.
+// if the entry is a no-op that only carries the leader's hash of the earlier results (see record.Stamp).
 func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.mu.Lock()
 	err := f.view.SQL.Commit(index)

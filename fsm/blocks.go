@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
-// Snapshots and runs are made of block streams, in which each block is compressed separately:
+// Snapshots and their files of keys are made of block streams, in which each block is compressed separately:
 //
 //	magic u32, version u8
 //	block: length u32, sum u64, that many bytes of a zstd frame
@@ -27,8 +27,8 @@ import (
 const (
 	snapshotMagic = 0x504e534b // "KSNP"
 	blockHeader   = 12
-	// maxBlock is the size limit of a block, compressed or not. An item is never split,
-	// and the log accepts no entry of half this size.
+	// maxBlock is the size limit of a block, compressed or not. Items are never split across blocks, but
+	// any item fits, because log entries are limited to less than half this size.
 	maxBlock = 128 << 20
 )
 
@@ -195,9 +195,9 @@ type decodeJob struct {
 	done   chan struct{} // receives a value when decoding has finished
 }
 
-// each calls fn for each remaining block in order, passing the key-value items decoded from that block, if
-// any. fn must not retain the block. Background goroutines read and decode ahead, and exit before each
-// returns.
+// each calls fn for every remaining block in order, passing the key-value items decoded from that block, if
+// any. fn must not retain the block. Background goroutines read and decode ahead, and have exited when the
+// method returns.
 func (b *blockReader) each(fn func(block []byte, items []*state.Item) error) error {
 	free, queue := make(chan *decodeJob, decoders+1), make(chan *decodeJob, decoders+1)
 	for range cap(free) {

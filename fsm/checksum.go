@@ -37,9 +37,9 @@ func (f *FSM) WaitChecksum(ctx context.Context, index uint64) (Checksum, error) 
 	return f.checksums.wait(ctx, index)
 }
 
-// NextChecksum waits for a checksum with an index above after and returns the newest.
-// It fails with the error of ctx or ErrClosed. If a checksum could not be computed, it
-// returns the reason once: the data may be damaged.
+// NextChecksum waits until there is a checksum beyond the given log index, and returns the newest checksum.
+// It fails with the error of ctx or ErrClosed. If a checksum could not be computed, which can mean that the
+// data is damaged, one call returns that error.
 func (f *FSM) NextChecksum(ctx context.Context, after uint64) (Checksum, error) {
 	return f.checksums.next(ctx, after)
 }
@@ -51,8 +51,8 @@ func (f *FSM) ChecksumTime() time.Duration {
 	return f.checksums.took
 }
 
-// checksums hashes frozen states on its own goroutine, because that takes longer the
-// more data there is.
+// checksums hashes immutable copies of the stores on a background goroutine, because hashing a large store
+// takes too long to block apply.
 type checksums struct {
 	wg  sync.WaitGroup
 	log *slog.Logger
@@ -70,7 +70,7 @@ type checksums struct {
 	current *checksumJob   // the job that is being hashed, or nil
 	newest  uint64         // the highest log index with a checksum request
 	took    time.Duration
-	// failed is the error of the last job. The method next clears it after returning it.
+	// failed is the error of the last job. checksums.next returns it once and then clears it.
 	failed  error
 	changed chan struct{}
 	closed  bool

@@ -96,7 +96,8 @@ func TestChecksumsKept(t *testing.T) {
 	}
 }
 
-// TestCloseEndsChecksums closes the FSM while checksums are still queued.
+// TestCloseEndsChecksums closes the FSM while checksums are still queued, and checks that WaitChecksum then
+// returns ErrClosed.
 func TestCloseEndsChecksums(t *testing.T) {
 	t.Parallel()
 	f := open(t, inMemory())

@@ -13,12 +13,13 @@ const (
 	// runs at most 1/slew faster or slower than the monotonic clock.
 	slew = 10
 	// followSlew limits how far an entry can set a follower's clock back: by at most 1/followSlew of the
-	// time since the same leader's previous entry. This allows for the leader's slew and for drift between
-	// the two clocks.
+	// time since the same leader's previous entry. That is slightly more than the leader can slow its own
+	// clock down (see slew), to allow for drift between the two machines.
 	followSlew = slew - 2
-	// A wall clock that is more than farAhead ahead of the store's time may be wrong, and catching up with
-	// it would expire keys too early. The leader then uses farSlew instead of slew, unless the clocks of
-	// all voters agree. Smaller differences are a normal result of leader changes.
+	// A wall clock that leads the store's time by more than farAhead may be wrong, and catching up with it
+	// would expire keys too early. The leader then speeds its clock up by only 1/farSlew instead of 1/slew,
+	// unless the wall clocks of all voters agree. Smaller differences are a normal result of leader
+	// changes.
 	farAhead = 10 * time.Second
 	farSlew  = 1000
 	// stepAhead is how far the voters' estimate must be ahead of the store's clock before the leader jumps
@@ -27,7 +28,8 @@ const (
 	// settleTime is the period after startup during which the machine's wall clock may still be corrected.
 	// Estimates based on the wall clock remain provisional until it has passed.
 	settleTime = 10 * time.Minute
-	// maxSavedAge is how much older than the newest entry a saved reading may be.
+	// maxSavedAge applies to a clock reading that was saved before a restart. If the reading predates the
+	// newest entry by more than this, it counts only as an estimate.
 	maxSavedAge = time.Minute
 )
 
@@ -51,10 +53,10 @@ type Clocks struct {
 	Steady func() time.Duration
 	// Others returns the current readings of the other voters. If it is nil, there are no other voters.
 	Others func() []Reading
-	// Agreed reports whether the wall clocks of all voters agree. Such clocks can be trusted even when they
-	// are far ahead of the store's time, as they are after a laptop that hosts all nodes has slept, because
-	// several clocks are hardly ever wrong in the same way. If Agreed is nil, the clocks are assumed to
-	// disagree.
+	// Agreed reports whether the wall clocks of all voters agree. Several clocks are hardly ever wrong in
+	// the same way, so agreeing clocks are trusted even when they are far ahead of the store's time. That
+	// happens, for example, after a laptop that hosts all nodes has slept. If Agreed is nil, the clocks are
+	// assumed to disagree.
 	Agreed func() bool
 	// CaughtUp reports whether this node has applied everything that was committed when it started. If it
 	// is nil, the node always counts as caught up.
@@ -99,8 +101,10 @@ type clock struct {
 	term   uint64     // the term in which this node leads, or 0 on a follower
 	read   int64      // the latest clock reading, in Unix microseconds
 	readAt time.Duration
-	sure   bool  // false while the reading is only an estimate
-	credit int64 // microseconds elapsed since the last slew adjustment
+	sure   bool // false while the reading is only an estimate
+	// credit is the time, in microseconds, since the clock was last adjusted toward the time of day. It
+	// limits the next adjustment.
+	credit int64
 	// floor is the latest timestamp issued or applied, in Unix ms. It is 0 in a new store.
 	floor int64
 	// source is the term of the latest applied entry, or 0 if that term is unknown.
@@ -113,13 +117,15 @@ func newClock(clocks Clocks) *clock {
 	return c
 }
 
-// maxLag limits how far an entry is backdated so that a TTL renewal that has waited in a queue still
-// precedes the expiry. The limit is needed because the later writes in that entry are backdated too.
+// maxLag limits how far the leader backdates an entry. Backdating lets a TTL renewal take effect before the
+// key expires, even if the renewal was delayed in the leader's queue. It must be limited, because it also
+// affects the more recent writes in the same entry.
 const maxLag = 5 * time.Second
 
 // stampWaiting returns the timestamp, in Unix ms, for an entry that this node writes as the leader of term,
-// and how far that timestamp lags behind the clock. If the clock has reached due, the time of the next
-// expiry, the timestamp is backdated by waited, which is capped at maxLag.
+// and how far that timestamp lags behind the clock. The parameter waited is how long the entry's records
+// were queued, and due is the time of the next expiry. If that expiry has been reached, the timestamp is
+// backdated by the queuing time, which is capped at maxLag.
 func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, lag int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +138,9 @@ func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, 
 		c.floor = now
 	} else {
 		waited = min(waited, maxLag)
-		waited += waited / slew // Slewing may have made the clock run fast during the wait.
+		// Backdate a little further, because the clock may have run fast during the wait to catch up with
+		// the time of day.
+		waited += waited / slew
 		c.floor = max(clampTime((c.read-waited.Microseconds())/1000), c.floor)
 	}
 	return c.floor, now - c.floor
@@ -164,13 +172,14 @@ func (c *clock) applied(term uint64, ms int64) {
 	c.advance()
 	switch {
 	case c.term != 0:
-		// A leader is behind only after an entry of an earlier leader whose clock was ahead.
+		// This node is the leader. If the entry is ahead of its clock, the entry comes from an earlier
+		// leader whose clock was ahead, so jump forward to the entry's time.
 		if c.read < ms*1000 {
 			c.setReading(ms * 1000)
 		}
 	case term == c.source:
 		// The entry may arrive late, for example after an outage, so do not simply adopt its time. Set the
-		// clock back only by as much as the leader can have slewed since its previous entry.
+		// clock back only by as much as the leader can have slowed its own clock since its previous entry.
 		c.setReading(max(ms*1000, c.read-max(ms-c.floor, 0)*1000/followSlew))
 	default:
 		c.setReading(ms * 1000)
@@ -225,9 +234,10 @@ func (c *clock) confirm() {
 	}
 }
 
-// adopt moves the clock forward to the time that the voters report. If the voters only have estimates, only
-// the leader adopts them. The result then stays provisional for a while, because the wall clock of a
-// machine that has just booted may still be corrected, especially if it shows a time in the past.
+// adopt moves the clock forward to the time that the voters report. If the voters only have estimates from
+// their wall clocks, a follower ignores them. A leader adopts them, but treats the result as provisional
+// for a while. The wall clock of a machine that has just booted may still be corrected, especially if it
+// shows a time in the past.
 func (c *clock) adopt() {
 	known, sure := c.votersTime()
 	ahead := time.Duration(known-c.read) * time.Microsecond

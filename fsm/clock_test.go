@@ -38,7 +38,8 @@ func (m *machine) pass(d time.Duration) {
 	m.wall = m.wall.Add(d)
 }
 
-// lead advances the clocks by d, and stamps and applies an entry every step.
+// lead simulates a leader for the duration d. It advances the clocks in increments of step, and timestamps
+// and applies an entry after each increment.
 func (m *machine) lead(t *testing.T, term uint64, d, step time.Duration) (ms int64) {
 	t.Helper()
 	for ; d > 0; d -= step {

@@ -195,7 +195,8 @@ func TestClockAfterDowntime(t *testing.T) {
 		{"two are behind, and always were", true, -time.Hour, -time.Hour, 0},
 		{"only the processes were down, and two clocks were set ahead", false, 0, time.Hour, 0},
 		{"only the processes were down, and two clocks were set back", false, 0, -2 * off, 0},
-		// The nodes have no way to detect this case.
+		// The nodes cannot tell a majority of wrong clocks from a longer downtime, so the store's time ends
+		// up an hour ahead.
 		{"the machines were off, and two clocks came back wrong", true, 0, time.Hour, time.Hour},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -18,15 +18,18 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 		return record.Result{}, err
 	case r.Waiter != 0:
 		f.format = max(f.format, record.FormatQueued)
-		// The request needs a schedule to run, and the leader writes schedules only once the log has
-		// reached this format.
+		// A request of this format runs only after the leader has scheduled it, and the leader schedules
+		// requests only once f.format has reached record.FormatScheduled. Raise f.format now, or the
+		// request might never run.
 		if r.Format >= record.FormatScheduled {
 			f.format = max(f.format, r.Format)
 		}
 		return f.sql.Submit(&f.change, index, r)
 	case f.sql.Locked() && record.HasSQL(r.Operation):
 		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
-	// This request has no waiter, so the leader has not rehearsed it, and its SQL invalidates the schedule.
+	// The leader has measured this entry's queued SQL in a trial run, which left out this request because
+	// it has no record.Queued wrapper. Its SQL can change the data and invalidate those measurements, so
+	// the remaining queued requests must wait for the next entry.
 	case f.sql.HasSchedule() && record.HasSQL(r.Operation):
 		f.sql.DropSchedule()
 	}
@@ -61,8 +64,9 @@ func (s *staging) request(r *record.Request) (res record.Result, err error) {
 		res, err = f.idempotency.Do(c, r.Idempotent(), func() (record.Result, error) { return s.guarded(r) })
 	}
 	if r.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 && record.NeedsVersion(r.Operation) {
-		// Operations that need a version are atomic, so their events form a group. Other operations carry a
-		// format only because of their access rules.
+		// Mark the events as one transaction, because all operations for which NeedsVersion is true are
+		// atomic. Checking r.Format would not be enough: a non-atomic operation also has a format if access
+		// rules apply to it.
 		c.Join(events)
 	}
 	return res, err
@@ -84,8 +88,9 @@ func (s *staging) guarded(r *record.Request) (record.Result, error) {
 	return s.operation(r.Operation)
 }
 
-// operation stages rec or, if rec is a transaction, the records that it contains. A record raises the
-// format of the log only if execution reaches it.
+// operation stages rec or, if rec is a transaction, the records that it contains. It raises f.format, the
+// newest record format seen so far, for each record that it runs. Records that a refused transaction never
+// reaches do not count.
 func (s *staging) operation(rec []byte) (record.Result, error) {
 	if record.KindOf(rec) == record.KindTx {
 		return s.transaction(rec)
@@ -188,8 +193,8 @@ func expire(f *FSM, c *record.Change, x *record.StateExpire) record.Result {
 	return res
 }
 
-// stage decodes a record and applies it to a store. apply is a method expression, because
-// with a method value the decoded record would escape to the heap.
+// stage decodes a record and applies it to a store. Callers pass a method expression as the parameter
+// apply, because a method value would make the decoded record escape to the heap.
 func stage[S, R any](
 	store S, c *record.Change, rec []byte,
 	decode func([]byte) (R, error), apply func(S, *record.Change, *R) record.Result,

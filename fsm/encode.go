@@ -8,13 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// EncodeEntry appends to dst an entry that holds records, together with the store's time, the stamp of the
-// last applied entry, and the schedule for its SQL. It is called on the leader of term, and blocks while
-// Apply, Snapshot or Restore is running.
+// EncodeEntry appends to dst a log entry with the given records. The entry also holds the store's time, a
+// hash of the results so far (record.Stamp), and the list of SQL requests to run (record.Schedule). It is
+// called on the leader of term, and blocks while Apply, Snapshot or Restore is running.
 //
-// waited is an upper bound on how long any record has been queued on the leader. If an item is due to
-// expire, the entry is backdated to the start of that wait, so that queuing does not make a TTL renewal
-// arrive too late.
+// The parameter waited is an upper bound on how long any record has been queued on the leader. If an item
+// is due to expire, the entry is backdated to the start of that wait, so that queuing does not make a TTL
+// renewal arrive too late.
 func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -28,7 +28,8 @@ func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records
 	return e.Append(dst)
 }
 
-// prepare adds the stamp and the schedule to an entry. If the rehearsal fails, the next Apply returns its error.
+// prepare sets e.Stamp to the hash of this node's results so far, and fills e.Schedule by running the
+// pending SQL on trial. If the trial run hits a fatal error, the next Apply returns that error.
 func (f *FSM) prepare(e *record.Entry) {
 	if f.failed != nil || f.view.Dropped != nil || f.format < record.FormatStamps {
 		return

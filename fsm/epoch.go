@@ -2,11 +2,11 @@ package fsm
 
 import "fmt"
 
-// StartEpoch starts a new range of offsets after a restore. offset must be at least as
-// high as all offsets and revisions that were issued after the restore point, so that
-// none is reused. The event log restarts after offset, and older streams get a gap. SQL
-// that was open or waiting at the restore point has no effect. StartEpoch
-// must be called by the applying goroutine.
+// StartEpoch starts a new range of offsets after a backup was restored. offset must be at least as high as
+// all offsets and revisions that the original cluster issued after the restore point, so that none is
+// reused. The event log restarts after offset, and a stream that resumes at an older offset is told that it
+// has missed events. SQL that was open or waiting at the restore point has no effect. StartEpoch must be
+// called by the applying goroutine.
 func (f *FSM) StartEpoch(offset uint64) error {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -35,7 +35,8 @@ func (f *FSM) StartEpoch(offset uint64) error {
 	return nil
 }
 
-// setEpoch records that the current epoch began at offset. It is called with mu held.
+// setEpoch records the offset at which the store resumed after the latest restore of a backup. It is called
+// with mu held.
 func (f *FSM) setEpoch(offset uint64) {
 	f.view.Epoch, f.change.Epoch = offset, offset
 	f.events.SetEpoch(offset)

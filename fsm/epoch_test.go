@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 )
 
-// TestEpoch checks that writes after a restore reuse no revision or offset of the undone writes, and that
-// older streams get a gap.
+// TestEpoch checks that writes after the restore of a backup reuse no revision or offset of the writes that
+// the restore has undone. A stream that resumes at an older offset must be told that it has missed events.
 func TestEpoch(t *testing.T) {
 	t.Parallel()
 	const epoch = 1_800_000_000_000_000

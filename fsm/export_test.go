@@ -2,5 +2,5 @@ package fsm
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// Prepare adds the stamp and the schedule to an entry whose time the test has chosen.
+// Prepare sets e.Stamp and e.Schedule as EncodeEntry does, but lets the test choose the entry's time.
 func (f *FSM) Prepare(e *record.Entry) { f.prepare(e) }

@@ -10,8 +10,8 @@ import (
 type ApplyError struct {
 	Index uint64 // the log index of the failed entry
 	// Offset is the offset of the last event before the failed entry. This node has returned no results for
-	// that entry or any later entry. If Cause is a Disagreement, Offset is the last verified offset
-	// instead.
+	// that entry or any later entry. If Cause is a Disagreement, Offset is instead the last offset at which
+	// this node's results were known to match the leader's.
 	Offset uint64
 	Cause  error
 }

@@ -73,9 +73,9 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// CheckSpace returns an error if a file of the given size does not fit on the disk. frees is true for
-	// snapshots, because writing a snapshot allows older snapshots to be removed. If CheckSpace is nil,
-	// space is not checked.
+	// CheckSpace returns an error if a file of the given size does not fit on the disk. The parameter frees
+	// is true for a snapshot, which frees space in the end because older snapshots can then be removed. If
+	// CheckSpace is nil, space is not checked.
 	CheckSpace func(bytes int64, frees bool) error
 	// IncrementalBytes is the threshold for incremental snapshots. Once the keys or the SQL database reach
 	// this size, a snapshot may share unchanged keys or pages with earlier snapshots. Zero means 256 MiB.
@@ -86,8 +86,8 @@ type Config struct {
 	// are loaded on demand. Only the applying goroutine may then read the stores. View.Docs stays empty,
 	// and snapshots and checksums are unavailable.
 	Spill bool
-	// Audit checks the SQL decisions of a restore that replays a log from before record.FormatScheduled. It
-	// may be nil.
+	// Audit is used when a restore replays a log from before record.FormatScheduled. It detects whether the
+	// replay and the original cluster disagree about which SQL requests were slow. It may be nil.
 	Audit *sqltx.Audit
 	// Failpoint lets a test inject an error after the records of an entry have been staged. It may be nil.
 	Failpoint func(entry []byte) error
@@ -108,8 +108,8 @@ type View struct {
 	// never was.
 	Epoch uint64
 
-	// Unstamped is true while the latest results may not have been verified yet by the stamp of a later
-	// entry.
+	// Unstamped is true if the latest results may not have been compared with the leader's yet. The
+	// comparison needs a later entry, which carries the leader's hash of those results (see record.Stamp).
 	Unstamped bool
 
 	Idempotency idempotency.Stats
@@ -154,10 +154,11 @@ type FSM struct {
 	format         uint64   // becomes View.Format when the entry is published
 	agreement      agreement
 	idempotency    *idempotency.Table
-	repacker       *state.Repacker // repacks the items of view.State
-	queries        plan.Executor
-	runs           *runs // the run files of view.State; guarded by mu
-	started        bool  // true once the event log is in sync with the state
+	// repacker copies the tree nodes of view.State, so that they stop retaining replaced values.
+	repacker *state.Repacker
+	queries  plan.Executor
+	runs     *runs // runs manages the files in which incremental snapshots store view.State. It is guarded by mu.
+	started  bool  // true once the event log is in sync with the state
 	// failed is the first fatal error. It is permanent, because the stores may be inconsistent.
 	failed error
 }

@@ -87,8 +87,8 @@ func apply(t testing.TB, f *fsm.FSM, index uint64, e []byte) []record.Result {
 	return results
 }
 
-// snapshot returns a whole snapshot followed by its attached files, as the replicated log
-// sends them.
+// snapshot returns a full (not incremental) snapshot followed by its attached files, in the form in which
+// it is sent to another node.
 func snapshot(t testing.TB, f *fsm.FSM) []byte {
 	t.Helper()
 	persist, release, err := f.Snapshot(true)

@@ -6,7 +6,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A whole snapshot consists of:
+// A whole (not incremental) snapshot consists of:
 //
 //	a block stream: header, keys, idempotency table, collections, SQL database and transactions
 //	the event log, in the format of package event
@@ -15,7 +15,7 @@ import (
 // In an incremental snapshot, the first block stream is replaced by:
 //
 //	a block stream: header
-//	a block stream for each run, attached
+//	a block stream for each run (a file of keys; see runs.go), attached
 //	a block stream: tombstones, idempotency table, collections, SQL database and transactions
 //
 // The header is one block: offset, time, hash chain of the events, number of checksums,
@@ -25,12 +25,16 @@ import (
 // versions. A snapshot is written with the oldest version that can represent it, so that an older release
 // refuses only the snapshots that it cannot understand.
 const (
-	versionBase       = 1
-	versionFormat     = 2 // the header has the newest record format in the log so far
-	versionEpoch      = 3 // the header has the epoch
-	versionRuns       = 4 // the header has a list of runs; also the version of run files
+	versionBase   = 1
+	versionFormat = 2 // the header has the newest record format in the log so far
+	versionEpoch  = 3 // the header has View.Epoch, the offset after the latest restore of a backup
+	// versionRuns adds incremental snapshots, whose header lists the run files that hold the keys. The run
+	// files themselves have this version too.
+	versionRuns       = 4
 	versionSQLPatches = 5 // the files of the SQL database may have patches
-	versionStamp      = 6 // the header has the stamp and the last verified offset
+	// versionStamp adds two fields to the header: the record.Stamp of the last entry, and the last offset
+	// at which the results matched the leader's.
+	versionStamp = 6
 
 	newestVersion = versionStamp
 )

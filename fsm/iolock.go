@@ -1,7 +1,8 @@
 package fsm
 
-// ioLock is a mutex that may be held during I/O. It is a channel because the clock of a simulation does not
-// advance while a goroutine waits for a sync.Mutex.
+// ioLock is a mutex that may be held during I/O. It is implemented as a channel for the sake of tests with
+// a simulated clock. That clock does not advance while any goroutine waits for a sync.Mutex, so simulated
+// I/O under such a mutex would never finish.
 type ioLock chan struct{}
 
 func newIOLock() ioLock { return make(ioLock, 1) }

@@ -29,8 +29,9 @@ type Report func(stored int64, took time.Duration)
 // watch is a callback that was registered with Meters.Watch.
 type watch struct{ report Report }
 
-// Watch registers report to be called when rec has been staged. Calling forget cancels the registration. A
-// request with slow SQL is staged twice, and so is reported twice. rec is the Body of a record.Request.
+// Watch registers the callback report, which receives the cost of rec when rec is applied. Calling the
+// returned function cancels the registration. A request with slow SQL is reported twice: when its SQL moves
+// to the background, and when it completes. rec is the Body of a record.Request.
 func (m *Meters) Watch(rec []byte, report Report) (forget func()) {
 	hash, w := xxhash.Sum64(rec), &watch{report}
 	m.mu.Lock()

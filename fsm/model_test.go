@@ -43,8 +43,8 @@ func (g *generator) put() *record.StatePut {
 	return p
 }
 
-// record returns a record. One in four has one of a few idempotency keys, so that keys
-// repeat, with equal or different records.
+// record returns a random record. A quarter of the records get an idempotency key from a small set, so that
+// keys are reused, both for the same record and for a different record.
 func (g *generator) record() interface{ Append([]byte) []byte } {
 	rec := g.unnamed()
 	if g.rng.IntN(4) > 0 {
@@ -187,7 +187,7 @@ func (w *twin) compare(f *fsm.FSM) {
 	})
 }
 
-// documents compares the results of finds with the stored documents.
+// documents checks that document queries return the stored documents.
 func (w *twin) documents(f *fsm.FSM) {
 	w.t.Helper()
 	var (

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestOutOfFiles applies entries that open files while no file descriptor is available.
-// They wait, or close another file, and have their usual effect.
+// TestOutOfFiles applies entries that open files while no file descriptor is available. Apply must either
+// wait for a descriptor or close another file, and the entries must have their usual effect.
 func TestOutOfFiles(t *testing.T) {
 	cfg := onDisk(t.TempDir())
 	cfg.Vectors.OpenFiles = 1
@@ -56,7 +56,7 @@ func TestOutOfFiles(t *testing.T) {
 	sameFSM(t, f, twin, index+1)
 }
 
-// exhaustFiles uses up the file descriptors of this process until release.
+// exhaustFiles uses up the file descriptors of this process until the returned function is called.
 func exhaustFiles(t *testing.T) (release func()) {
 	t.Helper()
 	var before syscall.Rlimit
@@ -89,8 +89,8 @@ func exhaustFiles(t *testing.T) (release func()) {
 
 var waiting = regexp.MustCompile(`time\.Sleep\(.*\n.*\n.*internal/durable\.Retry`)
 
-// waitsForFiles returns true once a goroutine waits for a file descriptor, or the error
-// from done if that comes first.
+// waitsForFiles blocks until some goroutine waits for a file descriptor, and then returns true. If the
+// given channel delivers a result first, it returns false and that result.
 func waitsForFiles(done <-chan error) (waits bool, err error) {
 	stacks := make([]byte, 1<<20)
 	tick := time.NewTicker(time.Millisecond)

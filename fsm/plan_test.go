@@ -59,8 +59,9 @@ func newest(rec []byte) appender {
 	return &record.Versioned{Format: record.FormatVersioned, Record: rec}
 }
 
-// twins is a pair of nodes that receive the same requests. The first node receives them with plans. The
-// second receives them in an older record format, in which apply scans the collection.
+// twins is a pair of nodes that receive the same requests. The planning node receives them with precomputed
+// matches (see record.Plan). The scanning node receives them in an older record format, in which apply
+// scans the collection.
 type twins struct {
 	t                  *testing.T
 	cfg                func() fsm.Config
@@ -106,7 +107,7 @@ func (w *twins) restore() {
 	w.planning = restored
 }
 
-// request is a request with its newest plan.
+// request is an encoded request, together with the latest matches that were precomputed for it.
 type request struct {
 	rec     []byte
 	planner *plan.Planner
@@ -167,9 +168,9 @@ func (w *twins) plan(r *request) *request {
 	return r
 }
 
-// send applies an entry with the records in before, followed by r, and compares the results and events of
-// the two nodes. It also returns how many items the planning node has examined. If that node asks for a
-// plan, r is not sent to the scanning node.
+// send applies an entry in which r follows the given other records, and checks that both nodes produce the
+// same results and events. It also returns how many items the planning node has examined. If that node
+// refuses r for lack of an up-to-date record.Plan, r is not sent to the scanning node.
 func (w *twins) send(r *request, before ...appender) (_ record.Result, examined uint64) {
 	w.t.Helper()
 	w.index++
@@ -270,9 +271,10 @@ func (r randomWrites) request() []byte {
 	return txOf(append(operations, r.query())...)
 }
 
-// TestPlanEqualsScan checks that a planned request has the same result as a scan. Random writes happen
-// between planning, revising and applying, and within the request's own entry and transaction. Meanwhile
-// snapshots are restored and old events are evicted.
+// TestPlanEqualsScan checks that a request with precomputed matches has the same result as a request that
+// scans the collection. Random writes happen after the matches are computed, after they are revised, and
+// within the request's own entry and transaction. Meanwhile snapshots are restored and old events are
+// evicted.
 func TestPlanEqualsScan(t *testing.T) {
 	forBothModels(t, func(t *testing.T, m items) {
 		r := randomWrites{rand.New(rand.NewPCG(1, 2)), m}
@@ -312,7 +314,8 @@ func TestPlanEqualsScan(t *testing.T) {
 	})
 }
 
-// shorten drops the last matches of an encoded plan, as if it had fewer spare matches.
+// shorten drops the last matches of an encoded plan, as if the planner had included fewer matches in
+// reserve.
 func shorten(t *testing.T, encoded []byte, rng *rand.Rand) []byte {
 	p, err := record.DecodePlan(encoded)
 	if err != nil {
@@ -421,8 +424,8 @@ func TestEntryHasABudget(t *testing.T) {
 	}
 }
 
-// TestIndexesAreReplicated checks that snapshots include the index definitions, which determine whether an
-// update needs a plan.
+// TestIndexesAreReplicated checks that snapshots include the index definitions. All nodes must have the
+// same indexes, because they determine whether apply can find an update's matches within its work limit.
 func TestIndexesAreReplicated(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, inMemory, items{}, 30_000)

@@ -63,7 +63,8 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	s := &restored{cache: f.cache, spill: f.spill, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
 	err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s)
-	// Prefer the spill file's error, because the keys that it loses make the snapshot look corrupt.
+	// If the file that holds the keys (see Config.Spill) has failed, report that error. The failure loses
+	// keys, which would make an intact snapshot look corrupt.
 	if err = cmp.Or(f.spill.Err(), err); err != nil {
 		return fmt.Errorf("restore: %w", errors.Join(err, s.discard()))
 	}

@@ -20,10 +20,10 @@ import (
 // new file, called a run, and the snapshot shares the older runs with earlier snapshots. From time to time,
 // a run with all keys replaces the older runs.
 //
-// A whole snapshot stores all keys in its own blocks instead. Older releases can read whole snapshots, so
-// these are used for other nodes and for backups.
+// A snapshot that is not incremental is called whole, and stores all keys in its own blocks. Older releases
+// can read whole snapshots, so these are used for other nodes and for backups.
 
-// runFile describes a run: a file with blocks of key-value items.
+// runFile describes a run: a file with the key-value items that one incremental snapshot has written.
 type runFile struct {
 	id    uint64
 	size  int64  // the size of the file in bytes
@@ -31,7 +31,8 @@ type runFile struct {
 	sum   uint64 // the chained checksum at the end of the file
 }
 
-// runs manages the run files of the key-value store. Snapshots share these files through hard links.
+// runs manages the run files, in which incremental snapshots store the key-value items. Snapshots share
+// these files through hard links.
 type runs struct {
 	dir        string // the directory of the run files; empty if runs are disabled
 	checkSpace func(bytes int64, frees bool) error
@@ -50,8 +51,9 @@ func (r *runs) path(file runFile) string {
 	return filepath.Join(r.dir, fmt.Sprintf("%016x.run", file.id))
 }
 
-// restoredRuns returns the runs for a store that was restored from the given run files, with the settings
-// of old. The files are reused only if all of them are present in old.dir.
+// restoredRuns returns the manager of the run files for a store that was restored from the given files. It
+// copies its settings from the previous manager, old. Later snapshots reuse the files only if all of them
+// are present in old.dir.
 func restoredRuns(old *runs, files []runFile, ratio float64) *runs {
 	r := &runs{dir: old.dir, checkSpace: old.checkSpace, minBytes: old.minBytes, ratio: ratio}
 	items := make([]int64, 0, len(files))
@@ -67,9 +69,9 @@ func restoredRuns(old *runs, files []runFile, ratio float64) *runs {
 	return r
 }
 
-// cost estimates how many bytes the next snapshot will write, and reports whether it should be whole rather
-// than incremental. size describes the key-value store, and others is the size in bytes of additional data
-// that compresses similarly.
+// cost estimates how many bytes the next snapshot will write, and reports whether it should be a full
+// snapshot rather than an incremental one. size describes the key-value store. The parameter others is the
+// size in bytes of additional data that compresses similarly.
 func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,8 +136,8 @@ func (r *runs) add(z *state.Frozen) ([]runFile, error) {
 	return r.files, r.removeUnused()
 }
 
-// dropIfWasteful removes all runs if the state is too small for them, or the disk is
-// nearly full. It is called after a whole snapshot.
+// dropIfWasteful removes the files that incremental snapshots share, if the store is too small to benefit
+// from incremental snapshots or the disk is nearly full. It is called after a full snapshot.
 func (r *runs) dropIfWasteful(size state.Size) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
@@ -149,7 +151,7 @@ func (r *runs) dropIfWasteful(size state.Size) error {
 	return r.removeUnused()
 }
 
-// removeUnused removes the files that are not in r.files. It is called with writing held.
+// removeUnused removes the files that are not in r.files. It is called with r.writing held.
 func (r *runs) removeUnused() error {
 	entries, err := durable.ReadDir(r.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -202,8 +204,9 @@ func readRuns(r *record.Reader) (files []runFile) {
 	return files
 }
 
-// receive reads the items of a run into b. If the run file is not in r.dir, as when a backup is restored,
-// receive also saves it there, so that the next snapshot need not write these items again.
+// receive reads the items of one file of an incremental snapshot into b. If that file is not in r.dir, as
+// when a backup is restored, receive also saves it there, so that the next snapshot need not write these
+// items again.
 func (r *runs) receive(from io.Reader, file runFile, b *state.Builder) error {
 	read := func(from io.Reader) error { return readRun(from, file, b) }
 	if _, err := os.Stat(r.path(file)); r.dir == "" || err == nil || r.checkSpace(file.size, false) != nil {
@@ -217,7 +220,7 @@ func (r *runs) receive(from io.Reader, file runFile, b *state.Builder) error {
 	return durable.Write(r.path(file), func(w io.Writer) error { return read(io.TeeReader(from, w)) })
 }
 
-// readRun reads the items of a run.
+// readRun reads the key-value items of one file of an incremental snapshot into b.
 func readRun(r io.Reader, file runFile, b *state.Builder) error {
 	blocks, err := newBlockReader(r)
 	if err != nil {

@@ -89,7 +89,9 @@ func TestIncrementalSnapshots(t *testing.T) {
 	restore(t, f, snapshot(t, want))
 	apply(t, f, index, entry(storeTime, del("key1")))
 	apply(t, want, index, entry(storeTime, del("key1")))
-	snap, _ := changes(t, f, dir) // The older run files belong to a different state.
+	// This snapshot must not reuse the files of earlier snapshots, because the restore has replaced the
+	// state that they describe.
+	snap, _ := changes(t, f, dir)
 	closeFSM(t, f)
 	f = opened(t, onDisk(dir))
 	restore(t, f, snap)
@@ -162,8 +164,9 @@ func TestCostDuringSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfVersion4 restores a stored snapshot that has three run files and some later deletions.
-// testdata/runs.snapshot must never be regenerated.
+// TestSnapshotOfVersion4 checks that a stored incremental snapshot of version 4 still restores the expected
+// state. The snapshot has three run files and some later deletions. testdata/runs.snapshot must never be
+// regenerated.
 func TestSnapshotOfVersion4(t *testing.T) {
 	t.Parallel()
 	snap, err := os.ReadFile("testdata/runs.snapshot")
@@ -209,8 +212,8 @@ func TestRunsOfABackupAreKept(t *testing.T) {
 	}
 }
 
-// TestPatchesStayOnTheNode checks that the snapshots for other members and for backups contain no SQL
-// patches, which older versions cannot read.
+// TestPatchesStayOnTheNode checks that the snapshots for other members and for backups do not store changed
+// SQL pages as appended patches, which older versions cannot read.
 func TestPatchesStayOnTheNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -238,8 +241,8 @@ func TestPatchesStayOnTheNode(t *testing.T) {
 	sameFSM(t, other, f, 3)
 }
 
-// TestDamagedRunsAreRefused truncates an incremental snapshot at every byte, and corrupts every byte in
-// turn.
+// TestDamagedRunsAreRefused checks that Restore rejects an incremental snapshot that is truncated or has a
+// flipped bit, at any position.
 func TestDamagedRunsAreRefused(t *testing.T) {
 	t.Parallel()
 	snap, err := os.ReadFile("testdata/runs.snapshot")

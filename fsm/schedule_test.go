@@ -12,15 +12,16 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 )
 
-// strictMeter returns the settings of a node on which a statement with slowCount exceeds the limit of steps.
+// strictMeter returns the settings of a node that counts each SQL step a thousand times. On such a node, a
+// statement that counts to slowCount exceeds the step limit.
 func strictMeter() fsm.Config {
 	cfg := inMemory()
 	cfg.SQL.MeterScale = func() float64 { return 1000 }
 	return cfg
 }
 
-// wantRows appends a no-op that carries the final stamp, replays the entries after index on follower, and
-// checks the rows on both nodes.
+// wantRows replays the entries after index on follower, and checks the rows on both nodes. It first appends
+// a no-op entry, whose record.Stamp makes the follower compare its final results with the leader's.
 func (l *sqlLog) wantRows(follower *fsm.FSM, index int, want string) {
 	l.t.Helper()
 	l.apply(record.Noop{})
@@ -30,7 +31,9 @@ func (l *sqlLog) wantRows(follower *fsm.FSM, index int, want string) {
 	}
 }
 
-// TestWarmAndColdNodesAgree runs a cached statement whose registers still hold the length of an earlier parameter.
+// TestWarmAndColdNodesAgree checks that two nodes get the same results if only one of them has a statement
+// in its cache. The cached statement appears more expensive, because its VM registers still hold the length
+// of a large earlier parameter.
 func TestWarmAndColdNodesAgree(t *testing.T) {
 	t.Parallel()
 	update := func(body string, slug int64) *record.SQLExec {
@@ -110,12 +113,15 @@ func TestLeaderAbortsWhatAFollowerFinishes(t *testing.T) {
 	l.wantRows(follower, at, "3")
 
 	closeFSM(t, follower)
-	follower = opened(t, onDisk(dir)) // After this restart, the follower's database is ahead of the replay.
+	// After this restart, the follower's database file already contains the entries that are replayed
+	// below.
+	follower = opened(t, onDisk(dir))
 	restore(t, follower, before)
 	l.wantRows(follower, at, "3")
 }
 
-// TestCommitNeedsANodeThatKeptTheLimits guards against a commit that would make all nodes run an endless statement.
+// TestCommitNeedsANodeThatKeptTheLimits checks that a commit is refused unless the proposing node has run
+// all statements within the limits. Otherwise a commit could make all nodes run an endless statement.
 func TestCommitNeedsANodeThatKeptTheLimits(t *testing.T) {
 	t.Parallel()
 	l := newSQLLogOf(t, record.FormatVersioned, strictMeter())
@@ -135,8 +141,9 @@ func TestCommitNeedsANodeThatKeptTheLimits(t *testing.T) {
 	}
 }
 
-// TestSurpriseEndsTheSchedule schedules a statement that is quick only if the preceding transaction
-// succeeds. Apply then refuses that transaction, and must not run the statement.
+// TestSurpriseEndsTheSchedule checks that the leader's measurements are discarded when a request has a
+// different outcome than in the leader's trial run. A statement is quick only if the preceding transaction
+// succeeds. Apply unexpectedly refuses that transaction, and must then not run the statement.
 func TestSurpriseEndsTheSchedule(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -168,7 +175,9 @@ func TestCompetingTransactionsShareAnEntry(t *testing.T) {
 	l.wantRows(opened(t, inMemory()), 0, "0 2 4")
 }
 
-// TestRehearsalHasTheRandomNumbersOfApply uses a statement that fails for half of all random numbers.
+// TestRehearsalHasTheRandomNumbersOfApply checks that the leader's trial run and apply use the same random
+// numbers. It sends statements that fail for half of all random numbers. If any outcome differed from the
+// trial run, the remaining statements would be left waiting.
 func TestRehearsalHasTheRandomNumbersOfApply(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -207,7 +216,8 @@ func TestDraftsOutlastAnUpgrade(t *testing.T) {
 	l.wantRows(opened(t, inMemory()), 0, "1")
 }
 
-// TestFullTextRevealsNothingOfItsConnection stores values that FTS5 derives from the state of a connection.
+// TestFullTextRevealsNothingOfItsConnection stores values that FTS5 normally derives from the state of its
+// connection, and checks that a node with a new connection stores the same values.
 func TestFullTextRevealsNothingOfItsConnection(t *testing.T) {
 	t.Parallel()
 	for _, query := range []string{"f FROM f", "f FROM f('*id')", "f FROM f('*reads')", "hex(fts5_locale('en', 'x'))"} {
@@ -241,7 +251,9 @@ func TestSchemaChangeEndsTheSchedule(t *testing.T) {
 	}
 }
 
-// TestCompilingCountsAlsoWhenCached runs deletes that take few steps, but each compile a trigger for every table.
+// TestCompilingCountsAlsoWhenCached checks that a script which is expensive to compile counts as slow, even
+// if the leader has its statements cached. Each DELETE in the script takes few steps to run, but compiles
+// the triggers of 50 tables.
 func TestCompilingCountsAlsoWhenCached(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

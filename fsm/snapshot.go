@@ -37,8 +37,8 @@ type frozen struct {
 	queries     *plan.Frozen
 }
 
-// freeze returns a copy of the stores in O(1), which must be released. It can be written
-// to a snapshot only if files is set.
+// freeze returns a copy of the stores in O(1), which must be released. The copy can be written to a
+// snapshot only if the parameter files is true.
 func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if f.spill != nil {
 		return nil, errSpilled
@@ -67,8 +67,8 @@ func (z *frozen) appendPosition(dst []byte) []byte {
 	return record.AppendUint(dst, z.chain)
 }
 
-// SnapshotCost returns about how many bytes a snapshot would write now, and whether it
-// should be whole. It is safe for concurrent use.
+// SnapshotCost returns about how many bytes a snapshot would write now, and whether it should be a full
+// snapshot rather than an incremental one. It is safe for concurrent use.
 func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -82,8 +82,9 @@ func (f *FSM) patchesSQL() bool {
 	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
 }
 
-// BeginBackup disables SQL patches in snapshots until end is called. Each page then stays
-// at its position in the file, where a backup can compare it with its previous version.
+// BeginBackup stops snapshots from appending changed SQL pages as patches, until the returned function is
+// called. Each page then stays at its position in the file, where a backup can compare it with its previous
+// version.
 func (f *FSM) BeginBackup() (end func()) {
 	f.backups.Add(1)
 	return func() { f.backups.Add(-1) }
@@ -145,7 +146,7 @@ type snapshot struct {
 
 	whole bool
 	runs  *runs     // manages the run files of the key-value store
-	files []runFile // the run files of this snapshot; empty if whole is true
+	files []runFile // the files with this snapshot's keys; empty unless the snapshot is incremental
 }
 
 // persist writes the stores in blocks and then the events in their own format. Finally

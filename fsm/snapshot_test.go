@@ -61,8 +61,8 @@ func sameFSM(t testing.TB, got, want *fsm.FSM, index uint64) {
 	}
 }
 
-// TestSnapshotBetweenAnyTwo restores snapshots between in-memory and on-disk nodes in both directions, and
-// then applies more entries.
+// TestSnapshotBetweenAnyTwo checks that in-memory and on-disk nodes can restore each other's snapshots, and
+// still have equal state after applying more entries.
 func TestSnapshotBetweenAnyTwo(t *testing.T) {
 	t.Parallel()
 	entries := sampleEntries(300)
@@ -154,8 +154,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// withoutEvents truncates snap within its events. A node whose own event log covers the snapshot must not
-// read that far.
+// withoutEvents cuts snap off in the middle of its events. A node that already has these events in its own
+// event log must still be able to restore it, because such a node does not read them.
 func withoutEvents(t testing.TB, snap []byte) []byte {
 	t.Helper()
 	cut := snap[:len(snap)-100]

@@ -22,8 +22,9 @@ func sqlFileShrinks(t *testing.T, f *fsm.FSM) bool {
 	return res.Rows[0][0].Int != 0
 }
 
-// TestKindOfSQLFileAcrossUpgrade raises the format of the log while the first transaction is open. A node that starts
-// from a snapshot of that time must get the same kind of file as a node that has applied every entry.
+// TestKindOfSQLFileAcrossUpgrade raises the record format of the log while the first SQL transaction is
+// open. A node that starts from a snapshot of that moment and a node that has applied every entry must
+// agree on whether the database file uses auto-vacuum.
 func TestKindOfSQLFileAcrossUpgrade(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -17,8 +17,9 @@ func openSpilled(t *testing.T) *fsm.FSM {
 	return opened(t, cfg)
 }
 
-// TestSpillEqualsMemory applies the same entries to a node and to a store with Config.Spill. The store is
-// repeatedly recreated from a whole or incremental snapshot of the node.
+// TestSpillEqualsMemory checks that a store which keeps its keys in a file (Config.Spill) behaves like a
+// normal node when both apply the same entries. The store is repeatedly recreated from a full or
+// incremental snapshot of the node.
 func TestSpillEqualsMemory(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(7, 8))
@@ -60,8 +61,8 @@ func TestSpillEqualsMemory(t *testing.T) {
 	}
 }
 
-// TestDeferredCollections checks that with Config.Spill a vector collection is loaded only on demand, which
-// includes the expiry of its points.
+// TestDeferredCollections checks that, with Config.Spill, a vector collection is not loaded until it is
+// needed, for example because one of its points expires.
 func TestDeferredCollections(t *testing.T) {
 	t.Parallel()
 	node, spilled := opened(t, diskConfig(t)), openSpilled(t)

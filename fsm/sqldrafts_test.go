@@ -25,7 +25,8 @@ func newDrafting(t *testing.T) *drafting {
 
 func (d *drafting) handle() sqltx.Handle { return d.f.SQLTransaction(d.id, nil) }
 
-// try reports whether the node accepts a step as a draft, regardless of whether the answer arrives in time.
+// try reports whether the node agrees to run a step without logging it, regardless of whether the answer
+// arrives in time.
 func (d *drafting) try(op record.SQLStepOp, text string) bool {
 	before := len(d.handle().Drafts())
 	d.handle().Draft(d.t.Context(), d.after, op, sqlStep(d.id, op, text).Data, d.now)
@@ -44,7 +45,8 @@ func (d *drafting) draft(op record.SQLStepOp, text string) {
 	}
 }
 
-// send applies a step that follows the position d.after and carries the given drafts.
+// send applies a step from a client whose last seen position is d.after. The step's record also carries the
+// given drafts, which are earlier steps that were not logged yet.
 func (d *drafting) send(op record.SQLStepOp, text string, drafts ...record.SQLDraft) *record.Result {
 	c := d.call(sqlStep(d.id, op, text), 1000)
 	c.Progress = record.SQLProgress{After: d.after, Drafts: drafts}
@@ -84,8 +86,8 @@ func TestDraftKeepsItsResult(t *testing.T) {
 	d.wantEverywhere(seen)
 }
 
-// TestRetryOfADraft checks that a retried draft runs only once, with the result of whichever attempt
-// reaches the log first.
+// TestRetryOfADraft retries a step that a node has run but not yet logged. The step must take effect only
+// once, with the result of whichever attempt reaches the log first.
 func TestRetryOfADraft(t *testing.T) {
 	for _, name := range []string{"the draft is first", "the retry is first"} {
 		t.Run(name, func(t *testing.T) {
@@ -135,8 +137,8 @@ func TestCommitWithoutADraftUndoesIt(t *testing.T) {
 	d.wantEverywhere("1")
 }
 
-// TestDraftsFollowTheLog checks that drafts neither keep a transaction alive past its idle timeout nor
-// shorten that timeout.
+// TestDraftsFollowTheLog checks that steps which run without being logged neither keep a transaction alive
+// past its idle timeout nor shorten that timeout.
 func TestDraftsFollowTheLog(t *testing.T) {
 	d := newDrafting(t)
 	began := d.now
@@ -160,9 +162,9 @@ func TestDraftsFollowTheLog(t *testing.T) {
 	}
 }
 
-// TestDraftWindow checks that the time window for drafts is longer than distant nodes need to replicate a
-// begin, unless the leader may run version 0.4. The leader must extend the idle timeout by exactly that
-// window.
+// TestDraftWindow checks for how long after a logged step further steps can run without being logged. That
+// period must be longer than distant nodes need to replicate a begin, except while the leader might be
+// running version 0.4. The leader must extend the idle timeout by exactly that period.
 func TestDraftWindow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -38,7 +38,9 @@ func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 		c.Progress = record.SQLProgress{}
 	}
 	l.apply(c)
-	for i := 0; i < 2 && c.done() == nil; i++ { // The first request of a log needs an extra entry to be scheduled.
+	// Allow two more entries, because the leader cannot schedule the very first SQL request of a log until
+	// the entry after it.
+	for i := 0; i < 2 && c.done() == nil; i++ {
 		l.apply(l.advance())
 	}
 	if c.done() == nil {
@@ -203,8 +205,8 @@ func storedChecksum(t *testing.T, f *fsm.FSM, index uint64) fsm.Checksum {
 	return sum
 }
 
-// TestLongScriptIsRefused checks the refusal of a script that fails at a statement whose index exceeds the
-// maximum size of a batch.
+// TestLongScriptIsRefused checks that the error of a script identifies the failed statement, even if the
+// statement's index exceeds record.MaxBatch.
 func TestLongScriptIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -262,7 +264,8 @@ func TestChecksumOfAnySchema(t *testing.T) {
 		if code := asScript(l, record.FormatVersioned, schema); code != "" {
 			t.Fatalf("%.80s: %s", schema, code)
 		}
-		// Both replicas get the same events, and so differ only in the value.
+		// Insert a different value on each replica. The events are identical, so the checksums differ only
+		// if they cover the stored value.
 		other := opened(t, inMemory())
 		l.replay(other, 0)
 		index := uint64(len(l.entries))

@@ -105,8 +105,9 @@ func TestStatementWithoutRoom(t *testing.T) {
 	l.wantRows(opened(t, fullDisk(2)), 0, "30")
 }
 
-// TestStatementThatLiftsLimitsIsNoDraft checks that a statement with lifted limits goes through the log. As
-// a draft, it would inherit the default limits of a later request, and no follower could run it.
+// TestStatementThatLiftsLimitsIsNoDraft checks that a statement which lifts the default limits is logged
+// before it runs. If it were logged as part of a later request, followers would run it under that request's
+// default limits, and could not finish it.
 func TestStatementThatLiftsLimitsIsNoDraft(t *testing.T) {
 	d := newDrafting(t)
 	h := d.handle()

@@ -62,7 +62,7 @@ func (m *sqlModel) request(c *sqlClient) (record.Record, func(*record.Result)) {
 	case n < 4:
 		return sqlStep(c.id, record.StepExec, insert), func(*record.Result) { c.rows = append(c.rows, value) }
 	case n == 4:
-		// This statement overflows when the SQL lane runs it.
+		// This statement is accepted into the log, but fails with an integer overflow when it runs.
 		return sqlStep(c.id, record.StepExec, "INSERT INTO t VALUES (0), (abs(1 << 63))"), nothing
 	case n == 5:
 		return sqlStep(c.id, record.StepSavepoint, "s"), func(*record.Result) { c.marks = append(c.marks, len(c.rows)) }
@@ -112,7 +112,7 @@ func (m *sqlModel) step(clients []*sqlClient) {
 	answered := slices.DeleteFunc(slices.Clone(clients), func(c *sqlClient) bool { return c.call == nil || c.call.done() == nil })
 	order := func(c *sqlClient) uint64 {
 		if step, err := record.DecodeSQLStep(c.call.Record[3:]); err == nil && step.Op == record.StepRead {
-			return math.MaxUint64 // A query sees the effects of the whole entry.
+			return math.MaxUint64 // Sort queries last, because a query sees the effects of the whole entry.
 		}
 		return c.call.result.Offset
 	}

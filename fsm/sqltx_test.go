@@ -116,7 +116,8 @@ func (l *sqlLog) do(r record.Record) *sqlCall {
 	return c
 }
 
-// advance waits for a slow request, and returns what a leader would propose.
+// advance waits until any slow request has finished in the background, and returns the record that a leader
+// would propose next.
 func (l *sqlLog) advance() record.Record {
 	a := l.f.SQLTransactions().Agenda(l.now, 0)
 	for ; a.Slow != nil && a.Slow.Busy; a = l.f.SQLTransactions().Agenda(l.now, 0) {
@@ -160,7 +161,7 @@ func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	return string(res.Rows[0][0].Bytes)
 }
 
-// answer waits until the SQL lane has run step, and returns the answer.
+// answer waits until the given step has run in the background, and returns its answer.
 func (l *sqlLog) answer(id uint64, step *record.Result) sqltx.Answer {
 	l.t.Helper()
 	a, err := l.f.SQLTransaction(id, nil).Result(l.t.Context(), step)
@@ -319,8 +320,9 @@ func testSearchesAreSlow(t *testing.T, format uint64) {
 	}
 }
 
-// TestDeleteByFilterWithSlowSQL covers a transaction with both a delete by filter and slow SQL, which is
-// staged twice. It must delete the items that match the second time.
+// TestDeleteByFilterWithSlowSQL runs a transaction that contains both a delete by filter and slow SQL. It
+// must delete the items that match when the SQL has finished, not the items that matched when the
+// transaction arrived.
 func TestDeleteByFilterWithSlowSQL(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -381,8 +383,8 @@ func TestCommitDoesNotWaitForAStep(t *testing.T) {
 	}
 }
 
-// TestLaneTimeIsReported checks that the time spent in the SQL lane is charged to the record that ends a
-// slow request or a transaction.
+// TestLaneTimeIsReported checks that the time which SQL spends running in the background is charged to the
+// record that ends the slow request or the transaction.
 func TestLaneTimeIsReported(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

@@ -13,7 +13,7 @@ import (
 type Disagreement struct {
 	Leader   record.Stamp // the stamp in the entry
 	Own      record.Stamp // the stamp of this node at the same index
-	Verified uint64       // the offset of the last stamp that matched, or 0 if none has
+	Verified uint64       // the last offset at which this node's results matched the leader's, or 0
 }
 
 // Error implements error.
@@ -33,11 +33,12 @@ func Disagrees(err error) (offset uint64, found bool) {
 	return d.Own.Offset, true
 }
 
-// AcceptDisagreement lets Apply continue after a *Disagreement, and turns off further stamp checks. A
-// halted node uses it to replay the entries that it had applied before it restarted.
+// AcceptDisagreement lets Apply continue after a *Disagreement, and stops comparing this node's results
+// with the leader's. A node that has halted because of a disagreement uses it after a restart, to replay
+// the entries that it had already applied.
 //
-// If the SQL database is ahead of the replay, the result is the index of the last entry that the database
-// contains, and no snapshot can be taken until the replay reaches that index. Otherwise the result is 0.
+// If the SQL database file contains entries that the replay has not reached, the result is the index of the
+// last such entry, and no snapshot can be taken until the replay reaches it. Otherwise the result is 0.
 func (f *FSM) AcceptDisagreement() (index uint64) {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -48,8 +49,9 @@ func (f *FSM) AcceptDisagreement() (index uint64) {
 	return f.view.SQL.ReplayEnd()
 }
 
-// CheckStamp compares leader, the stamp in the next entry, with this node's stamp, without applying that
-// entry. It returns a *Disagreement if they differ.
+// CheckStamp compares this node's results with the leader's, given the stamp (the leader's hash of its
+// results) in the next entry. It does not apply that entry. It returns a *Disagreement if the results
+// differ.
 func (f *FSM) CheckStamp(leader record.Stamp) error {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -57,7 +59,8 @@ func (f *FSM) CheckStamp(leader record.Stamp) error {
 	return err
 }
 
-// Verified returns the offset of the last stamp that matched, or 0 if none has.
+// Verified returns the last offset at which this node's results are known to have matched the leader's, or
+// 0 if there is none.
 func (f *FSM) Verified() uint64 {
 	f.writer.lock()
 	defer f.writer.unlock()
@@ -69,13 +72,14 @@ func (f *FSM) Verified() uint64 {
 // replicated state. See docs/decisions/0046-stamps.md.
 type agreement struct {
 	stamp    record.Stamp // the stamp of the last entry; zero before record.FormatStamps
-	verified uint64       // the offset of the last stamp that matched
+	verified uint64       // the last offset at which this node's results matched the leader's
 	waived   bool         // set by FSM.AcceptDisagreement; not stored in snapshots
 }
 
-// check compares leader, the stamp in an entry, with this node's stamp. current is false if the leader's
-// stamp is missing or describes an entry before the preceding entry, as when leadership changed while the
-// entry was being encoded. Skipping such a stamp is safe, because the hash is cumulative.
+// check compares the leader's stamp, taken from a new entry, with this node's stamp. It skips the
+// comparison and returns false if the leader's stamp is missing or is older than this node's. A stamp can
+// be older if leadership changed while the entry was being encoded. Skipping is safe, because the hash is
+// cumulative, so a later stamp reveals any difference.
 func (a *agreement) check(leader record.Stamp) (current bool, err error) {
 	if leader.Index == 0 || leader.Index < a.stamp.Index {
 		return false, nil

@@ -9,8 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestStampExposesAnotherValue gives one node a log in which a written value is changed. The node has to notice at
-// the next stamp, also if a snapshot comes in between.
+// TestStampExposesAnotherValue gives one node a log in which a written value was altered. The node must
+// detect the difference when the next entry brings the leader's hash of the results, even if it is restored
+// from a snapshot in between.
 func TestStampExposesAnotherValue(t *testing.T) {
 	t.Parallel()
 	script := func(sql string) func(*sqlLog) {
@@ -55,13 +56,15 @@ func TestStampExposesAnotherValue(t *testing.T) {
 				if d, ok := errors.AsType[*fsm.Disagreement](err); !ok || d.Verified != verified || f.Offset() != before {
 					t.Fatalf("at offset %d: %v; want a disagreement after offset %d", f.Offset(), err, verified)
 				}
-				snapshot(t, f) // the data stays available for a backup
+				snapshot(t, f) // Taking a snapshot must still work, so that the data can be backed up.
 			}
 		})
 	}
 }
 
-// TestStaleStampVoidsItsSchedule covers an entry that was encoded before another entry was applied.
+// TestStaleStampVoidsItsSchedule lets another entry change the database after the leader has measured an
+// entry's SQL in a trial run. The measurement is then outdated, so the SQL must not run until a later
+// entry.
 func TestStaleStampVoidsItsSchedule(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -86,7 +89,9 @@ func TestOneNoopClosesTheLog(t *testing.T) {
 		unstamped bool
 	}{
 		{put("a", "1"), true},
-		{record.Noop{}, true}, // The first no-op enables stamps.
+		// The first no-op has no stamp itself. It raises the record format, so that later entries have
+		// stamps.
+		{record.Noop{}, true},
 		{record.Noop{}, false},
 		{put("a", "2"), true},
 		{record.Noop{}, false},

@@ -8,9 +8,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestStartKeepsMeteredResults restarts a node whose log has no schedules, and whose database is in no
-// snapshot. The node once classified a request as slow because of a leftover operand that a replay would
-// not see, so it must reuse its saved results.
+// TestStartKeepsMeteredResults checks that a restarted node reuses its saved SQL results instead of running
+// the statements again, even if no snapshot contains its database. The log predates record.FormatScheduled,
+// so the node itself decided which requests were slow. One decision depended on a value left over in a
+// cached statement, so running the log again would give a different result.
 func TestStartKeepsMeteredResults(t *testing.T) {
 	t.Parallel()
 	const format = record.FormatScheduled - 1
@@ -25,7 +26,8 @@ func TestStartKeepsMeteredResults(t *testing.T) {
 		l.complete(format, sqlExec("CREATE TABLE t AS SELECT NULL a, '' b, value c FROM generate_series(1, 2000)"))
 		id := l.complete(format, &record.SQLBegin{TimeoutMS: 1000}).Transaction
 		l.answer(id, l.complete(format, &record.SQLStep{Transaction: id, Data: record.Encode(update(strings.Repeat("x", 10_000)))}))
-		l.entries[len(l.entries)-1] = entry(l.now) // Remove the step from the log, as if it had been a draft.
+		// Remove the step from the log, as if the node had run it without ever logging it.
+		l.entries[len(l.entries)-1] = entry(l.now)
 		l.complete(format, sqlStep(id, record.StepRollback, ""))
 		l.complete(format, update("short"))
 		want := l.list(l.f, 0)
@@ -45,7 +47,9 @@ func TestStartKeepsMeteredResults(t *testing.T) {
 	}
 }
 
-// TestStartRefusesDatabaseOfAnotherLog covers a log without SQL, which never reads the saved results.
+// TestStartRefusesDatabaseOfAnotherLog checks that a database file which belongs to a different log is
+// reported as corrupt. This must work even if the replayed log has no SQL, so that no saved result is ever
+// read.
 func TestStartRefusesDatabaseOfAnotherLog(t *testing.T) {
 	t.Parallel()
 	cfg := onDisk(t.TempDir())

@@ -136,9 +136,9 @@ func (g *generator) operation() appender {
 	return p
 }
 
-// TestTxModel applies entries with several random transactions and standalone operations to two nodes and
-// to the reference model. Many transactions fail halfway. One node is occasionally restarted, or replaced
-// from a snapshot.
+// TestTxModel applies random transactions and standalone operations to two nodes and to a reference model,
+// and checks that all three agree. Many transactions fail halfway. One node is occasionally restarted, or
+// replaced from a snapshot.
 func TestTxModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {

@@ -67,7 +67,7 @@ func (w *twin) point(e *event.Event) (ok bool) {
 	return true
 }
 
-// comparePoints compares the points that have not expired.
+// comparePoints checks that f and the reference model contain the same unexpired vector points.
 func (w *twin) comparePoints(f *fsm.FSM) {
 	w.t.Helper()
 	f.View(func(v *fsm.View) {

@@ -29,8 +29,8 @@ func statement(sql string) *record.SQLExec {
 }
 
 // TestCountersInTransaction checks that last_insert_rowid(), changes() and total_changes() carry over only
-// between the statements of a versioned transaction. This must also hold when the entry is repeated after a
-// rollback, and in a replay.
+// between the statements of a transaction that is wrapped in a record.Versioned. This must also hold when a
+// rollback forces the entry's statements to run again, and in a replay.
 func TestCountersInTransaction(t *testing.T) {
 	t.Parallel()
 	note := statement("INSERT INTO seen VALUES (last_insert_rowid() || ' ' || changes() || ' ' || total_changes()) RETURNING x")

@@ -7,15 +7,17 @@ import (
 )
 
 const (
-	// accountOverhead is the memory of an account without its rows.
+	// accountOverhead is the memory, in bytes, that the table needs for each principal in addition to the
+	// principal's rows.
 	accountOverhead = 512
 	// largeOutcome is the size in bytes above which a result may be evicted while its key is kept.
 	largeOutcome = 256
 	// operationOutcome is an upper bound on the encoded size of the result of one put or delete in a
 	// transaction.
 	operationOutcome = 32
-	// sizeStep is the granularity at which the sizes of accounts are compared. Among many small accounts,
-	// eviction therefore picks the oldest row, instead of a recent row whose account is a few bytes larger.
+	// sizeStep is the granularity at which eviction compares the memory use of principals. Principals with
+	// nearly equal use count as tied, and the tie goes against the principal with the oldest row. An exact
+	// comparison would evict a recent row just because its principal uses a few bytes more.
 	sizeStep = 4 << 10
 )
 
@@ -28,9 +30,9 @@ const (
 	answerQueue
 )
 
-// account holds the rows of one principal. Rows with large results are in the answers queue and all other
-// rows are in the keys queue, so that large results do not evict the small results of other clients with
-// the same principal.
+// account holds the stored results (rows) of one principal, in two queues: a.answers for rows with large
+// results, and a.keys for all other rows. The separation keeps large results from evicting the small
+// results of other clients with the same principal.
 type account struct {
 	principal     string
 	shared        bool // whether this is Table.shared, which holds the rows without a known principal
@@ -65,7 +67,7 @@ func (a *account) queueFor(r *row) queueName {
 	return keyQueue
 }
 
-// push adds a row.
+// push adds r to the account, and returns its location.
 func (a *account) push(r *row) place {
 	p := place{queue: a.queueFor(r)}
 	chunkBytes := a.keys.bytes / 8 // Chunks grow with the account, so that a small account wastes little memory.

@@ -9,7 +9,8 @@ const (
 	maxTrimmed = 4096
 )
 
-// Expire removes rows that are too old at the store's time now. It is called before each entry.
+// Expire removes the rows that have expired, given the store's current time. It is called before each
+// entry.
 func (t *Table) Expire(now int64) {
 	for range maxExpired {
 		a, ok := t.ledger.byAge.Min()
@@ -56,14 +57,14 @@ func (t *Table) Trim(now int64) (more bool) {
 	return false
 }
 
-// victim returns the largest account with a row that may be evicted at now, and the queue of that row. It
-// returns nil if nothing should be evicted.
+// victim returns the largest account that has an evictable row at the given time, and the queue of that
+// row. It returns nil if nothing should be evicted.
 //
-// spared is the number of larger accounts that were skipped because their rows are too recent. So that
-// their excess does not cause evictions from other accounts, each of them is counted as if it had the
-// victim's size.
+// The result spared is the number of larger accounts that were skipped because their rows are too recent to
+// evict. Smaller accounts should not lose rows because of them. When victim decides whether the table is
+// too large, it therefore counts each skipped account as no larger than the account under consideration.
 func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
-	rest := t.ledger.bytes // the size of the table without the spared accounts
+	rest := t.ledger.bytes // the size of the table without the accounts skipped so far
 	t.ledger.bySize.Scan(func(candidate *account) bool {
 		if rest+spared*candidate.bytes <= t.bounds.keys {
 			return false
@@ -79,8 +80,9 @@ func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
 	return a, q, spared
 }
 
-// expendable returns a queue of the account whose oldest row may be evicted at now, or nil if there is
-// none. Keys are never evicted to make room for large results.
+// expendable returns a queue of the account whose oldest row is allowed to be evicted at the given time, or
+// nil if there is none. If large results take most of the account's memory, rows with small results are not
+// evicted.
 func (t *Table) expendable(a *account, now int64) *queue {
 	retried := now - t.limits.retry // Clients may still retry requests that were made after this time.
 	switch larger := a.larger(); {

@@ -19,8 +19,8 @@ type bench struct {
 	value []byte
 }
 
-// newBench returns a fixture whose table has a hard limit of the given number of bytes, and the given
-// bounds.
+// newBench returns a fixture whose table never exceeds the given number of bytes, and starts evicting at
+// the limits in bounds.
 func newBench(t *testing.T, bytes int, bounds record.Bounds) *bench {
 	l := defaultLimits()
 	l.bytes = bytes
@@ -29,8 +29,8 @@ func newBench(t *testing.T, bytes int, bounds record.Bounds) *bench {
 	return b
 }
 
-// send applies a record whose result has about answer bytes, and returns its outcome as classified by
-// outcomeOf.
+// send applies a record, and returns its outcome as classified by outcomeOf. The parameter answer is the
+// approximate size of the record's result in bytes.
 func (b *bench) send(principal, key string, answer int) string {
 	b.t.Helper()
 	b.table.Expire(b.now)
@@ -82,7 +82,8 @@ func TestLargestBearerLosesItsOldest(t *testing.T) {
 	b.expectAtMost(100 << 10)
 	b.expect("ann", "add", "replayed")
 	b.expect("ann", "patch", "replayed")
-	b.expect("ann", early, "ran") // None of Ann's keys was evicted, so her early key is accepted.
+	// Ann has lost no keys, so the table knows that she has never used this old key, and runs the request.
+	b.expect("ann", early, "ran")
 	b.expect("bob", early, "expired")
 	b.expect("bob", "flood1999", "replayed")
 	b.expect("bob", "flood0", "ran")
@@ -199,7 +200,8 @@ func TestBytesFollowTheHeap(t *testing.T) {
 	}
 }
 
-// TestGroupIsKeptLikeItsWrites checks that a client loses no result by combining its puts in a transaction.
+// TestGroupIsKeptLikeItsWrites checks that the result of a transaction of many puts is kept for as long as
+// the results of separate puts would be.
 func TestGroupIsKeptLikeItsWrites(t *testing.T) {
 	for _, c := range []struct {
 		format uint64

@@ -22,7 +22,9 @@ const (
 
 	tagAccount = 1 // precedes an account: its principal, and the time of its newest evicted row
 	tagRow     = 2 // precedes a row of the most recent account, which may have begun in an earlier block
-	tagGroup   = 3 // like tagRow, for a row that is in the keys queue despite a large result
+	// tagGroup takes the place of tagRow for the result of a transaction of small writes. Such a result is
+	// large, but is kept for as long as small results are; see isGroup.
+	tagGroup = 3
 
 	// blockBytes is the size at which a block of rows is complete. It affects the hash
 	// of the state, so it must not change.

@@ -8,20 +8,20 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// row is the stored result of one record with an idempotency key. Layout: key hash and sum as one byte
-// string, time, outcome.
+// row is the stored result of one record with an idempotency key. Layout: the hashes of the key and of the
+// record as one byte string, time, outcome.
 type row struct {
 	key     keyHash
 	sum     uint64 // a hash of the record, which detects the reuse of a key for another request
 	time    int64  // the store's time when the row was stored
 	outcome []byte // the encoded result, or empty if the result was evicted
 
-	// group keeps the row in the keys queue even if its result is large; see isGroup. It is not encoded
-	// with the row.
+	// group is true if the row holds the result of a transaction of small writes (see isGroup). Such a
+	// result is not evicted early, even if it is large. This field is not encoded with the row.
 	group bool
 }
 
-// headerBytes is the size of a row's key hash and sum.
+// headerBytes is the size of the two hashes at the start of an encoded row: row.key and row.sum.
 const headerBytes = len(keyHash{}) + 8
 
 func (r *row) append(dst []byte) []byte {
@@ -32,7 +32,7 @@ func (r *row) append(dst []byte) []byte {
 	return record.AppendBytes(dst, r.outcome)
 }
 
-// readRow reads the next row. ok is false after an error. The outcome refers to the
+// readRow reads the next row, and returns false after an error. The row's outcome shares memory with the
 // input.
 func readRow(r *record.Reader) (row, bool) {
 	header := r.Bytes("key hash of an idempotent record")

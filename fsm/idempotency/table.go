@@ -27,16 +27,18 @@ import (
 const (
 	// MaxBytes is the hard limit on the size of the table. No record.Bounds can raise it.
 	MaxBytes = 128 << 20
-	// MinLife is how long a key is kept however low record.Bounds sets the memory limits. Clients retry for
-	// a minute, and the last attempt may take half a minute to reach the log.
+	// MinLife is the minimum time for which a key is kept, even if record.Bounds sets very low memory
+	// limits. Clients retry for a minute, and the last attempt may take half a minute to reach the log.
 	MinLife = 90 * time.Second
 )
 
 // limits determine which results are kept. They affect the outcome of apply, so they must be the same on
 // every node. Only tests change them.
 type limits struct {
-	window  int64 // the age in ms from which an unknown key with a timestamp is refused
-	slack   int64 // how many ms a row is kept beyond window, for clients whose clock is ahead
+	// window is how long results are normally kept, in ms. An unknown key whose timestamp is older than
+	// that is refused, because its result may have expired.
+	window  int64
+	slack   int64 // slack is how many ms a row is kept in addition to limits.window, for clients whose clock is ahead.
 	retry   int64 // the age in ms below which Trim does not evict a key
 	bytes   int   // the maximum size of the table
 	outcome int   // the maximum size of a single stored result
@@ -65,8 +67,10 @@ type Table struct {
 	ledger ledger
 
 	accounts btree.Map[string, *account] // the non-empty accounts, keyed by principal
-	// shared holds the rows that were stored before the first record.Bounds. Its evictedUpTo applies to all
-	// principals, and absorbs the evictedUpTo of each account that becomes empty and is deleted.
+	// shared holds the rows that were stored before the first record.Bounds, when rows were not yet
+	// assigned to principals. shared.evictedUpTo, the time up to which rows may have been evicted, applies
+	// to all principals. When an empty account is deleted, that time is raised to cover the account's
+	// evictions.
 	shared *account
 
 	encoded []byte // a reusable buffer for encoding a result
@@ -123,8 +127,8 @@ func (t *Table) Do(
 	if err != nil {
 		return record.Result{}, err
 	}
-	// An Overloaded refusal is not stored, so that a retry can succeed. Records of older formats do store
-	// it, because their effect must not change.
+	// An Overloaded refusal is not stored, so that a retry can succeed. It is still stored for records of
+	// older formats, because replaying an old log must give the original results.
 	if res.Fault != nil && res.Fault.Code == fault.Overloaded &&
 		(c.Format >= record.FormatNoOverload || record.FormatOf(rec.Record) >= record.FormatRetryOverloaded) {
 		return res, nil
@@ -136,19 +140,20 @@ func (t *Table) Do(
 	return res, nil
 }
 
-// MinGroup is the number of puts and deletes from which record.FormatGroups can matter for a transaction.
-// With fewer operations, the result never counts as large.
+// MinGroup is the number of puts and deletes from which a transaction's result can be large enough to be
+// evicted early. Only such transactions benefit from record.FormatGroups, which prevents that eviction.
 const MinGroup = largeOutcome / operationOutcome
 
 // isGroup reports whether res, whose encoding has the given size, is the result of a transaction of small
-// writes. Clients combine concurrent calls into such transactions. The result takes less memory than
-// separate keys for the writes would, so it is kept for as long as a key.
+// writes. Clients combine concurrent calls into such transactions. Unlike other large results, such a
+// result is not evicted early, because it takes less memory than storing each write under its own
+// idempotency key would.
 func isGroup(res *record.Result, size int) bool {
 	return res.Kind == record.KindTx && size <= len(res.Batch)*operationOutcome
 }
 
-// row returns the row at p. own is the account of the row's principal; it may be nil if the row is in the
-// shared queue.
+// row returns the row at p, given the account of the row's principal. That account may be nil if the row is
+// in t.shared.
 func (t *Table) row(own *account, p place) row {
 	if p.queue == sharedQueue {
 		own = t.shared
@@ -156,8 +161,8 @@ func (t *Table) row(own *account, p place) row {
 	return own.queue(p.queue).at(p.chunk, p.at)
 }
 
-// replay returns the result for a record whose key is already in the table. first is the stored row, and
-// sum is the hash of the new record.
+// replay returns the result for a record whose key is already in the table, given the row that is stored
+// under that key and the hash of the new record.
 func replay(c *record.Change, first row, sum uint64) (res record.Result, err error) {
 	switch {
 	case first.sum != sum:
@@ -172,8 +177,8 @@ func replay(c *record.Change, first row, sum uint64) (res record.Result, err err
 	return res, err
 }
 
-// evictedUpTo returns the time up to which a principal's rows may have been evicted. own is the principal's
-// account, or nil if it has none.
+// evictedUpTo returns the time up to which a principal's rows may have been evicted. The argument is the
+// principal's account, or nil if it has none.
 func (t *Table) evictedUpTo(own *account) int64 {
 	if own == nil {
 		return t.shared.evictedUpTo
@@ -181,8 +186,8 @@ func (t *Table) evictedUpTo(own *account) int64 {
 	return max(own.evictedUpTo, t.shared.evictedUpTo)
 }
 
-// payer returns the account to which a new row of principal is charged, and creates the account if
-// necessary. own is the principal's existing account, or nil.
+// payer returns the account in which a new row of the given principal is stored, and creates the account if
+// necessary. The parameter own is the principal's existing account, or nil.
 func (t *Table) payer(own *account, principal []byte) *account {
 	switch {
 	case !t.bounds.set():

@@ -41,7 +41,7 @@ func (w *twin) expire(now int64) {
 	}
 }
 
-// do returns what the table must answer, and whether it runs the record.
+// do returns the result that the real table must give for rec, and whether the table must apply the record.
 func (w *twin) do(now int64, made int64, rec *record.Idempotent, res record.Result) (want record.Result, runs bool) {
 	for _, r := range w.rows {
 		if r.principal != string(rec.Principal) || r.key != string(rec.Key) {
@@ -78,8 +78,8 @@ func (w *twin) bytes() (sum int) {
 	return sum
 }
 
-// TestTableAgainstTwin runs random records, most of them retries, through a table that is
-// sometimes restored from its snapshot.
+// TestTableAgainstTwin checks that the table gives the same results as a simple reference model for random
+// records, most of which are retries. The table is sometimes restored from its snapshot.
 func TestTableAgainstTwin(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkAgainstTwin(t, rand.New(rand.NewPCG(seed, 1))) })
@@ -149,8 +149,8 @@ func sameResult(got, want record.Result) bool {
 	return bytes.Equal(got.Append(nil), want.Append(nil))
 }
 
-// randomRecord returns one of a few records with one of a few keys, some of which contain
-// their creation time.
+// randomRecord picks a record and an idempotency key from small sets, so that both repeat often. Some keys
+// contain their creation time.
 func randomRecord(rng *rand.Rand, now int64) (rec *record.Idempotent, made int64) {
 	key := fmt.Sprintf("key%d", rng.IntN(60))
 	if rng.IntN(2) == 0 {
@@ -319,7 +319,7 @@ func FuzzBuilder(f *testing.F) {
 	})
 }
 
-// TestBlocks pins the layout of the blocks.
+// TestBlocks checks that the encoding of the snapshot blocks does not change.
 func TestBlocks(t *testing.T) {
 	table := New()
 	fill(t, table, 1)

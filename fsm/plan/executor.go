@@ -33,7 +33,8 @@ const (
 // needsPlan is the message by which NeedsPlan recognizes the refusal, so it must not change.
 const needsPlan = "the items that the filter searches change too fast: try again"
 
-// NeedsPlan reports whether apply has refused a request because it needs a plan, or a newer one.
+// NeedsPlan reports whether apply has refused a request because its matches have to be computed in advance
+// (see record.Plan), or because the precomputed matches are out of date.
 func NeedsPlan(err error) bool {
 	f, ok := errors.AsType[*fault.Error](err)
 	return ok && f.Code == fault.Overloaded && f.Message == needsPlan
@@ -59,7 +60,8 @@ func (b *budget) match(f *filter.Filter, id, value string) (bool, error) {
 
 func (b *budget) spend(work int64) error {
 	if b.spent += work; b.spent > b.limit {
-		// Discard the overshoot, because it depends on the order in which the items were visited.
+		// Cap the spent work at the limit. The excess depends on the order in which the items were visited,
+		// which can differ between nodes.
 		b.spent = b.limit
 		return errBudget
 	}
@@ -76,7 +78,7 @@ type Executor struct {
 	budget  budget
 	plan    *record.Plan // nil if the request has no plan
 	step    int          // the index of the current operation
-	events  int          // the number of events in the entry before that operation
+	events  int          // the number of events in the entry before the current operation
 	changed changes      // the items that may differ from what the plan assumed; nil if unknown
 	// contended is true if other requests have reduced the budget, or have written to a searched collection
 	// since the plan was made.
@@ -109,7 +111,9 @@ func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
 // collectChanges finds the items that other requests have written since the plan was made.
 func (x *Executor) collectChanges(c *record.Change) {
 	if x.budget.limit <= leastWork {
-		return // Reading the journal might cost more than the whole budget.
+		// Leave the changes unknown, because reading the journal of recent writes might cost more than the
+		// whole budget.
+		return
 	}
 	changed := changes{}
 	for _, step := range x.plan.Steps {
@@ -141,8 +145,9 @@ func (x *Executor) Next(c *record.Change) {
 	x.step, x.events = x.step+1, len(c.Events)
 }
 
-// noteUnforeseen adds to x.changed the items that the plan has mispredicted: items that appear in events
-// although step did not predict a write, and predicted writes that did not happen.
+// noteUnforeseen compares the writes that the plan step has predicted with the operation's actual events.
+// It adds an item to x.changed if the item was written unexpectedly, or if its predicted write did not
+// happen.
 func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) {
 	var written []string
 	for i := range events {
@@ -161,7 +166,9 @@ func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) 
 // record format in the log so far.
 func (x *Executor) Commit(c *record.Change, format uint64) {
 	x.spent, x.budget, x.plan, x.changed = 0, budget{}, nil, nil
-	if format < record.FormatPlans { // Older releases keep no journal, so their snapshots lack it.
+	// Keep the journal empty until the log reaches this format. All nodes must have the same journal, and
+	// the snapshots of older releases contain none.
+	if format < record.FormatPlans {
 		x.journal.from = c.Offset
 		return
 	}
@@ -228,7 +235,8 @@ func (x *Executor) find(c *record.Change, s *search) (found matches, err error) 
 	return s.scan(s.need, nil)
 }
 
-// follow returns the matches of the current step of the plan, brought up to date.
+// follow returns the precomputed matches of the current operation, corrected for the items that have
+// changed since the plan was made.
 func (x *Executor) follow(s *search) (matches, error) {
 	if x.changed == nil || x.step >= len(x.plan.Steps) {
 		return matches{}, errStale

@@ -36,7 +36,8 @@ func (k *keys) run(r record.Record, format uint64) record.Result {
 	return res
 }
 
-// index applies ops to the index that would serve the update r, if an index can serve it.
+// index applies the given index operations to the index that the update r would use. It does nothing if r
+// cannot use an index.
 func (k *keys) index(r *record.DocUpdate, ops ...record.IndexOp) {
 	u, err := filter.ParseUpdate(r, record.Format, 0)
 	if err != nil {
@@ -198,7 +199,8 @@ func TestFilterOfNewerVersionStopsApply(t *testing.T) {
 	}
 }
 
-// TestIndexMemory compares the size that an index reports with what the heap gains.
+// TestIndexMemory checks that the size which an index reports equals the estimate, and is close to the
+// actual growth of the heap.
 func TestIndexMemory(t *testing.T) {
 	heap := func() int64 {
 		var stats runtime.MemStats

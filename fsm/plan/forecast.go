@@ -57,8 +57,8 @@ func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
 	return true
 }
 
-// apply returns the plan step for st. If any step in later searches the same collection, apply also records
-// the predicted writes of st.
+// apply returns the plan step for st. If any of the given later steps searches the same collection, it also
+// records the predicted writes of st.
 func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	if batch, ok := st.op.(*record.VectorPutAll); ok {
 		return f.applyToBatch(batch, later)
@@ -89,7 +89,7 @@ func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	return planned
 }
 
-// applyToItem implements apply for an operation that addresses a single item by its id.
+// applyToItem implements forecast.apply for an operation that addresses a single item by its id.
 func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
 	item, value, isPatch := writeOf(op)
 	collection := record.Ref{Model: item.Model, Collection: item.Collection}
@@ -107,8 +107,9 @@ func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
 	return planned
 }
 
-// applyToBatch implements apply for a batch of vector points. It predicts either all of the writes or none,
-// because a later item may overwrite an earlier item.
+// applyToBatch implements forecast.apply for a batch of vector points. It predicts either all of the writes
+// or none. A partial prediction could be wrong, because a later item of the batch may overwrite an earlier
+// item.
 func (f *forecast) applyToBatch(batch *record.VectorPutAll, later []step) record.PlanStep {
 	collection := record.Ref{Model: record.Vectors, Collection: string(batch.Collection)}
 	if len(queriesOf(later, collection)) == 0 {

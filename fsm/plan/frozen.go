@@ -25,8 +25,8 @@ type Frozen struct {
 	indexes []state.Index
 }
 
-// Freeze returns a copy of the journal of x and of the index definitions in keys. format is the newest
-// record format in the log so far.
+// Freeze returns a copy of the journal of x and of the index definitions in the given key-value store.
+// format is the newest record format in the log so far.
 func (x *Executor) Freeze(keys *state.Store, format uint64) *Frozen {
 	if format < record.FormatPlans {
 		return &Frozen{}
@@ -94,7 +94,7 @@ func (z *Frozen) Add(block []byte) error {
 }
 
 // Restore returns the Executor for a snapshot that was taken at offset, and starts rebuilding the
-// snapshot's indexes in keys.
+// snapshot's indexes in the given key-value store.
 func (z *Frozen) Restore(keys *state.Store, offset uint64) Executor {
 	for i := range z.indexes {
 		keys.RestoreIndex(&z.indexes[i])

@@ -45,8 +45,8 @@ func (j *journal) add(p page) {
 	}
 }
 
-// collect adds to changed the items that were written after the given offset. It returns the number of
-// journal items that it has read.
+// collect adds the items that were written after the given offset to the given set of changes. It returns
+// the number of journal items that it has read.
 func (j *journal) collect(changed changes, after uint64) (read int) {
 	for i := len(j.pages) - 1; i >= 0 && j.pages[i].offset > after; i-- {
 		read += collectItems(changed, j.pages[i].items)

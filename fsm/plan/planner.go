@@ -130,8 +130,8 @@ func (p *Planner) Plan(ctx context.Context, source Source) (*record.Plan, error)
 	return &plan, nil
 }
 
-// revise brings the plan up to date. Like apply, it re-examines the items that have changed since the
-// previous plan, but it falls back on a scan if that leaves too few matches.
+// revise brings the plan up to date by re-examining the items that have changed since the plan was made. If
+// too few matches remain, it scans the collection again.
 func (p *Planner) revise(ctx context.Context, source Source) error {
 	now := source.Snapshot()
 	changed, err := p.changesUpTo(ctx, source.Events(), now.Offset)
@@ -163,7 +163,8 @@ func (p *Planner) revise(ctx context.Context, source Source) error {
 	return nil
 }
 
-// noteRevision adds to changed the items that either old or revised writes, but not both.
+// noteRevision compares the old and the revised version of a plan step. It marks an item as changed if only
+// one of the two versions writes it.
 func noteRevision(changed changes, old, revised *record.PlanStep) {
 	if ids := changed[revised.Collection]; ids != nil {
 		ids.addDifference(old.IDs[:old.Writes], revised.IDs[:revised.Writes])

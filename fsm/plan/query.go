@@ -38,8 +38,8 @@ type Query struct {
 	delete record.DocDelete
 }
 
-// decodeQuery parses op, an encoded update or delete, according to the given record format. It substitutes
-// now for $now.
+// decodeQuery parses op, an encoded update or delete, according to the given record format. It replaces the
+// placeholder "$now" with the given time.
 func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
 	if record.KindOf(op) == record.KindDocUpdate {
 		u, err := record.DecodeDocUpdate(op)
@@ -75,7 +75,7 @@ func Parse(op record.Record) (*Query, error) {
 	return nil, nil
 }
 
-// WithFilter returns a copy of q whose filter is replaced by where. It returns the same errors as Parse.
+// WithFilter returns a copy of q that uses the given filter. It returns the same errors as Parse.
 func (q *Query) WithFilter(where []byte) (*Query, error) {
 	if q.Update != nil {
 		u := q.update
@@ -112,7 +112,7 @@ func deleteQuery(model record.Model, d record.DocDelete, format uint64) (q *Quer
 	return q, nil
 }
 
-// Scans reports whether the query may examine a whole collection if it has no index.
+// Scans reports whether the query might have to examine the whole collection when no index is available.
 func (q *Query) Scans() bool {
 	_, byID := q.Filter.ID()
 	takesFirst := q.Filter == nil && q.Collection.Model == record.Documents

@@ -45,7 +45,7 @@ func (s *search) compare(a, b hit) int {
 	return cmp.Or(s.sort.Compare(a.place, b.place), strings.Compare(a.id, b.id))
 }
 
-// scan returns the first n matches among the items that are not in except.
+// scan returns the first n matches, skipping the items whose ids are in the given set.
 func (s *search) scan(n int, except idSet) (matches, error) {
 	all := s.items.All
 	if id, ok := s.Filter.ID(); ok {
@@ -124,9 +124,9 @@ func (s *search) rank(candidates iter.Seq2[string, string], n int) (hits []hit, 
 	return hits, complete, nil
 }
 
-// revise brings old, the matches found in an earlier state, up to date. It returns the first n matches, or
-// fewer if the rest cannot be determined without a scan. changed must contain every item that was written
-// since that state, but may omit deleted items.
+// revise updates the matches that an earlier search has found. It returns the first n matches, or fewer if
+// the rest cannot be determined without a scan. The set changed must contain every item that was written
+// since that search, but need not contain deleted items.
 func (s *search) revise(old matches, changed idSet, n int) (found matches, err error) {
 	candidates := changed
 	if id, ok := s.Filter.ID(); ok && len(changed) > 0 {
@@ -156,7 +156,9 @@ func (s *search) revise(old matches, changed idSet, n int) (found matches, err e
 		}
 		found.ids = append(found.ids, id)
 	}
-	if old.complete { // If old is incomplete, an unlisted item might sort before the remaining fresh matches.
+	// The remaining new matches sort after all old matches. Append them only if the old list was complete.
+	// Otherwise, a match that the old list omitted might belong before them.
+	if old.complete {
 		found.ids = appendIDs(found.ids, fresh)
 	}
 	found.complete = old.complete && complete && len(found.ids) <= n

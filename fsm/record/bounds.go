@@ -10,9 +10,9 @@ package record
 // Layout: kind, tombstones, keys, answers.
 type Bounds struct {
 	Tombstones uint64
-	// Keys is the size above which the idempotency table evicts keys that are too old for a client to
-	// retry. Answers is the size above which the table also evicts large results that are more recent,
-	// while keeping their keys.
+	// Keys is the table size above which the idempotency table evicts keys that are too old for a client to
+	// retry. Answers is the table size above which it also evicts the large results of recent requests. The
+	// keys of those requests are kept.
 	Keys, Answers uint64
 }
 

@@ -32,8 +32,9 @@ type Change struct {
 	outcomes []byte // the encoded results of the entry, which Digest hashes
 }
 
-// maxEventsKept is the largest capacity at which Change.Events is reused for the next entry. It is enough
-// for the events of one delete by filter, because emptying a large collection takes many such deletes.
+// maxEventsKept is the largest capacity at which the slice Change.Events is reused for the next entry. It
+// fits the events of the largest delete by filter, so that a series of such deletes does not allocate a new
+// slice each time.
 const maxEventsKept = MaxDocDelete * 5 / 4
 
 // maxOutcomesKept is the largest capacity, in bytes, at which Change.outcomes is reused for the next entry.

@@ -185,8 +185,8 @@ func (o Optional) append(dst []byte) []byte {
 	return dst
 }
 
-// Chain returns the next value of a hash chain whose previous value is before. It hashes before, encoded in
-// little endian, followed by data.
+// Chain returns the next value of a hash chain, given its previous value. It hashes the previous value,
+// encoded in little endian, followed by data.
 func Chain(before uint64, data ...[]byte) uint64 {
 	var (
 		d    xxhash.Digest

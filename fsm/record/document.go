@@ -147,7 +147,7 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	return d, r.Done("delete")
 }
 
-// formatOfDelete returns the kindInfo.format function for a kind that has the layout of DocDelete. first is
+// formatOfDelete returns the kindInfo.format function for a kind that has the layout of DocDelete, given
 // the record format that introduced the kind.
 func formatOfDelete(first uint64) func(rec []byte) uint64 {
 	return func(rec []byte) uint64 {

@@ -19,9 +19,11 @@ type Entry struct {
 	// Lag is the number of milliseconds between Time and the moment when the leader wrote the entry. TTLs
 	// count from Time plus Lag.
 	Lag int64
-	// Stamp is the stamp of the leader's last applied entry. It is zero before FormatStamps.
+	// Stamp is the leader's hash of all results up to its last applied entry, which other nodes compare
+	// with their own. It is zero before FormatStamps.
 	Stamp Stamp
-	// Schedule holds the leader's decisions about SQL requests. It is empty unless the entry has a Stamp.
+	// Schedule lists the SQL requests that run in this entry, and says which of them are slow. It is empty
+	// unless the entry has a Stamp.
 	Schedule Schedule
 	Records  [][]byte
 }

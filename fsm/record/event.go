@@ -58,8 +58,8 @@ type Reason uint8
 const (
 	Explicit Reason = 1 // a client deleted the item
 	TTL      Reason = 2 // the item expired
-	// Unmatched is never stored. A stream with a filter sends it for an item that no
-	// longer matches.
+	// Unmatched is never stored. A filtered event stream reports a deletion with this reason when an item
+	// stops matching the filter.
 	Unmatched Reason = 255
 )
 

@@ -22,7 +22,8 @@ func TestVectorBytes(t *testing.T) {
 	}
 }
 
-// TestFiniteVector puts every class of float at every position in vectors of several lengths.
+// TestFiniteVector checks that FiniteVector rejects NaN and infinity, and accepts every other class of
+// float, at every position in vectors of several lengths.
 func TestFiniteVector(t *testing.T) {
 	for bits, want := range map[uint32]bool{
 		0: true, 1 << 31: true, 1: true, 0x007fffff: true, 0x7f7fffff: true, 0xff7fffff: true, 0x3f800000: true,

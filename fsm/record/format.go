@@ -17,7 +17,8 @@ package record
 // Format is the newest record format that this program understands.
 const Format = 12
 
-// FormatVersioned is the newest format that changes the behavior of the records for which NeedsVersion is true.
+// FormatVersioned is the newest format that changes how existing kinds of records behave. Such changes
+// affect the records for which NeedsVersion is true.
 const FormatVersioned = 11
 
 // Format 0 (release 0.1.0) consists of the kinds from KindStatePut to KindStateCheck.
@@ -26,8 +27,9 @@ const FormatVersioned = 11
 
 // Format 2 (release 0.2.0) adds KindDocPatch and KindDocDelete.
 const (
-	// FormatRetryOverloaded is the format from which a fault.Overloaded refusal is not stored under the request's
-	// idempotency key, so that a retry can succeed. It is compared with FormatOf, and needs no Versioned wrapper.
+	// FormatRetryOverloaded is the format from which a fault.Overloaded refusal is not stored under the
+	// request's idempotency key, so that a retry can succeed. The rule applies to every record for which
+	// FormatOf returns at least this format, even without a Versioned wrapper.
 	FormatRetryOverloaded = 2
 )
 
@@ -122,21 +124,21 @@ const (
 	// checked against the existing rows.
 	FormatCheckedColumns = 8
 
-	// FormatCatalog is the format from which writes, like queries, read schema tables that omit the internal
-	// replay log.
+	// FormatCatalog is the format from which the store's internal table is hidden from writes that read
+	// sqlite_master and similar catalogs, as it is from queries.
 	FormatCatalog = 8
 
-	// FormatExactForeignKeys is the first record format with two additional foreign key rules. A record must not
-	// leave the violation count negative, which would hide the violations of later records. It also must not store
-	// rows that reference the replay log.
+	// FormatExactForeignKeys is the first record format with two additional foreign key rules. A record
+	// must not leave SQLite's count of violations negative, which would hide the violations of later
+	// records. It also must not store rows that reference the store's internal table.
 	FormatExactForeignKeys = 8
 
 	// FormatFullTextSettings is the format from which the stored contents of a full-text table are independent of
 	// the statements that the connection has run earlier.
 	FormatFullTextSettings = 8
 
-	// FormatSearchQuota is the format from which the quota that decides whether a request is slow includes the
-	// work hidden in single VM steps.
+	// FormatSearchQuota is the format from which expensive single steps of SQLite's virtual machine, such
+	// as a full-text search, count toward the decision whether a request is slow.
 	FormatSearchQuota = 8
 
 	// FormatFullIndex is the format from which SQLITE_FULL is reported with its own message. Older formats report

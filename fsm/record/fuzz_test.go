@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// fuzzDecoder checks three properties of a decoder on any input: it does not panic, it
-// allocates at most a multiple of the input (plus a little for the fuzzer), and what
-// decodes encodes to the same bytes.
+// fuzzDecoder checks three properties of a decoder on any input. It does not panic. It allocates at most a
+// multiple of the input size, plus a little for the fuzzer. If the input decodes, encoding the value again
+// yields the same bytes.
 func fuzzDecoder(f *testing.F, seeds []sample, decode func([]byte) (any, []byte, error)) {
 	for _, s := range seeds {
 		f.Add(s.bytes)

@@ -100,8 +100,9 @@ type Guard interface {
 	// Allows reports whether verb is permitted on item. It is permitted if the item's collection has no
 	// rules, or if a single rule allows verb and matches all the given versions of the item.
 	Allows(item Ref, verb Verbs, versions ...string) bool
-	// AmbiguousPath returns a path in the collection's rules that is ambiguous in version, the item's new
-	// JSON. For example, "a.b" could name both a nested field and a field with a dot in its name.
+	// AmbiguousPath returns a field path that the collection's rules use, and that is ambiguous in the
+	// item's new JSON, which is passed as version. For example, "a.b" is ambiguous if it can name both a
+	// nested field and a field with a dot in its name.
 	AmbiguousPath(item Ref, version string) (path string, ok bool)
 	// Conceals reports whether the existence of item must be hidden from the client. That is the case if
 	// the client may not read the item, and could not discover it by creating an item with the same id.

@@ -20,8 +20,8 @@ type PlanStep struct {
 	IDs []string
 	// Complete is set if IDs lists all matching items.
 	Complete bool
-	// Writes is the number of leading IDs that the operation is expected to write. The later steps were
-	// planned on the assumption that these writes happen.
+	// Writes is how many of the items at the start of IDs the operation is expected to write. The later
+	// steps were planned on the assumption that these writes happen.
 	Writes int
 }
 

@@ -1,12 +1,14 @@
 package record
 
 // Queued wraps an SQL request that may have to wait for the SQL write lock or run in the background. In
-// these cases apply returns a result of KindQueued, and the final result is delivered later under the
-// number Waiter. Otherwise apply returns the result of the wrapped request.
+// these cases apply returns a result of KindQueued, and the final result is delivered later to the node
+// that has registered the id in the field Waiter. Otherwise apply returns the result of the wrapped
+// request.
 //
 // Layout: kind, waiter, wait, record as a byte string, and the progress unless it is empty.
 type Queued struct {
-	// Waiter is the random, nonzero number under which the proposing node expects the result.
+	// Waiter is a random, nonzero id that the proposing node uses to recognize the request's result when it
+	// arrives.
 	Waiter   uint64
 	WaitMS   int64  // how long the request may wait for the write lock
 	Record   []byte // the wrapped request, a record of KindVersioned
@@ -102,7 +104,9 @@ func DecodeQueued(rec []byte) (Queued, error) {
 
 func (r *Reader) sqlProgress() (p SQLProgress) {
 	ahead := *r
-	if ahead.Uint("progress"); ahead.Len() > 0 { // Done alone is a single varint, so longer input begins with After.
+	// If only p.Done is set, the progress is encoded as a single varint. Any longer input must begin with
+	// p.After.
+	if ahead.Uint("progress"); ahead.Len() > 0 {
 		p.After, p.Drafts = r.sqlDrafts()
 	}
 	if r.Len() > 0 {

@@ -22,7 +22,7 @@ type Header struct {
 type Request struct {
 	Header
 	Encoded   []byte // the complete record, with all wrappers
-	Body      []byte // the record without the Queued wrapper, which differs between retries
+	Body      []byte // Body is the record without its Queued wrapper. That wrapper differs between retries of a request.
 	Keyed     []byte // the part that an idempotency key covers: the operation and its access rules
 	Operation []byte
 }

@@ -19,14 +19,14 @@ type Verdict uint8
 
 // The possible outcomes of a rehearsal.
 const (
-	// VerdictKept means that the request is quick, and that the leader kept its changes while rehearsing
-	// the later requests of the schedule.
+	// VerdictKept means that the request was quick and succeeded in the leader's trial run, so the
+	// following requests were tried with its changes in place.
 	VerdictKept Verdict = 0
-	// VerdictRefused means that the request is quick, and that the leader rehearsed the later requests of
-	// the schedule without its changes.
+	// VerdictRefused means that the request was quick but was refused in the leader's trial run, so the
+	// following requests were tried without its changes.
 	VerdictRefused Verdict = 1
-	// VerdictSlow means that the request must run in the SQL lane, the goroutine that runs SQL outside
-	// apply.
+	// VerdictSlow means that the request must run in the background, so that it does not delay the
+	// following log entries.
 	VerdictSlow Verdict = 2
 )
 

@@ -120,8 +120,8 @@ func (s *SQLChanges) AddTable(name string) {
 	}
 }
 
-// Add adds the changes of a later record. A copy of s that was made before keeps its content, as
-// long as nothing is added to that copy.
+// Add merges the changes of a later record into s. Earlier copies of s keep their content, as long as
+// nothing is added to those copies.
 func (s *SQLChanges) Add(later *SQLChanges) {
 	for _, name := range later.Tables {
 		s.AddTable(name)

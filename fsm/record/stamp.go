@@ -21,8 +21,8 @@ func (r *Reader) Stamp() Stamp {
 	return Stamp{Index: r.Uint("stamp index"), Offset: r.Uint("stamp offset"), Hash: r.Uint("stamp hash")}
 }
 
-// Noop is a record that changes no data. An idle leader proposes it to get the stamp of the last write into
-// the log. Layout: kind.
+// Noop is a record that changes no data. Each entry carries the leader's hash of the earlier results (see
+// Stamp), so an idle leader proposes a Noop to let the other nodes verify the last write. Layout: kind.
 type Noop struct{}
 
 // Append appends the encoded record to dst.
@@ -35,8 +35,8 @@ func DecodeNoop(rec []byte) (Noop, error) {
 	return Noop{}, r.Done("noop")
 }
 
-// AppendOutcome appends the part of a result that a Stamp covers. That is everything except the texts of
-// errors, which a release may reword.
+// AppendOutcome appends the part of a result that nodes hash and compare (see Stamp). That is everything
+// except the texts of errors, which a release may reword.
 func (res *Result) AppendOutcome(dst []byte) []byte {
 	if res.Fault != nil {
 		dst = append(dst, byte(res.Kind), flagFault, byte(res.Fault.Code))

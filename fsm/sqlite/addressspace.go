@@ -13,14 +13,16 @@ import (
 // reservations must leave enough for the Go runtime, which needs 1.3 GiB besides its heap.
 const (
 	minAddressSpace = 3 << 30
-	// fullAddressSpace is the lowest limit under which the writing connection gets all of writerSpace.
+	// fullAddressSpace is the smallest address space limit (ulimit -v) that allows the writing connection
+	// to reserve all of writerSpace.
 	fullAddressSpace = 3 * writerSpace
 )
 
 const raiseAddressLimit = "raise the limit of the address space (ulimit -v, LimitAS)"
 
-// errWriterSpace depends on this machine's limits, so it must stop the node rather than become the result
-// of a statement.
+// errWriterSpace reports that a statement needs more address space than this process has. Other nodes may
+// have enough and run the statement successfully, so this error stops the node instead of becoming the
+// statement's result.
 var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB",
 	raiseAddressLimit, fullAddressSpace>>30)
 
@@ -46,8 +48,8 @@ func writerSpaceWithin(limit int64) (int64, error) {
 	return writerSpace, nil
 }
 
-// readersWithin returns how many queries, up to wanted, may run concurrently, given the address space limit
-// of the process.
+// readersWithin returns how many queries may run concurrently, given the address space limit of the
+// process. The result never exceeds the parameter wanted.
 func readersWithin(limit int64, wanted int) int {
 	return int(min(int64(wanted), max(limit/16/readerSpace, 2)))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestWriterWithLittleAddressSpace checks that a lack of address space is a local failure, not
-// a refusal, for a statement that other nodes can run.
+// TestWriterWithLittleAddressSpace checks that a statement which runs out of address space causes a fatal
+// error on this node. It must not merely be refused, because nodes with more address space would run it.
 func TestWriterWithLittleAddressSpace(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)

@@ -18,7 +18,7 @@ const maxResultBytes = 64 << 20
 type entry struct {
 	at      position // the position after the records applied so far
 	records uint64
-	steps   int          // the steps used by the entry's requests that ran under a quota
+	steps   int          // the SQLite VM steps used by the entry's requests, as counted by their quotas
 	results []byte       // the encoded results of the entry's records
 	saved   savedResults // during a replay, the results loaded from the replay log
 }
@@ -26,8 +26,10 @@ type entry struct {
 // runFunc runs a record with a seed for its random numbers.
 type runFunc func(seed uint64) (record.Result, *record.SQLChanges, error)
 
-// stage calls run to execute a record, and stages the result and its event. During a replay, it takes the
-// result from the replay log instead. rec is hashed to identify the record. q may be nil.
+// stage calls run to execute a record, and adds the record's result and event to the current entry, which
+// is not visible yet. If the database already contains the entry, as it can after a restart, stage returns
+// the saved result instead of calling run. The encoded record rec is hashed to identify it. The quota q may
+// be nil.
 func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run runFunc) (record.Result, error) {
 	if err := s.beginEntry(index); err != nil {
 		return record.Result{}, s.fatal(err)
@@ -125,8 +127,9 @@ func (s *Store) Flush() error {
 	return nil
 }
 
-// replayFloor returns the log index below which the replay log may be pruned. An in-memory database needs
-// no old results, because it does not survive a crash.
+// replayFloor returns the log index below which saved results may be deleted from the replay log. These
+// results are needed only to recover from a crash, so an in-memory database, which does not survive a
+// crash, need not keep them.
 func (s *Store) replayFloor() uint64 {
 	if s.location.path == "" {
 		return s.at.entry
@@ -154,7 +157,9 @@ func (s *Store) Commit(index uint64) error {
 	}
 	e.steps = 0
 	if s.replayUntil != 0 && index >= s.replayUntil {
-		if s.at.entry < s.replayUntil { // The database contains SQL from an entry that has no SQL in the log.
+		// The database claims to contain SQL from the entry s.replayUntil, but that entry had no SQL. The
+		// database therefore does not belong to this log.
+		if s.at.entry < s.replayUntil {
 			return s.fatal(errDiverged)
 		}
 		s.replayUntil = 0
@@ -163,8 +168,9 @@ func (s *Store) Commit(index uint64) error {
 	return nil
 }
 
-// Next prepares the store for the next entry after Commit. It begins a new SQLite transaction, runs any
-// pending chore, and starts the Lane if one was opened.
+// Next prepares the store for the next entry after Commit. It begins a new SQLite transaction and runs any
+// pending maintenance task. If the entry has opened a Lane, Next starts running that lane's SQL in the
+// background.
 func (s *Store) Next() error {
 	if s.committed {
 		s.committed = false

@@ -11,8 +11,8 @@ import (
 // the engine. From record.FormatScheduled on, a limit on those costs therefore never decides a result by itself.
 // A record runs in one of two ways:
 //
-//   - Measured, in a rehearsal or a lane. If it exceeds a limit, the node may propose to end the request, but it
-//     keeps no result of its own.
+//   - Measured, in the leader's trial run (see Rehearsal) or in the background (see Lane). If it exceeds a
+//     limit, the node may propose to end the request, but it keeps no result of its own.
 //   - Approved, once the log says that some node has run it within the limits. The limits are then lifted.
 //
 // See docs/decisions/0047-schedules.md.
@@ -46,20 +46,20 @@ func (w *writer) liftLimits() (restore func()) {
 	}
 }
 
-// Approved returns a Runner without cost limits, for a request that the leader has already rehearsed with
-// the same seed on the same data.
+// Approved returns a Runner without cost limits. It is used for a request that is known to be cheap,
+// because the leader has already run it on trial, with the same random seed and on the same data.
 func (s *Store) Approved(seed uint64) Runner { return Runner{s: s, approved: true, seed: seed} }
 
-// Decline calls apply with a Runner that refuses all SQL without running it. It reports whether apply has
-// tried to execute any SQL.
+// Decline calls the function apply with a Runner that refuses all SQL without running it. It reports
+// whether that function has tried to execute any SQL.
 func (s *Store) Decline(apply func(Runner)) (reached bool) {
 	apply(Runner{s: s, declined: &reached})
 	return reached
 }
 
-// rerunApproved handles a lane that has exceeded a limit on this node although the log says that it
-// succeeded. It rolls the lane back, runs the same steps in a new lane without limits, and waits for them
-// to finish.
+// rerunApproved handles background SQL that has exceeded a cost limit on this node, although the log says
+// that it succeeded on another node. It rolls the current Lane back, runs the same steps in a new Lane
+// without limits, and waits for them to finish.
 func (s *Store) rerunApproved() error {
 	exceeded := s.lane
 	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits",
@@ -74,9 +74,9 @@ func (s *Store) rerunApproved() error {
 	return s.lane.finish(s.waiting)
 }
 
-// AbortLane rolls back the lane of a slow request without waiting for its steps. The returned Runner
-// reports a.Refusal for the record at a.Step. Earlier records get empty placeholder results, which no
-// client sees.
+// AbortLane rolls back the slow request that is running in the background, without waiting for it to
+// finish. The returned Runner supplies the results of the request's records: the record with the index
+// a.Step gets a.Refusal, and earlier records get empty placeholder results, which no client sees.
 func (s *Store) AbortLane(a *record.SQLAbort) (Runner, error) {
 	if a.Step >= uint64(len(s.lane.steps)) {
 		return Runner{}, corrupt("an abort names a step that the request does not have")

@@ -13,39 +13,46 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// replayTable holds the replay log. Clients cannot access it.
+// replayTable is the name of the internal table that holds the replay log: the saved results of recent
+// entries. Clients cannot access it.
 const replayTable = syntax.StoreTable
 
-// tempSchema is the database with the temporary objects.
+// tempSchema is SQLite's name for the database that holds temporary tables, views, indexes and triggers.
 const tempSchema = "temp"
 
 // authorizer decides what client statements may do, and records which tables they affect.
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
-	host        *host        // the host of the same connection
-	writer      bool         // the connection may write
-	setsRoot    bool         // true if the previous action updated sqlite_master.rootpage
-	sql         string       // the text that is being compiled
-	client      bool         // the statement comes from a client, not from the store
-	inRecord    bool         // the statement is being compiled while a record runs
-	format      uint64       // the record format of the running record
-	quota       *quota       // stops the compiler at the deadline of a rehearsal
-	querying    bool         // the statement is a query on the writing connection
-	validating  bool         // the statement is a write that is only being validated
-	script      bool         // the statement is part of a script, which may use more pragmas
-	open        bool         // the statement's transaction may have temporary objects
-	onSelect    func()       // an optional callback for when SQLite resolves a SELECT
-	temporary   bool         // the statement creates, changes or drops a temporary object
-	listsTables bool         // the statement is PRAGMA table_list
-	scriptOnly  bool         // the statement is allowed only in scripts
-	schema      bool         // the statement changes the schema or the planner's statistics
-	reads       []string     // tables that the statement reads
-	writes      []string     // tables whose rows the statement may change
-	alters      []string     // tables that are altered, dropped, or made by CREATE TABLE AS
-	created     string       // a new table, which moves to alters if AS SELECT follows
-	creates     string       // the table or virtual table that the statement creates
-	drops       bool         // the statement drops the table alters[0]
-	reason      *fault.Error // the reason why the statement was denied
+	host     *host  // the host of the same connection
+	writer   bool   // the connection may write
+	setsRoot bool   // true if the previous action updated sqlite_master.rootpage
+	sql      string // the text that is being compiled
+	client   bool   // the statement comes from a client, not from the store
+	inRecord bool   // the statement is being compiled while a record runs
+	format   uint64 // the record format of the running record
+	// quota carries the deadline of a trial run on the leader (see Rehearsal). Compilation stops at that
+	// deadline.
+	quota      *quota
+	querying   bool // the statement is a query on the writing connection
+	validating bool // the statement is a write that is only being validated
+	script     bool // the statement is part of a script, which may use more pragmas
+	// open is true if the statement belongs to a client's open transaction, and is allowed to use temporary
+	// objects.
+	open        bool
+	onSelect    func()   // an optional callback for when SQLite resolves a SELECT
+	temporary   bool     // the statement creates, changes or drops a temporary object
+	listsTables bool     // the statement is PRAGMA table_list
+	scriptOnly  bool     // the statement is allowed only in scripts
+	schema      bool     // the statement changes the schema or the planner's statistics
+	reads       []string // tables that the statement reads
+	writes      []string // tables whose rows the statement may change
+	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
+	// created is the name in a CREATE TABLE. If the statement turns out to be CREATE TABLE AS SELECT, the
+	// name is moved to the list a.alters.
+	created string
+	creates string       // the table or virtual table that the statement creates
+	drops   bool         // the statement drops the table alters[0]
+	reason  *fault.Error // the reason why the statement was denied
 }
 
 func (a *authorizer) begin(sql string) {
@@ -57,9 +64,10 @@ func (a *authorizer) begin(sql string) {
 
 func (a *authorizer) end() { a.client, a.sql = false, "" }
 
-// sets reports whether the statement assigns a value to pragma. The driver reports an empty value and a
-// missing value alike, so sets also inspects the SQL text. It skips that check for records in the log,
-// which were validated earlier and whose effect must not change.
+// sets reports whether the statement assigns a value to the given pragma. The driver passes an empty value
+// both when nothing is assigned and when an empty string is assigned, so the SQL text is inspected too.
+// That inspection is skipped for records in the log, because they were validated earlier and their
+// effect must not change.
 func (a *authorizer) sets(pragma, value string) bool {
 	return value != "" || !a.inRecord && syntax.SetsPragma(a.sql, pragma)
 }
@@ -72,7 +80,8 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 			a.writes = append(a.writes, name3rd)
 		}
 	case sqlite3.AUTH_CREATE_TABLE:
-		// Keep the first name in creates, because SQLite may create sqlite_sequence in the same statement.
+		// Do not overwrite a.creates, because SQLite may go on to create its own table sqlite_sequence in
+		// the same statement.
 		a.created, a.creates = name3rd, cmp.Or(a.creates, name3rd)
 	case sqlite3.AUTH_CREATE_VTABLE:
 		a.creates = name3rd
@@ -217,9 +226,9 @@ func changesRows(action sqlite3.AuthorizerActionCode) bool {
 	return action == sqlite3.AUTH_INSERT || action == sqlite3.AUTH_UPDATE || action == sqlite3.AUTH_DELETE
 }
 
-// readsMachine reports whether an action accesses something that differs between nodes. It guards the
-// statements that virtual tables compile internally, because a client can name any table as a virtual
-// table's external content.
+// readsMachine reports whether an action accesses something that differs between nodes. The check is
+// applied to the statements that virtual tables compile internally. Otherwise a client could reach such
+// data indirectly, by naming it as the external content of a full-text table.
 func readsMachine(action sqlite3.AuthorizerActionCode, name string) bool {
 	switch action {
 	case sqlite3.AUTH_READ, sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:

@@ -125,7 +125,8 @@ func (k *listingCursor) Next() error {
 	return k.rows.Err()
 }
 
-// sameTable reports whether name refers to the table that PRAGMA table_list reports as listed.
+// sameTable reports whether the parameters name and listed refer to the same table. The value of listed
+// comes from PRAGMA table_list, which reports sqlite_master as sqlite_schema.
 func sameTable(name, listed string) bool {
 	return strings.Replace(syntax.FoldName(name), "sqlite_master", "sqlite_schema", 1) == syntax.FoldName(listed)
 }
@@ -185,8 +186,9 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 	c.authorizer.onSelect = nil
 	reveal()
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "no such column: sqlite_") {
-		// The statement may mix the names sqlite_master and sqlite_schema, which works only with the real
-		// table.
+		// The statement may use both aliases of the schema table, as in "SELECT sqlite_master.name FROM
+		// sqlite_schema". SQLite resolves that only for the real schema table, so compile again without the
+		// redirection.
 		stmt, err = c.compile(sql)
 		return stmt, true, err
 	}
@@ -214,10 +216,12 @@ const (
 	flagSchemaLoaded = 0x01
 )
 
-// These constants are the real and the temporary name of the schema table, as C strings.
+// These constants are C strings: the real name of the schema table, and the name that it has while it is
+// hidden.
 const (
 	schemaName = "sqlite_master\x00"
-	hiddenName = "sqlite_hidden\x00" // Clients cannot create a table with the prefix sqlite_.
+	// This name cannot collide with a client's table, because SQLite reserves the prefix "sqlite_".
+	hiddenName = "sqlite_hidden\x00"
 )
 
 func (h *host) schemaIsLoaded() bool {
@@ -243,6 +247,6 @@ func (h *host) renameTable(from, to string) {
 	}
 }
 
-// keepPlan prevents SQLite from recompiling the statement at the address program when new parameter values
-// are bound.
+// keepPlan prevents SQLite from recompiling a statement when new parameter values are bound. The parameter
+// program is the address of the compiled statement.
 func (h *host) keepPlan(program uint32) { h.put64(int32(program+programMasks), 0) }

@@ -36,7 +36,8 @@ func TestCatalogHidesTheReplayLog(t *testing.T) {
 			}
 		}
 	}
-	// SQLite would normally recompile this statement once its parameters are bound.
+	// The replay log must stay hidden from this query too, although SQLite would normally recompile it once
+	// its parameters are bound.
 	if got, err := r.query(t.Context(), "SELECT name FROM sqlite_master WHERE name LIKE ? LIMIT ?", "%", 1); got != "t" {
 		t.Errorf("with parameters: %q, %v", got, err)
 	}

@@ -14,18 +14,23 @@ import (
 
 // changeLog captures the rows that a record changes, through SQLite's preupdate hook.
 //
-// While the hook is set, SQLite deletes rows one by one where it would otherwise truncate the
-// table, which is slow for a large table and counts as more steps. The hook is therefore set
-// before statements are compiled, so that all nodes get the same program. The exception is an
-// unconditional DELETE: it is compiled without the hook, after its first rows were read.
+// The hook affects how statements are compiled: while it is set, SQLite deletes rows one by one where it
+// would otherwise truncate the table, which takes more VM steps. So that all nodes count the same steps,
+// the hook is set before statements are compiled. Only a DELETE without a WHERE clause is compiled without
+// the hook, so that it stays fast on a large table. The first rows of that table are read beforehand, to be
+// listed in the event.
 type changeLog struct {
 	c   *conn
 	all record.SQLChanges
 
-	keyed     bool           // true from record.FormatSQLKeys on; see primarykey.go
-	exact     bool           // true from record.FormatSQLTables on; see tables.go
+	// keyed is true if the primary keys of changed rows are captured, as they are from record.FormatSQLKeys
+	// on.
+	keyed bool
+	// exact is true if events omit internal tables and list both names of a renamed table, as they do from
+	// record.FormatSQLTables on.
+	exact     bool
 	drops     map[string]int // the index of each table's last DROP TABLE in the record
-	temporary []string       // folded names of the tables that exist only within the record
+	temporary []string       // the lowercase names of the tables that the record both creates and drops
 
 	digests    bool   // the values of written rows are hashed; see rowdigest.go
 	encodedRow []byte // the buffer in which a row is hashed
@@ -45,7 +50,7 @@ type changeLog struct {
 
 	// Cached properties of tables, valid until the schema changes.
 	withoutRowID map[string]bool        // keyed by table name
-	virtual      map[string]bool        // keyed by folded table name; nil until loaded
+	virtual      map[string]bool        // keyed by lowercase table name; nil until loaded
 	shadow       map[string]bool        // keyed by table name
 	loaded       map[string]fullText    // keyed by table name; see loadSettings
 	primaryKeys  map[string]*primaryKey // keyed by table name
@@ -73,10 +78,10 @@ func (l *changeLog) invalidate() {
 	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys = nil, nil, nil, nil, nil
 }
 
-// forgetStatements clears the statement cache. It is called when the set of tables that a cached statement
-// writes may change, because SQLite would recompile the statement without updating statement.writes. Before
-// record.FormatSQLKeys the cache is kept, so the events of such records lack the rows of the additional
-// tables.
+// forgetStatements clears the statement cache. It is called when cached statements may start to write to
+// additional tables, for example because foreign keys are turned on. SQLite would recompile such a
+// statement, but statement.writes would not list the additional tables, so their rows would not be
+// captured. Records before record.FormatSQLKeys keep the cache, and their events do lack those rows.
 func (l *changeLog) forgetStatements() {
 	if l.keyed {
 		l.c.clearCache()
@@ -95,8 +100,8 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema || !slices.Contains(l.mayWrite, u.Table) {
 		return // Ignore temporary tables, shadow tables and SQLite's internal tables.
 	}
-	// Stop hashing once a rehearsal has timed out, because many more rows may arrive before SQLite is
-	// interrupted.
+	// Skip the hashing if this is a trial run on the leader and its deadline has passed. Many more rows may
+	// arrive before SQLite notices the deadline.
 	if l.digests && !l.c.authorizer.quota.overdue() {
 		l.digestChange(&u)
 	}
@@ -147,7 +152,8 @@ func (l *changeLog) prepare(sql []byte, mayTruncate bool) (s *statement, err err
 	return s, err
 }
 
-// start loads what the hook needs to know about the tables of the statement at index.
+// start loads the table properties that the preupdate hook needs while s runs. index is the position of s
+// in its record.
 func (l *changeLog) start(s *statement, index int) error {
 	if !l.exact {
 		return nil
@@ -180,7 +186,9 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	l.c.db.PreUpdateHook(nil)
 	defer l.c.db.PreUpdateHook(l.row)
 	s, err := l.c.newStatement(sql)
-	if err == nil && l.keyed && len(s.writes) > 1 { // Without the hook, a trigger could truncate another table unnoticed.
+	// The DELETE also writes to other tables. Do not use a statement that was compiled without the hook,
+	// because a trigger could then truncate one of those tables without reporting its rows.
+	if err == nil && l.keyed && len(s.writes) > 1 {
 		return nil, s.Close()
 	}
 	return s, err
@@ -203,7 +211,8 @@ func (l *changeLog) readFirst(table string) error {
 	if err != nil {
 		return err
 	}
-	// If a column is named _rowid_, the query reads that column instead of the row id.
+	// This query has a known limitation: if the table has a column named _rowid_, it reads that column
+	// instead of the row id.
 	query := "SELECT _rowid_ FROM " + table + " ORDER BY _rowid_"
 	if withoutRowID {
 		query = "SELECT 0 FROM " + table

@@ -95,7 +95,8 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// TestManyChanges checks that only the first rows are listed, however they are changed.
+// TestManyChanges checks that an event lists only the first rows of a large change, whichever kind of
+// statement makes the change.
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
@@ -115,8 +116,8 @@ func TestManyChanges(t *testing.T) {
 	}
 }
 
-// TestChangesOfRefusedRecords checks that rolled back changes are not captured, and that repeated changes
-// are captured only once.
+// TestChangesOfRefusedRecords checks that events omit changes that were rolled back. If a rollback forces
+// earlier records to run again, their changes must still be listed only once.
 func TestChangesOfRefusedRecords(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())

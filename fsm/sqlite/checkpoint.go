@@ -22,9 +22,9 @@ const (
 	// restartPages is the size of the WAL at which the writer itself runs a checkpoint, so
 	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
-	// largePages is the number of pages at which a lane's commit counts as large. A large commit is
-	// checkpointed in the background at a throttled pace, because a checkpoint by the writer would delay
-	// apply for too long.
+	// largePages is the number of written pages from which the commit of background SQL (see Lane) counts
+	// as large. A large commit is checkpointed in the background at a throttled pace, because a checkpoint
+	// on the writing connection would delay the next log entries for too long.
 	largePages = 1000
 	// overduePages is how far the WAL may grow past restartPages while the writer waits for the background
 	// checkpoints of large commits.
@@ -49,7 +49,7 @@ type checkpointer struct {
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
 	pages    int // the size after the last commit
 	lastWake int
-	due      int // the first size above restartPages, or 0 until then
+	due      int // the size when the WAL first exceeded restartPages, or 0 until then
 
 	mu sync.Mutex // held during a checkpoint
 	c  *conn
@@ -79,7 +79,8 @@ func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 		k.large.Add(1)
 	}
 	checkpoint = (overdue || k.due != 0 && k.large.Load() == 0) && !k.exclusive.Load()
-	// Each checkpoint needs two fsyncs, which delay the Raft log.
+	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
+	// needs two fsyncs, which delay the writes to the Raft log.
 	if !checkpoint && (large || pages-k.lastWake >= checkpointPages) {
 		k.lastWake = pages
 		select {
@@ -107,8 +108,8 @@ func (k *checkpointer) run(ctx context.Context) {
 }
 
 // request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint
-// copies the whole WAL, complete is called with the number of pages in the WAL, before the checkpointer
-// does anything else.
+// copies the whole WAL, the callback complete receives the number of pages in the WAL, before the
+// checkpointer does anything else.
 func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
 	done := make(chan error, 1)
 	select {
@@ -119,7 +120,8 @@ func (k *checkpointer) request(ctx context.Context, complete func(pages int) err
 	}
 }
 
-// checkpoint runs one checkpoint. If it copies the whole WAL, it calls complete, which may be nil.
+// checkpoint runs one checkpoint. If it copies the whole WAL, it invokes the callback complete, which may
+// be nil.
 func (k *checkpointer) checkpoint(complete func(pages int) error) error {
 	k.location.replacing.RLock()
 	defer k.location.replacing.RUnlock()

@@ -23,8 +23,9 @@ const (
 	// chunkPages their number of pages.
 	chunkBytes = 8 << 20
 	chunkPages = chunkBytes / pageSize
-	// deleteRoom is the disk space that a growing snapshot copy must leave free, on top of the reserve for
-	// snapshots, so that the node still accepts deletes afterwards.
+	// deleteRoom is the disk space that must stay free while the database is copied for a snapshot, so that
+	// the node still accepts deletes afterwards. It comes on top of the space that every snapshot must
+	// leave free.
 	deleteRoom = 80 << 20
 )
 
@@ -117,7 +118,8 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	// After the database has shrunk, rewrite the chunks, because patched files would still contain the
 	// deleted rows.
 	patch = patch && !c.isOversized(size)
-	// There must be space for the patches, and for rewriting all files without them.
+	// Use patches only if the disk has room for twice the database: once for the patches, and once for
+	// rewriting all chunk files later.
 	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
 	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
 	c.files = append(c.files, make([]string, max(0, len(files)-len(c.files)))...)[:len(files)]
@@ -139,7 +141,9 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.size.Store(size)
 	c.largest.Store(max(c.largest.Load(), size))
 	if i.generation != c.generation {
-		clear(c.sizes) // The database was replaced after the image was taken.
+		// The database was replaced after the image was taken, so the next update must compare every chunk
+		// again.
+		clear(c.sizes)
 	}
 	return files, c.removeStale()
 }
@@ -150,8 +154,9 @@ func (c *chunkedCopy) isOversized(size int64) bool {
 	return largest-size >= max(chunkBytes, largest/16)
 }
 
-// roomBesideCopy returns the space that a growing copy must leave: for deletes, and for the checkpoint that extends the
-// database file to the size of the image.
+// roomBesideCopy returns the disk space that must stay free while the snapshot copy grows. It consists of
+// deleteRoom, plus the bytes by which a checkpoint will extend the database file to reach the size of the
+// image i.
 func roomBesideCopy(i *image) int64 {
 	return deleteRoom + max(int64(i.pages)*pageSize-sizeOnDisk(i.db.Name()), 0)
 }
@@ -195,8 +200,9 @@ func (c *chunkedCopy) replaced() {
 	clear(c.sizes)
 }
 
-// write stores b in a new file for the given chunk, and returns the file's name. If the existing file, old,
-// already has that content, it returns old instead.
+// write stores b in a new file for the given chunk, and returns the file's name. The parameter old names
+// the chunk's existing file, if any. If that file already contains b, its name is returned and nothing is
+// written.
 func (c *chunkedCopy) write(chunk int, old string, b []byte) (name string, err error) {
 	if old != "" {
 		if same, err := equalFile(filepath.Join(c.dir, old), b); same || err != nil {

@@ -52,7 +52,7 @@ func TestIncrementalCopy(t *testing.T) {
 	written(3)
 	written(0)
 	r.must(sql("UPDATE t SET a = 1 WHERE id = 3000"))
-	written(2) // One of the two chunks holds the replay log.
+	written(2) // Two chunks have changed: one holds the updated row, and the other holds the replay log.
 	s := r.snapshot()
 	r.close()
 	r.open()
@@ -87,8 +87,8 @@ func TestCopyRemoved(t *testing.T) {
 	}
 }
 
-// TestSnapshotAfterRestore checks a snapshot that is taken after a restore, without a write in
-// between.
+// TestSnapshotAfterRestore checks that a snapshot contains the whole database even if it is taken right
+// after a restore, without a write in between.
 func TestSnapshotAfterRestore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())

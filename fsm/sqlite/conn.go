@@ -43,7 +43,8 @@ type conn struct {
 	own        map[string]*sqlite3.Stmt // internal statements, by text
 	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
-	// suspect is true if SQLite has logged a malformed page, which conn.refusal then verifies.
+	// suspect is true if SQLite has logged that a page is malformed. conn.refusal then checks whether the
+	// file is really damaged.
 	suspect bool
 
 	// schemaChanges is the value that readers.schemaChanges had when this read connection last loaded the
@@ -204,7 +205,7 @@ func (c *conn) queryEach(sql string, fn func(row *sqlite3.Stmt) error) error {
 	return errors.Join(err, s.Err(), s.Close())
 }
 
-// bounded calls fn, and interrupts the statements that fn runs once the budget left is exhausted.
+// bounded calls fn, and interrupts the statements that fn runs once they have used up the given budget.
 func (c *conn) bounded(left *budget, fn func() error) error {
 	defer c.db.SetInterrupt(c.db.SetInterrupt(left))
 	return fn()
@@ -276,7 +277,9 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 // compile compiles a client's text. It must be a single statement that clients may run.
 func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 	if syntax.FirstWord(sql) == "VACUUM" {
-		return nil, errVacuum // SQLite does not consult the authorizer while it compiles VACUUM.
+		// VACUUM has to be rejected here, because SQLite does not consult the authorizer while compiling
+		// it.
+		return nil, errVacuum
 	}
 	c.authorizer.begin(sql)
 	defer c.authorizer.end()
@@ -377,7 +380,9 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	c.host.resetSteps()
 	n := s.ColumnCount()
 	if n == 0 {
-		left.checks++ // Compensate for the driver's own call of left.Err.
+		// The driver calls left.Err once before it runs the statement. That call must not count against the
+		// budget.
+		left.checks++
 		return res, s.Exec()
 	}
 	for i := range n {

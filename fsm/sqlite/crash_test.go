@@ -74,7 +74,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// applyStepwise applies an entry and calls at after each of its steps.
+// applyStepwise applies an entry, and invokes the given callback after each stage of applying it.
 func (r *replica) applyStepwise(at func(stage string), records ...[]byte) []record.Result {
 	r.t.Helper()
 	r.index++
@@ -106,7 +106,8 @@ func (want *recording) recover(t *testing.T, dir string) {
 	r := newReplica(t, dir)
 	local := r.restore(want.snapshot)
 	t.Logf("own file: %v, replaying: %v", local, r.Replaying())
-	// checkState compares the state after n entries, unless the database is still ahead.
+	// checkState compares the database with the state that was recorded after n entries. It does nothing
+	// while the database file still contains entries that the replay has not reached.
 	checkState := func(n int) {
 		t.Helper()
 		if !r.Replaying() {

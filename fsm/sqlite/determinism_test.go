@@ -104,7 +104,8 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// copyDir copies the files of a store that is open: what a crash would leave.
+// copyDir copies the files of an open store to a new directory. The copy resembles the files that a crash
+// would leave.
 func copyDir(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()

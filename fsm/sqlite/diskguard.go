@@ -9,20 +9,23 @@ import (
 )
 
 const (
-	// checkedBytes is the number of bytes that an SQL lane may read or write between two checks by its
+	// checkedBytes is the number of bytes that background SQL may read or write between two checks by its
 	// diskGuard.
 	checkedBytes = 8 << 20
-	// logRoom is the disk space that a statement must leave free even if it may use the disk reserve, so
-	// that the Raft log still has room for the record that ends the statement.
+	// logRoom is the disk space that a statement must always leave free, even if it is allowed to use the
+	// node's reserve of disk space. The Raft log needs this room for the record that commits or aborts the
+	// statement.
 	logRoom = 80 << 20
 )
 
-// A diskGuard watches the file accesses of an SQL lane, and interrupts the running step before it fills the
-// disk, or when the lane is closed. A step budget is not enough, because a single VM instruction can sort
-// or drop gigabytes.
+// A diskGuard watches the file accesses of SQL that runs in the background (see Lane). It interrupts the
+// running statement before it fills the disk, or when the Lane is closed. Checking between VM instructions
+// would not be enough, because a single instruction can sort or drop gigabytes.
 type diskGuard struct {
-	w        *writer
-	approved bool  // true if the log has committed the lane, which may then use the disk reserve
+	w *writer
+	// approved is true if the transaction's commit is already in the log. The transaction is then allowed
+	// to use the node's reserve of disk space.
+	approved bool
 	step     *Step // the step that is running
 
 	read, written int // bytes since the last check
@@ -69,9 +72,9 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	return nil
 }
 
-// shrinkWAL truncates the WAL to free the space that the lane has used. The lane must have been rolled
-// back. Truncating is safe, because the writer holds SQLite's write lock, and readers use only committed
-// frames.
+// shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been
+// rolled back. Truncating is safe, because the writer holds SQLite's write lock, and readers use only
+// committed frames.
 func (g *diskGuard) shrinkWAL() error {
 	wal := g.w.location.path + "-wal"
 	if g.walBytes == 0 || sizeOnDisk(wal) <= g.walBytes {

@@ -84,8 +84,8 @@ func TestEngineNames(t *testing.T) {
 	}
 }
 
-// TestEngineOffsets checks the offsets of values, results and statements through work whose
-// exact count is known.
+// TestEngineOffsets checks the hard-coded offsets into SQLite's structs. It runs statements whose cost is
+// known exactly, and expects the meter, which reads through those offsets, to report that cost.
 func TestEngineOffsets(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)
@@ -100,7 +100,8 @@ func TestEngineOffsets(t *testing.T) {
 		{"SELECT unicode(12345) FROM t", 0},
 		{"SELECT unicode(zeroblob(1600))", 1600/writtenPerStep + 1600/bytesPerStep},
 		{"SELECT instr(text, substr(text, 1, 116)) FROM t", 16000/bytesPerStep + 116/writtenPerStep + 16116/bytesPerStep + 16000*100/pairsPerStep("_instrFunc")},
-		// The window adds three texts and removes one. Its three results contain one, two and two texts.
+		// The sliding window adds three texts and removes one. It produces three rows, which concatenate
+		// one, two and two texts. The expected cost is the sum of these parts.
 		{"SELECT group_concat(text) OVER (ROWS 1 PRECEDING) IS NULL FROM t, generate_series(1, 3)", 3*(16000/bytesPerStep) + 16000/writtenPerStep + 2*(32001/writtenPerStep) + 16000/bytesPerStep + 32001/movedPerStep},
 	} {
 		exec(c.sql)
@@ -126,7 +127,7 @@ func TestEngineOffsets(t *testing.T) {
 	}
 }
 
-// TestFileHooks checks that written pages are reported.
+// TestFileHooks checks that the hooks on SQLite's file methods report the pages that a transaction writes.
 func TestFileHooks(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)

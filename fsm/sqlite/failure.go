@@ -20,8 +20,8 @@ import (
 // replace the code of a failed read. An error therefore counts as local only if there is evidence of a
 // problem with the files.
 
-// refusal converts err to the fault that refuses the statement, or returns nil if err is a local failure.
-// The caller must not modify the result.
+// refusal converts err to the error that the client receives for its statement. It returns nil if err is
+// caused by a problem of this machine, such as a failing disk. The caller must not modify the result.
 func (c *conn) refusal(err error) *fault.Error {
 	if c.suspect && c.isMalformed() {
 		c.host.ioErr = cmp.Or(c.host.ioErr, error(sqlite3.CORRUPT))
@@ -76,7 +76,8 @@ func (c *conn) noteLog(code sqlite3.ExtendedErrorCode, text string) {
 // content that clients wrote, and are ignored.
 func (c *conn) isMalformed() (malformed bool) {
 	c.suspect = false
-	// Ignore the error: unless it sets c.suspect, it concerns the content and not the pages.
+	// The error can be ignored. If a page is damaged, SQLite logs that, which sets c.suspect again. Any
+	// other error concerns only data that clients have written.
 	_ = c.bounded(newBudget(), func() error {
 		return c.queryEach("PRAGMA quick_check(1)", func(row *sqlite3.Stmt) error {
 			malformed = strings.HasPrefix(row.ColumnText(0), "*** in database main ***")
@@ -128,8 +129,9 @@ func isEnginePanic(err error) bool {
 	return errors.As(err, &panicked)
 }
 
-// classify is like refusal, but also handles panics of the engine. If err is a panic, or if the engine
-// panics while refusal checks the database, the connection is unusable, and the panic is returned as lost.
+// classify is like conn.refusal, but also handles panics of the engine. If err is such a panic, or if the
+// engine panics while conn.refusal checks the database, the panic is returned as the second result. The
+// connection is then unusable.
 func (c *conn) classify(err error) (f *fault.Error, lost *enginePanic) {
 	if errors.As(err, &lost) {
 		return nil, lost

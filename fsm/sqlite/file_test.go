@@ -129,7 +129,8 @@ func TestWALIsBounded(t *testing.T) {
 		}
 		return info.Size()
 	}
-	// The WAL file stops growing once the WAL restarts, so the bytes written then exceed its size.
+	// Write until the total clearly exceeds the size of the WAL file. That can only happen once the WAL
+	// restarts and reuses its space.
 	const limit = 200 << 20
 	for written := int64(0); written-size(r.path+"-wal") < 32<<20; written += 4_000_000 {
 		r.must(sql("REPLACE INTO t VALUES (1, randomblob(2000000)), (2, randomblob(2000000))"))

@@ -77,8 +77,9 @@ func (h *host) hookFiles(vfs uint32) bool {
 	})
 }
 
-// wrap replaces the engine function that is referenced at the address pointer with the result of wrapper.
-// It ignores a null reference, and returns false if the function does not have the type F.
+// wrap replaces an engine function with the result of calling wrapper on it. The parameter pointer is the
+// address of a C function pointer to that function. wrap ignores a null function pointer, and returns false
+// if the function does not have the type F.
 func wrap[F any](h *host, pointer uint32, wrapper func(F) F) bool {
 	table, index := *h.env.X__indirect_function_table(), h.get32(pointer)
 	call, ok := table[index].(F)

@@ -21,15 +21,16 @@ import (
 // There are two kinds of database files. A shrinking file has auto_vacuum=INCREMENTAL, and a plain file does not.
 // See docs/decisions/0049-disk-space.md.
 
-// FormatShrinkingFile is the format that the log must have reached before the database may be a shrinking file.
-// Programs that do not understand this format damage such a file when they drop a table.
+// FormatShrinkingFile is the record format that the log must have reached before the database may use
+// incremental auto-vacuum, which lets its file shrink. Releases that predate this format would damage such
+// a file when they drop a table.
 const FormatShrinkingFile = record.FormatShrinkingFile
 
 const sqlShrinking = "PRAGMA auto_vacuum=INCREMENTAL"
 
-// FollowFormat chooses between a plain and a shrinking file according to format, the record format of the
-// log. It has no effect once any SQL has been applied. It must be called before the first entry, after
-// Commit and after a restore, with readers excluded.
+// FollowFormat decides whether the database file uses incremental auto-vacuum, given the newest record
+// format in the log. It has no effect once any SQL has been applied. It must be called before the first
+// entry, after Commit and after a restore, while readers are locked out.
 func (s *Store) FollowFormat(format uint64) error {
 	if s.at.entry != 0 || !s.writerIsFree() {
 		return nil
@@ -41,8 +42,9 @@ func (s *Store) FollowFormat(format uint64) error {
 	return s.fatal(s.replaceDatabase(s.location.remove))
 }
 
-// writerIsFree reports whether the writing connection is available, that is, no lane is running and no
-// replay is in progress. It is called between entries.
+// writerIsFree reports whether the writing connection is available: no SQL is running on it in the
+// background, and the store is not replaying entries that the database already contains. It is called
+// between entries.
 func (s *Store) writerIsFree() bool {
 	return s.replayUntil == 0 && (s.lane == nil || s.lane.done == nil)
 }
@@ -82,7 +84,7 @@ func (s *Store) Convert(ctx context.Context) (converted bool, err error) {
 	return converted, s.fatal(err)
 }
 
-// copyAsShrinking copies a database to a shrinking file, and verifies the copy.
+// copyAsShrinking copies a database to a new file that uses incremental auto-vacuum, and verifies the copy.
 func copyAsShrinking(ctx context.Context, from, to location) error {
 	var schema []schemaRow
 	err := unrestricted(ctx, from, func(c *conn) (err error) {
@@ -147,8 +149,8 @@ func digestOfFile(ctx context.Context, loc location) (uint64, error) {
 	return d.Sum64(), err
 }
 
-// writeChecksums gives every page of a file its checksum. The engine omits the checksums of the pages that it writes
-// to a new file before the first page.
+// writeChecksums stores the checksum in every page of the database file at path. This is needed because, in
+// a new file, the engine starts adding checksums only once it has written page 1.
 func writeChecksums(path string) error {
 	f, err := durable.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -187,8 +189,8 @@ func (c *conn) schemaRows() (rows []schemaRow, err error) {
 	return rows, err
 }
 
-// restoreSchemaRows resets the schema table to rows, its contents before a VACUUM. This is needed because
-// VACUUM sorts the rows by type, and drops sqlite_sequence if no table uses it.
+// restoreSchemaRows resets the schema table to the given rows, which were read before a VACUUM. This is
+// needed because VACUUM sorts the rows by type, and drops sqlite_sequence if no table uses it.
 func (c *conn) restoreSchemaRows(rows []schemaRow) error {
 	script := "BEGIN;"
 	if slices.ContainsFunc(rows, func(r schemaRow) bool { return r.name == "sqlite_sequence" }) {

@@ -68,7 +68,8 @@ func (w *writer) checkForeignKeys(format uint64) error {
 	exact := format >= record.FormatExactForeignKeys
 	deferred, postponed := w.c.host.violations()
 	switch {
-	case exact && w.keys.wereOff: // The count is unreliable if enforcement was off, so check all rows below.
+	// SQLite's violation count is unreliable if enforcement was off, so all rows are checked below.
+	case exact && w.keys.wereOff:
 	case deferred > 0 || postponed > 0 || exact && deferred+postponed != 0:
 		return errForeignKey
 	case !w.keys.wereOff:

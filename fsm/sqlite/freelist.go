@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// SQLite lists its free pages in a chain of trunk pages. It never uses the content of the listed pages, which it
-// calls leaves, and a page of zeros has a valid checksum. The leaves can therefore be holes in a file, and every
-// release can use such a file.
+// SQLite lists its free pages in a chain of trunk pages, and calls the listed pages leaves. It never uses
+// the content of a leaf, and a page of zeros has a valid checksum. The leaves can therefore be turned into
+// holes in a sparse file, and older releases can still use that file.
 
 // The offsets of the free list in SQLite's file format.
 const (
@@ -100,8 +100,8 @@ func punchFreePages(path string) error {
 }
 
 // filledHoles estimates how many bytes the current transaction will write to holes in the database file,
-// which have no disk space allocated yet. The estimate is capped at the transaction's growth, because a
-// file that the file system compresses also looks sparse.
+// which have no disk space allocated yet. A file on a compressing file system appears to have more holes
+// than it does, so the estimate is capped at the number of bytes that the transaction has added.
 func (w *writer) filledHoles() int64 {
 	info, err := os.Stat(w.location.path)
 	if err != nil {

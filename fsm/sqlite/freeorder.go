@@ -68,8 +68,8 @@ func (h *host) sortFreeList() error {
 	return nil
 }
 
-// vacuumOrder yields each page in free once, in the order in which a vacuum takes them. pages is the size
-// of the database.
+// vacuumOrder yields each of the given free pages once, in the order in which an incremental vacuum takes
+// them from the free list. pages is the size of the database.
 func (h *host) vacuumOrder(free *roaring.Bitmap, pages uint32) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		lowest := free.Iterator()
@@ -88,8 +88,9 @@ func (h *host) vacuumOrder(free *roaring.Bitmap, pages uint32) iter.Seq[uint32] 
 	}
 }
 
-// appendTrunk writes leaves to the page trunk, and links that page to the end of the free list. previous is
-// the preceding trunk page, or 1 for the first trunk.
+// appendTrunk writes a trunk page that lists the given leaves, and links it to the end of the free list.
+// The parameter trunk is the number of that page. previous is the number of the preceding trunk page, or 1
+// if there is none.
 func (h *host) appendTrunk(previous, trunk uint32, leaves []uint32) error {
 	err := h.withPage(trunk, true, func(page []byte) {
 		clear(page)

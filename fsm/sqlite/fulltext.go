@@ -8,13 +8,14 @@ import (
 // fullText holds the cached settings of a full-text table.
 type fullText struct {
 	// countsRows is true for tables with the option contentless_delete, for which FTS5 stores a row count
-	// in each segment. Rows without tokens create no segment, so they stay in the connection's pending
-	// count until a rollback resets it.
+	// in each index segment. Rows without tokens create no segment, so FTS5 remembers them in the
+	// connection and counts them in a later segment. That would make the stored data depend on the
+	// connection, so writer.prepareCommit resets the pending count.
 	countsRows bool
 }
 
-// prepareFullText loads the settings of the full-text tables among tables, before a statement writes to
-// them.
+// prepareFullText loads the settings of every full-text table in the given list, before a statement writes
+// to those tables.
 func (l *changeLog) prepareFullText(tables []string) error {
 	for _, name := range tables {
 		virtual, err := l.isVirtual(name)
@@ -33,9 +34,9 @@ func (l *changeLog) prepareFullText(tables []string) error {
 	return nil
 }
 
-// loadSettings forces the named full-text table to load its settings. FTS5 normally loads them on the first
-// read of the index, but the commands 'rebuild' and 'delete-all' write a version number without reading
-// first.
+// loadSettings forces the named full-text table to load its settings, which FTS5 normally does only on the
+// first read of the index. The commands 'rebuild' and 'delete-all' store a version number without reading
+// first, so the stored number would otherwise depend on whether the connection had used the table before.
 func (l *changeLog) loadSettings(name string) (fullText, error) {
 	table, ok := l.loaded[name]
 	if ok {
@@ -43,7 +44,9 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	}
 	nothing := "SELECT 1 FROM main." + sqlite3.QuoteIdentifier(name) + `('""')`
 	err := l.c.queryEach(nothing, func(*sqlite3.Stmt) error { return nil })
-	if err != nil && l.c.refusal(err) == nil { // A refusal is expected if the virtual table is not an FTS5 table.
+	// Return only failures of the machine. An ordinary SQL error is expected if the virtual table is not an
+	// FTS5 table.
+	if err != nil && l.c.refusal(err) == nil {
 		return table, err
 	}
 	// Search for a prefix of contentless_delete, because FTS5 accepts abbreviated option names.
@@ -73,8 +76,8 @@ const (
 	planSpecial = 3 // FTS5_PLAN_SPECIAL
 )
 
-// registerFullText adds FTS5. The module draws a random prefix for the values of fts5_locale(), which has to be
-// the same in all connections.
+// registerFullText adds FTS5 to the connection. It uses a fixed random seed, because FTS5 draws a random
+// prefix for the values of fts5_locale(), and that prefix has to be the same in all connections.
 func (c *conn) registerFullText() error {
 	c.host.reseed(0)
 	defer c.host.unseed()

@@ -124,7 +124,7 @@ func (r *replica) try(records ...[]byte) ([]record.Result, error) {
 	return results, r.Next()
 }
 
-// must applies an entry none of whose records may be refused.
+// must applies an entry, and fails the test if any of its records is refused.
 func (r *replica) must(records ...[]byte) []record.Result {
 	r.t.Helper()
 	results := r.apply(records...)

@@ -11,14 +11,16 @@ import (
 // A single VM step can do a lot of work: count(*) walks a whole table, reading a column after a long value
 // visits all pages of that value, an operator compares or copies a long value, and a virtual table searches
 // its index. This file estimates such hidden work and charges it to the request's quota, so that an
-// expensive request moves to a lane. Except for commandSteps, the work does not count toward maxSteps.
+// expensive request is recognized as slow and runs in the background. Except for commandSteps, the hidden
+// work does not count toward the hard limit maxSteps.
 
 const (
 	// stepsPerPage is the cost of reading a page that may not be cached.
 	stepsPerPage = 16
-	// writtenScanFactor multiplies the steps of a statement that reads and writes the same table. The page
-	// reads of that table cannot be counted, because they are indistinguishable from reads of free pages.
-	// The factor assumes that a scan takes at least three steps per page.
+	// writtenScanFactor multiplies the VM steps of a statement that reads and writes the same table, as a
+	// substitute for counting its page reads. Those reads cannot be told apart from reads of free pages,
+	// whose number differs between nodes. The factor assumes that a scan takes at least three steps per
+	// page.
 	writtenScanFactor = stepsPerPage / 3
 )
 
@@ -43,9 +45,10 @@ type hiddenWork struct {
 	program      uint32 // the address of the statement whose operands are counted, or 0
 }
 
-// hiddenWorkOf returns the kinds of hidden work to count for s. Page reads can usually be counted, because
-// the B-trees have the same shape on all nodes. The exceptions are the schema table, which contains page
-// numbers, and virtual tables, which have caches.
+// hiddenWorkOf returns which kinds of work within VM steps are counted for s. Only work that is the same on
+// all nodes may be counted. That usually includes page reads, because the B-trees have the same shape
+// everywhere. Page reads are not counted if s uses the schema table, which contains page numbers, or a
+// virtual table, which has caches.
 func (w *writer) hiddenWorkOf(s *statement) (hiddenWork, error) {
 	counts := hiddenWork{virtual: true, commands: true}
 	if s.schema {
@@ -88,8 +91,8 @@ func (s *statement) rewritesTable() bool {
 	return word == "REINDEX" || word == "ANALYZE" || len(s.alters) > 0
 }
 
-// countingHiddenWork wraps the engine function entry so that its page reads or index searches are counted.
-// It returns nil if the function does neither.
+// countingHiddenWork wraps entry, an element of the engine's function table, so that its page reads or
+// index searches are counted. It returns nil if the function does neither.
 func (h *host) countingHiddenWork(name string, entry any) any {
 	switch call := entry.(type) {
 	case func(int32, int32, int32, int32) int32:
@@ -158,8 +161,9 @@ func (h *host) isIndexCommand(n, args int32) bool {
 	return length != 0 && length != len("delete")
 }
 
-// commandSteps is the cost of an FTS5 command that processes a whole index. Its real work is not limited,
-// so that a large index can be maintained, but a request cannot repeat it without end.
+// commandSteps is the flat cost, in VM steps, of an FTS5 command that processes a whole index, such as
+// 'optimize'. Charging a flat cost lets the command finish on an index of any size, but still limits how
+// often one request can run it.
 const commandSteps = maxSteps / 200
 
 // mayCommand charges commandSteps if the arguments of an xUpdate call contain an FTS5 command that
@@ -178,8 +182,9 @@ func (h *host) mayCommand(n, args int32) bool {
 	return true
 }
 
-// maySearch reports whether a virtual table may start a search whose cost cannot be measured. If the
-// request has a quota, such a search exhausts it, so that the request moves to a lane.
+// maySearch reports whether a virtual table is allowed to start a search whose cost cannot be measured. If
+// the request runs under a quota, such a search uses up the whole quota, so that the request counts as slow
+// and runs in the background instead.
 func (h *host) maySearch() bool {
 	if !h.meter.counts.virtual {
 		return true

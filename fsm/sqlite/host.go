@@ -33,8 +33,8 @@ type host struct {
 	hidesCounters bool  // true while FTS5's counters are hidden; see hidingCounters
 	// updated is called with the arguments of every xUpdate of a virtual table.
 	updated func(n, args int32)
-	// written is called for every page that is written to the WAL. Spurious calls are
-	// possible.
+	// written is called for every page that is written to the WAL. It may occasionally be called for a page
+	// that was not written.
 	written func(page uint32)
 	// beforeWrite is called with the size of every write to a file.
 	beforeWrite func(bytes int)
@@ -114,8 +114,8 @@ func (h *host) clearInterrupt() { h.put32(uint32(h.db)+dbInterrupted, 0) }
 // has failed with CORRUPT.
 func (h *host) isDoomed() bool { return h.get64(h.db+dbFlags)&flagDoomed != 0 }
 
-// violations returns SQLite's two counts of foreign key violations. deferred covers the constraints that
-// are declared as deferred, and postponed covers the constraints that PRAGMA defer_foreign_keys has
+// violations returns SQLite's two counts of foreign key violations. The first count covers the constraints
+// that are declared as deferred. The second covers the constraints that PRAGMA defer_foreign_keys has
 // deferred.
 func (h *host) violations() (deferred, postponed int64) {
 	return int64(h.get64(h.db + dbDeferred)), int64(h.get64(h.db + dbPostponed))
@@ -234,8 +234,9 @@ func (h *host) put64(at int32, v uint64) {
 	binary.LittleEndian.PutUint64(h.env.Memory.Buf[uint32(at):], v)
 }
 
-// functions replaces the SQL functions that return SQLite's own random numbers or counters of
-// the connection. It removes those that the driver provides only with some versions of Go.
+// functions replaces the SQL functions whose results would differ between nodes, because they return random
+// numbers or counters of the connection. It also removes the SQL functions that the driver provides only
+// with some versions of Go.
 func (h *host) functions(db *sqlite3.Conn, totalChanges func() int64) error {
 	return errors.Join(
 		db.CreateFunction("uuid", 0, 0, nil),

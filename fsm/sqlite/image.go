@@ -80,8 +80,9 @@ func (i *image) readIndex(path string) error {
 		return err
 	}
 	var b [indexBytes]byte
-	// An SQL lane may restart the WAL concurrently, which resets first the header and then the count of
-	// checkpointed frames. Read the two in the opposite order to get a consistent result.
+	// SQL that runs in the background may restart the WAL concurrently. A restart resets first the header
+	// and then the count of checkpointed frames, so read the two in the opposite order to get a consistent
+	// result.
 	if _, err = f.ReadAt(b[indexBackfilled:], indexBackfilled); err == nil {
 		_, err = f.ReadAt(b[:indexBackfilled], 0)
 	}
@@ -126,8 +127,8 @@ func (i *image) index() error {
 	return i.readFreeList()
 }
 
-// read fills b with whole pages, starting at the zero-based index first, and returns the
-// number of bytes.
+// read fills b with whole pages and returns the number of bytes read. The parameter first is the zero-based
+// index of the page to start at.
 func (i *image) read(b []byte, first uint32) (int, error) {
 	b = b[:min(len(b), int(i.pages-first)*pageSize)]
 	n, err := i.db.ReadAt(b, int64(first)*pageSize)
@@ -142,8 +143,8 @@ func (i *image) read(b []byte, first uint32) (int, error) {
 	return len(b), nil
 }
 
-// readPage updates page, which was read from the file, to its version in the image. whole
-// reports whether the file contained all of it.
+// readPage updates page, which was read from the database file, to the version that belongs to the image.
+// The parameter whole is true if the file contained the complete page.
 func (i *image) readPage(page []byte, number uint32, whole bool) error {
 	if number == lockPage {
 		return nil // SQLite does not use this page

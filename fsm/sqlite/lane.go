@@ -15,7 +15,8 @@ import (
 const (
 	// maxLaneResults is the total size of the results that a lane retains for clients that retry a request.
 	maxLaneResults = 4 * maxRowBytes
-	// LongStep is the duration above which SQL counts as slow, so that apply should not block on it.
+	// LongStep is the duration above which SQL counts as slow. Slow SQL should run in the background, so
+	// that it does not delay the following log entries.
 	LongStep = 20 * time.Millisecond
 )
 
@@ -35,7 +36,8 @@ type Step struct {
 	Time   int64            // the store's time in Unix ms
 	Seed   uint64           // the seed for the step's random numbers
 
-	// Limits determines when the step is stopped with an Excess. It has no other effect on the result.
+	// Limits determines how much the step may cost before it is stopped (see Excess). It has no other
+	// effect on the result.
 	Limits record.SQLLimits
 }
 
@@ -81,9 +83,9 @@ type Outcome struct {
 	unchecked bool               // foreign keys were off, so the commit must check all tables
 }
 
-// Excess describes the step at which a lane has exceeded a cost limit on this node. Costs can differ
-// between nodes, so the refusal becomes the request's result only through a record in the log. An Excess is
-// immutable.
+// Excess describes the step at which a Lane has exceeded a cost limit on this node. Another node may stay
+// within the limit, because costs differ between nodes. The request is therefore not refused until a record
+// in the log says so. An Excess is immutable.
 type Excess struct {
 	Step   uint64 // the zero-based index of the step
 	Op     record.SQLStepOp
@@ -288,12 +290,13 @@ func (l *Lane) keep(o Outcome) {
 	}
 }
 
-// finish cancels the queries of a started lane and waits until the lane is idle, so that close interrupts
-// nothing. It waits both for pending steps and for steps that are being repeated because a query broke the
-// connection. It returns errStopped if ctx is done first.
+// finish cancels the queries of a started lane and waits until the lane is idle, so that a later call of
+// close has nothing to interrupt. It waits both for pending steps and for steps that are being repeated
+// because a query broke the connection. It returns errStopped if ctx is done first.
 func (l *Lane) finish(ctx context.Context) error {
 	l.cancelQueries()
-	if l.Wait(ctx) != nil && ctx.Err() != nil { // The caller gets any other error from l.failure.
+	// Other errors of Wait are ignored here, because the caller gets them from l.failure.
+	if l.Wait(ctx) != nil && ctx.Err() != nil {
 		return errStopped
 	}
 	l.session <- <-l.session

@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// testLane returns a store whose lane has run statements.
+// testLane returns a store with an open Lane that has run the given statements.
 func testLane(t *testing.T, checkSpace func(int64, bool) error, statements ...string) (*Store, *Lane) {
 	t.Helper()
 	s, err := Open(Config{Path: filepath.Join(t.TempDir(), "test.db"), Open: true, CheckSpace: checkSpace})
@@ -205,8 +205,9 @@ func TestFailedLane(t *testing.T) {
 	}
 }
 
-// TestRollbackAfterLostConnection checks that a rollback recovers if the step that it interrupts has lost
-// its connection and failed to reconnect. The step's error is discarded, because the lane is closed.
+// TestRollbackAfterLostConnection checks that the store is usable after a rollback, even if the interrupted
+// statement has lost its connection and failed to reconnect. The rollback must notice this by itself,
+// because the errors of a closed Lane are discarded.
 func TestRollbackAfterLostConnection(t *testing.T) {
 	t.Parallel()
 	s, l := testLane(t, nil, "CREATE TABLE t(x)")

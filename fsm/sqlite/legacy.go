@@ -7,9 +7,9 @@ package sqlite
 // A Reading is the result of running a request under a step quota. See Store.Quickly.
 type Reading struct {
 	Slow bool // the quota was exceeded, so the record was refused
-	// Uncertain is true if another node may have reached a different value of Slow. The quota charges for
-	// the operands in a statement's registers, and these include values left over from an earlier execution
-	// on the same connection.
+	// Uncertain is true if another node may have reached a different value of Slow. That can happen because
+	// the measured cost includes the size of the values in a statement's VM registers, and a cached
+	// statement may still hold values from its previous execution on this node.
 	Uncertain bool
 	Random    bool // true if the request has drawn random numbers, which depend on when and how it runs
 }
@@ -20,8 +20,8 @@ type Override uint8
 // These are the possible values of an Override.
 const (
 	NoOverride Override = iota
-	// OverrideQuick ignores the cost of operands, so the request counts as slow only if it was slow on
-	// every node.
+	// OverrideQuick ignores the cost of large operands, which is the only cost that can differ between
+	// nodes. The request then counts as slow only if every node must have found it slow.
 	OverrideQuick
 	OverrideSlow
 )
@@ -44,8 +44,8 @@ func (o *operandCount) charge(bytes int) int {
 	return bytes / movedPerStep
 }
 
-// Quickly calls apply with a Runner that is limited to quickSteps, and reports whether the request has
-// exceeded that quota.
+// Quickly calls the function apply with a Runner that is limited to quickSteps, and reports whether the
+// request has exceeded that quota.
 func (s *Store) Quickly(override Override, apply func(Runner)) Reading {
 	q := &quota{operands: operandCount{waived: override == OverrideQuick}}
 	if override == OverrideSlow {
@@ -68,6 +68,6 @@ func (s *Store) randomDraws() uint64 {
 	return s.w.c.host.draws
 }
 
-// EntryIsFull reports whether the current entry can take no more SQL, because it has used up its step quota
-// or has committed a lane.
+// EntryIsFull reports whether the current entry can take no more SQL, because its requests have used more
+// than quickSteps, or because it commits SQL that has run in the background.
 func (s *Store) EntryIsFull() bool { return s.entry.steps > quickSteps }

@@ -15,8 +15,8 @@ import (
 const (
 	// maxLength is the maximum size of a value, a row and a statement in bytes.
 	maxLength = 2 << 20
-	// maxPattern is the maximum size of the pattern of a LIKE or GLOB, whose cost is
-	// the product of both lengths.
+	// maxPattern is the maximum size of a LIKE or GLOB pattern. The cost of a match is the length of the
+	// pattern times the length of the text.
 	maxPattern = 1000
 	// maxSteps is how many steps of SQLite's virtual machine a record may take: a few
 	// seconds of one core, or up to ten if it writes rows.
@@ -25,8 +25,9 @@ const (
 	// already run them. A record that reaches it is not doing what the other node measured, so this node
 	// stops rather than hang.
 	runawaySteps = 10 * maxSteps
-	// maxRepeated is how many steps an entry may repeat after rollbacks. Once it is exceeded,
-	// the remaining records of the entry are refused, if they are older than record.FormatScheduled.
+	// maxRepeated limits the VM steps that an entry may spend on running its earlier records again, which
+	// is necessary whenever SQLite rolls back the whole transaction. Beyond this limit, the entry's
+	// remaining records are refused if they are older than record.FormatScheduled.
 	maxRepeated = maxSteps / 5
 	// maxRows and maxRowBytes limit what the statements of a record return.
 	maxRows     = 10_000
@@ -43,13 +44,13 @@ const (
 // calls happen at the same steps on every node.
 const progressSteps = 1000
 
-// budget is what the statements of a record may still use. It implements context.Context to
-// interrupt a runaway statement without a clock: the engine calls Err every progressSteps
-// steps. For a statement that finishes, the exact number of steps decides whether it exceeded
+// budget tracks how many VM steps, rows and bytes the statements of a record may still use. It implements
+// context.Context in order to interrupt a runaway statement without a clock: the engine calls Err every
+// progressSteps steps. For a statement that finishes, the exact number of steps decides whether it exceeded
 // the limit.
 type budget struct {
 	context.Context
-	checks      int // remaining calls of Err
+	checks      int // how many more times Err can be called before it interrupts the statement
 	steps       int
 	rows        int
 	bytes       int
@@ -65,7 +66,7 @@ type budget struct {
 	// The fields below are set only for queries, which can also time out.
 	deadline time.Time
 	end      time.Time // the end of the request's own timeout, or zero if it has none
-	lifted   bool      // true if that timeout replaces the default limits
+	lifted   bool      // true if the request's own timeout replaces the default limits
 	timedOut bool      // the query was canceled or its deadline has passed
 	slice    timeSlice
 }
@@ -77,15 +78,17 @@ func newBudget() *budget {
 	}
 }
 
-// newBudget returns a budget for the store's internal statements. Closing the current lane also interrupts
-// them.
+// newBudget returns a budget for the store's internal statements. If they run as part of a Lane, closing
+// that Lane interrupts them.
 func (w *writer) newBudget() *budget {
 	left := newBudget()
 	left.Context = w.ctx
 	if w.approved {
 		left.lift()
 	}
-	if w.trusted { // No step limit is needed, because the size of the tables bounds the work of internal statements.
+	// A trusted transaction gets no step limit here. The internal statements still end, because their work
+	// is bounded by the size of the tables.
+	if w.trusted {
 		left.setSteps(endlessSteps)
 	}
 	return left

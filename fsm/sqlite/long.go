@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// This file implements record.SQLLimits. A lane does not enforce the timeout of a write itself. Instead,
-// one node watches the timeout and proposes a record that ends the request on all nodes. See
+// This file implements record.SQLLimits. Nodes do not enforce the timeout of a write independently.
+// Instead, one node watches the timeout and proposes a record that ends the request on all nodes. See
 // docs/decisions/0047-schedules.md.
 
 // endlessSteps is a number of steps that no statement reaches.
@@ -43,12 +43,13 @@ func withAdvice(f *fault.Error) *fault.Error {
 // because f may also name the failed statement.
 func mentions(f, cause *fault.Error) bool { return strings.Contains(f.Message, cause.Message) }
 
-// isExempt reports whether a statement has no limits on its steps and its growth.
+// isExempt reports whether a statement is exempt from the limits on VM steps and on database growth.
 func isExempt(limits record.SQLLimits, sql []byte) bool {
 	if !limits.Trusted || limits.Lifted() {
 		return limits.Trusted
 	}
-	// The work of these statements is bounded by the size of the tables. They run no triggers.
+	// The following statements are safe to exempt, because they run no triggers, and their work is bounded
+	// by the size of the tables.
 	switch text := string(sql); syntax.FirstWord(text) {
 	case "REINDEX", "ANALYZE", "ALTER":
 		return true
@@ -57,9 +58,9 @@ func isExempt(limits record.SQLLimits, sql []byte) bool {
 	}
 }
 
-// exempt lifts the limits on steps and growth for one statement, until restore is called. What the
-// statement uses does not count against later statements either. An in-memory database keeps its size
-// limits, because no diskGuard protects it.
+// exempt lifts the limits on VM steps and database growth for one statement, until restore is called. The
+// statement's steps and growth do not count against later statements either. An in-memory database keeps
+// its size limits, because there is no check of free space that would stop it from growing.
 func (w *writer) exempt(left *budget) (restore func()) {
 	c, steps := w.c, left.steps
 	left.setSteps(endlessSteps)

@@ -87,8 +87,8 @@ func (h *host) metered(name string, entry any) any {
 
 func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any {
 	match := name == "_likeFunc" || name == "_re_sql_func"
-	// An R*Tree calls length() when a connection first uses it. That call must not count, because it
-	// differs between nodes.
+	// An R*Tree calls length() when a connection first uses it. That call must not be counted, because
+	// nodes open their connections at different times and would arrive at different costs.
 	connects := name == "_lengthFunc"
 	pairs := pairsPerStep(name)
 	moves := name == "_groupConcatInverse"

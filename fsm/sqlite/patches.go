@@ -19,8 +19,9 @@ import (
 // snapshots are not affected.
 const (
 	patchBytes = 4 + pageSize
-	// maxPatches limits the number of patches in a chunk file, after which the file is rewritten. Allowing
-	// as many patches as the chunk has pages means that a changed page is written twice on average.
+	// maxPatches limits the number of patches in a chunk file, after which the file is rewritten. With this
+	// value, each changed page causes two page writes on average: its patch, and its share of the eventual
+	// rewrite.
 	maxPatches = chunkPages
 )
 

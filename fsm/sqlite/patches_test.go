@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// patched takes a snapshot that may have patches.
+// patched takes a snapshot in which changed pages are allowed to be stored as patches.
 func (r *replica) patched() snapshot {
 	r.t.Helper()
 	z, err := r.Freeze(true)
@@ -59,7 +59,9 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 	}
 }
 
-// TestPatchesAccumulate changes the database between snapshots until chunks are rewritten.
+// TestPatchesAccumulate takes a series of snapshots with many changes in between. It checks that they
+// restore correctly, and that the accumulated patches never make a snapshot much more than twice its
+// original size.
 func TestPatchesAccumulate(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -81,7 +83,8 @@ func TestPatchesAccumulate(t *testing.T) {
 	}
 }
 
-// TestTornPatches checks the copy after its files were truncated, as by a crash.
+// TestTornPatches truncates the chunk files of the snapshot copy, as a crash might, and checks that the
+// next snapshot still restores the correct database.
 func TestTornPatches(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -109,8 +112,9 @@ func TestTornPatches(t *testing.T) {
 	}
 }
 
-// TestPatchFormat builds a snapshot by hand: the last page of a chunk is wrong, and so is the
-// first of its two patches.
+// TestPatchFormat checks the encoding of patches with a handmade snapshot. A page with wrong content is
+// patched twice, and the restore must end up with the second patch, which has the right content. A patch
+// for a page outside its chunk must be rejected.
 func TestPatchFormat(t *testing.T) {
 	t.Parallel()
 	r := large(t)

@@ -11,8 +11,8 @@ import (
 // connection.
 const maxPins = 256
 
-// pinMargin is the free disk space, beyond the reserve, below which pins are released so that the WAL can
-// restart.
+// pinMargin is the free disk space, beyond the node's reserve, below which the old database versions that
+// transactions read (see Pin) are released. While they are kept, the WAL cannot restart and keeps growing.
 const pinMargin = 32 << 20
 
 // Pin keeps a version of the database readable after later commits. It is safe for concurrent use.
@@ -46,9 +46,9 @@ func (s *Store) Pin() *Pin {
 	return p
 }
 
-// PinsFillDisk reports whether pins should be released to save disk space. The WAL cannot restart while
-// there are pins, so the result is true if the WAL is too long, or is about to make the node refuse all
-// writes.
+// PinsFillDisk reports whether all Pins should be released to save disk space, because the WAL keeps
+// growing while any Pin exists. The result is true if the WAL is too long, or if it leaves so little disk
+// space that the node is about to refuse all writes.
 func (s *Store) PinsFillDisk() bool {
 	pages, check := s.readers.walPages.Load(), s.location.checkSpace
 	return pages > maxPinnedPages || pages > restartPages && check != nil && check(pinMargin, false) != nil

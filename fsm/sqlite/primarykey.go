@@ -87,8 +87,8 @@ func (c *conn) isWithoutRowID(table string) (withoutRowID bool, err error) {
 	return withoutRowID, err
 }
 
-// identify sets the primary key of a row that the preupdate hook reports. value returns the row's column at
-// a given position.
+// identify sets the primary key of a row that the preupdate hook reports. The callback returns the row's
+// value in the column at a given position.
 func (l *changeLog) identify(row *record.SQLChange, value func(int) (sqlite3.Value, error)) {
 	if !l.keyed || l.err != nil {
 		return
@@ -97,7 +97,8 @@ func (l *changeLog) identify(row *record.SQLChange, value func(int) (sqlite3.Val
 	l.err = key.set(row, func(i int) (sqlite3.Value, error) { return value(key.columns[i].position) })
 }
 
-// set fills in row.Key. row.RowID must already be set. value returns the ith column of the key.
+// set fills in row.Key. row.RowID must already be set. The callback returns the value of the key's ith
+// column.
 func (k *primaryKey) set(row *record.SQLChange, value func(i int) (sqlite3.Value, error)) error {
 	encoded := make([]byte, 0, 64)
 	for i, column := range k.columns {

@@ -119,7 +119,7 @@ func randomWrite(rng *rand.Rand) string {
 	)
 }
 
-// contents returns the value of v by table and key.
+// contents returns column v of every row in the mirrored tables, keyed by table name and primary key.
 func (r *replica) contents() map[string]string {
 	all := map[string]string{}
 	for _, table := range mirrored {
@@ -134,7 +134,8 @@ func (r *replica) contents() map[string]string {
 	return all
 }
 
-// follow updates mirror by copying the rows that are listed in changes from source.
+// follow brings the map mirror up to date with the map source, copying only the rows that the given changes
+// list.
 func follow(mirror, source map[string]string, changes *record.SQLChanges) error {
 	for _, row := range changes.Rows {
 		key, old := row.Table+" "+formatKey(row.Key), row.Table+" "+formatKey(row.OldKey)

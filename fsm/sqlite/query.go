@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// queryTime is the time limit of a query. The number of steps is limited, too, but the
-// work of a step depends on the size of its values.
+// queryTime is the time limit of a query. The limit on VM steps is not enough, because a single step can
+// take long if its values are large.
 const queryTime = 10 * time.Second
 
 // maxLargeBytes limits the size of the result when Query.Large is set. Each value counts for an extra
@@ -79,8 +79,9 @@ func (s *statement) reads() bool {
 	return false
 }
 
-// authorizeRead is the authorizer of queries. It leaves the detection of writes to
-// statement.reads, because virtual tables and EXPLAIN compile writes without running them.
+// authorizeRead is the authorizer callback for queries. It does not deny writes, because virtual tables and
+// EXPLAIN compile writes without running them. Statements that really write are rejected later, by
+// statement.reads.
 func (a *authorizer) authorizeRead(
 	action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string,
 ) sqlite3.AuthorizerReturnCode {

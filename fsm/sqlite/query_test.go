@@ -226,8 +226,8 @@ func TestQueryRefused(t *testing.T) {
 	}
 }
 
-// spin is a query that never ends and returns no rows. Its steps are cheap, so it reaches
-// their limit quickly.
+// spin is a query that never ends and returns no rows. Its VM steps are cheap, so it reaches the step limit
+// quickly.
 var spin = "SELECT 1 FROM generate_series(1, 1e18) WHERE " + strings.Repeat("~", 50) + "value < 0"
 
 // TestQueryLimits checks that a query ends with its context or at the step limit.

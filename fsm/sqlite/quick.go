@@ -16,7 +16,8 @@ import (
 // client's statements and their triggers, plus the work of SQL functions as estimated by the meter. A
 // Rehearsal also has a deadline, which covers work that is not counted in steps, such as compiling.
 const (
-	// quickSteps is about 10 ms of work.
+	// quickSteps is the number of VM steps up to which a request counts as quick. It corresponds to about
+	// 10 ms of work.
 	quickSteps = 150_000
 	// statementSteps is the fixed cost of starting a statement. Each byte of the statement's text adds one
 	// more step.
@@ -57,7 +58,7 @@ func (q *quota) progress(steps int) bool {
 	return q.used+q.running <= quickSteps
 }
 
-// start counts the work of a statement that is known before it runs.
+// start charges q for the part of a statement's cost that is known before the statement runs.
 func (q *quota) start(s *record.SQLStatement) error {
 	if q == nil {
 		return nil
@@ -72,8 +73,9 @@ func (q *quota) start(s *record.SQLStatement) error {
 	return q.spend(steps)
 }
 
-// compile charges q for compiling s, in proportion to the size of the compiled program. It does so even if
-// the leader's rehearsal finds s in the cache, because other nodes may have to compile s within apply.
+// compile charges q for compiling s, in proportion to the size of the compiled program. This happens only
+// in the leader's trial run of a request. The cost is charged even if the leader has s in its cache,
+// because other nodes may have to compile s while they apply the entry.
 func (q *quota) compile(s *statement) error {
 	if !q.rehearses() || s.paidBy == q {
 		return nil

@@ -26,7 +26,7 @@ const (
 type readers struct {
 	location location
 	running  chan struct{} // semaphore of running queries
-	cores    chan struct{} // semaphore of slow queries that hold a time slice
+	cores    chan struct{} // cores is a semaphore that limits how many slow queries use a CPU at the same time.
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
@@ -59,10 +59,12 @@ type Reader struct {
 	readers    *readers
 	c          *conn
 	generation int
-	internal   bool          // true if the reader does not count as a running query
-	lent       int64         // the size of this reader's page cache, included in readers.lent
-	borrowed   bool          // true if c is the writing connection, borrowed from a lane
-	hold       *sqlite3.Stmt // a started query, which keeps the read transaction open
+	internal   bool  // true if the reader does not count as a running query
+	lent       int64 // the size of this reader's page cache, included in readers.lent
+	// borrowed is true if c is the writing connection, which a query uses to see the uncommitted changes of
+	// its transaction.
+	borrowed bool
+	hold     *sqlite3.Stmt // a started query, which keeps the read transaction open
 }
 
 // Reader returns a connection for a query. It blocks while too many queries are running.
@@ -84,8 +86,8 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 // Running returns the number of running queries.
 func (s *Store) Running() int { return len(s.readers.running) }
 
-// view returns an internal reader of the current database. It is called by the writer, or with
-// the writer excluded.
+// view returns a Reader of the current database for internal use. It must be called by the applying
+// goroutine, or while that goroutine is locked out.
 func (s *Store) view() (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
 		r := &Reader{readers: s.readers, internal: true}
@@ -157,8 +159,8 @@ func (r *Reader) connect() (err error) {
 	return explainOpen(err)
 }
 
-// sqlPinSnapshot always returns a row, because the schema contains at least the replay log. Until the
-// statement is reset, it keeps its connection in one read transaction.
+// sqlPinSnapshot is a query that holds a read transaction open from its first row until it is reset. It
+// always returns a row, because the schema contains at least the store's internal table.
 const sqlPinSnapshot = "SELECT 1 FROM sqlite_schema"
 
 // Begin starts a read transaction that lasts until Close. The caller holds the lock that
@@ -205,11 +207,11 @@ func (r *Reader) begin(now int64) error {
 		if err == nil {
 			err = errDiverged // The schema is empty, so the replay log is missing.
 		}
-		r.drop() // The connection might never retry a file that it has failed to open.
+		r.drop() // Discard the connection, because it might never try again to open a file after one failure.
 		return explainOpen(err)
 	}
 	if hold.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
-		r.c.clearCache() // the schema has changed, and cached statements report their old columns
+		r.c.clearCache() // The schema has changed, so drop the cached statements, which would report their old columns.
 	}
 	r.hold = hold
 	r.c.host.now = now

@@ -63,9 +63,9 @@ func (s *Store) RunChore() error {
 	return s.fatal(err)
 }
 
-// Reclaimer returns unused space in the database and its WAL to the file system. Each node does so
-// independently, because no result depends on the page layout. A Reclaimer is used by one goroutine, and a
-// store has at most one.
+// Reclaimer returns unused space in the database and its WAL to the file system. Nodes need not coordinate
+// this, because the results of SQL statements do not depend on the page layout. A Reclaimer is used by one
+// goroutine, and a store has at most one.
 type Reclaimer struct {
 	s     *Store
 	offer func()
@@ -76,8 +76,9 @@ type Reclaimer struct {
 	size    int64  // the size of the used pages if the file can shrink, and otherwise 0
 }
 
-// NewReclaimer returns a Reclaimer for s, which must not be an in-memory store. The Reclaimer calls offer
-// whenever it needs the writing connection, and offer must then call RunChore between two entries.
+// NewReclaimer returns a Reclaimer for s, which must not be an in-memory store. Whenever the Reclaimer
+// needs the writing connection, it invokes the callback offer, which must then call RunChore between two
+// entries.
 func (s *Store) NewReclaimer(offer func()) *Reclaimer { return &Reclaimer{s: s, offer: offer} }
 
 // withWriter runs fn on the writing connection between two entries, and waits for the result. fn is not
@@ -103,9 +104,9 @@ type reclaimPlan struct {
 	walPages int   // the WAL length at which the vacuum pauses until the WAL restarts
 }
 
-// Reclaim frees the disk space that no reader still needs. It should be called about once a second, with
-// short set if the disk is nearly full. It blocks while a lane is using the writing connection. The
-// Reclaimer must not be used after ctx is done.
+// Reclaim frees the disk space that no reader still needs. It should be called about once a second. The
+// parameter short is true if the disk is nearly full. Reclaim blocks while SQL is running on the writing
+// connection in the background. The Reclaimer must not be used after ctx is done.
 func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
 	var p reclaimPlan
 	err := r.withWriter(ctx, func(w *writer) (err error) {
@@ -154,7 +155,8 @@ func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	k := r.s.checkpointer
 	k.exclusive.Store(true)
 	defer k.exclusive.Store(false)
-	// Wait for any checkpoint that the writer began before exclusive was set.
+	// Run an empty task on the writing connection, in order to wait for any checkpoint that the writer
+	// began before k.exclusive was set.
 	if err := r.withWriter(ctx, func(*writer) error { return nil }); err != nil {
 		return err
 	}
@@ -275,7 +277,8 @@ func (w *writer) rewriteHeader() error {
 	return w.commitChore()
 }
 
-// commitChore commits without excluding the readers, which see the same data before and after.
+// commitChore commits the transaction of a maintenance task. Readers need not be locked out, because the
+// task changes no data.
 func (w *writer) commitChore() error {
 	if err := w.commit(); err != nil {
 		return err

@@ -43,8 +43,8 @@ func (r *replica) expectQuery(text, want string) {
 	}
 }
 
-// expectAllocated checks the disk space of the files at the database's path plus suffix, which must not
-// exceed most.
+// expectAllocated checks that the files at the database's path plus suffix occupy no more than the given
+// number of bytes on disk.
 func (r *replica) expectAllocated(suffix string, most int64) {
 	r.t.Helper()
 	var total int64
@@ -60,7 +60,8 @@ func (r *replica) expectAllocated(suffix string, most int64) {
 	}
 }
 
-// expectIntactCopy checks the database, and a replica that is restored from its snapshot.
+// expectIntactCopy restores a snapshot of r on a new replica. It checks that both databases have the same
+// content and pass SQLite's integrity check.
 func (r *replica) expectIntactCopy() {
 	r.t.Helper()
 	other := newReplica(r.t, r.t.TempDir())
@@ -88,7 +89,8 @@ func TestDropMovesRootPages(t *testing.T) {
 	r.expectQuery("PRAGMA auto_vacuum", "2")
 }
 
-// testSpaceReturns drops a table that a reader and a snapshot still use, and then fills the free pages again.
+// testSpaceReturns checks that the disk space of a dropped table is freed, without harming a reader or a
+// snapshot that still uses the table. The database must stay intact when new rows fill that space again.
 func testSpaceReturns(t *testing.T, r *replica) {
 	r.createBulk("dropped", 18)
 	r.createBulk("kept", 1)
@@ -171,8 +173,9 @@ func TestConvert(t *testing.T) {
 	r.expectIntactCopy()
 }
 
-// TestFailedCopyLeavesNoChunks lets other files fill the disk during a snapshot copy. The rest of the copy
-// would fit only by using the space that is reserved for deletes.
+// TestFailedCopyLeavesNoChunks simulates a disk that fills up while the database is copied for a snapshot.
+// The copy must fail rather than use the space that is reserved for deletes, and must remove the chunk
+// files that it has written.
 func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	t.Parallel()
 	errFull := errors.New("the disk is full")

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestRefused checks that a refused record has no effect, also on the other records of its
+// TestRefused checks that a refused record changes no data, and does not affect the other records of its
 // entry.
 func TestRefused(t *testing.T) {
 	const txControl = `transactions are not controlled by statements: use /v1/sql/begin, or send the statements in one request, as "statements"`
@@ -98,8 +98,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestRecordIsAtomic checks that a failed statement rolls back its record, and that the fault
-// names it.
+// TestRecordIsAtomic checks that a failed statement rolls back its whole record, and that the error
+// identifies that statement.
 func TestRecordIsAtomic(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
@@ -168,7 +168,9 @@ func TestOutOfMemory(t *testing.T) {
 func TestRepeatedWorkIsLimited(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
-	r.format = record.FormatScheduled - 1 // in later formats, the rehearsal limits the work of an entry
+	// Use an old record format. Later formats do not need this limit, because the leader measures the work
+	// of an entry in advance.
+	r.format = record.FormatScheduled - 1
 	r.must(sql("CREATE TABLE t(a UNIQUE)"), sql("INSERT INTO t VALUES (0)"))
 	records := [][]byte{sql("INSERT INTO t SELECT sum(value) FROM generate_series(1, 1000000)")} // 5 million steps
 	for range 50 {

@@ -28,8 +28,8 @@ type Request struct {
 	Seed    uint64
 }
 
-// Rehearse starts a rehearsal for an entry with the time now. There must be no lane, and the store must not be
-// replaying. An error is fatal.
+// Rehearse starts a trial run of the SQL for the next entry. The parameter now is the store's time at that
+// entry. No Lane may be open, and Replaying must be false. An error is fatal.
 func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 	if s.w == nil {
 		if err := s.open(); err != nil {
@@ -39,15 +39,17 @@ func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 	return &Rehearsal{s: s, now: now, began: time.Now()}, nil
 }
 
-// Full reports whether the rehearsal can take no more requests, because a request was slow or the entry
-// already has about 10 ms of work. A schema change also fills the rehearsal: a later rollback would reload
-// the schema and its statistics, and apply might not reload them at the same request.
+// Full reports whether the trial run can take no more requests, because a request was slow, the entry
+// already has about 10 ms of work, or the schema has changed. After a schema change, any rollback makes
+// SQLite reload the schema and its statistics. The trial run and apply might do so at different requests,
+// so later measurements would be unreliable.
 func (h *Rehearsal) Full() bool {
 	return h.slow || h.s.w.schema || h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
 }
 
-// Run rehearses r and returns the verdict. A request that exceeds a limit or hits a local failure counts as
-// slow, so that it is run again in a lane, which handles the problem.
+// Run executes r on trial, and returns whether it has succeeded, was refused, or is slow. A request also
+// counts as slow if it exceeds a limit or hits a problem of this machine. It then runs again in the
+// background, where such errors are handled.
 func (h *Rehearsal) Run(r *Request) (verdict record.Verdict) {
 	skew := quickSteps - h.s.w.scaled(quickSteps)
 	q := &quota{used: skew, deadline: time.Now().Add(h.s.cfg.RehearsalTime)}
@@ -103,7 +105,8 @@ func (h *Rehearsal) End() error {
 		return h.s.fatal(w.reconnect())
 	}
 	if h.slow {
-		// The interrupt may have hit an internal query that was filling the cached table properties.
+		// Drop the cached table properties, because stopping the slow request may have interrupted the
+		// internal query that was loading them.
 		w.log.invalidate()
 	}
 	return h.s.fatal(w.rollbackAll())

@@ -27,8 +27,8 @@ const sqlReplayTable = `CREATE TABLE IF NOT EXISTS ` + replayTable + ` (
 // maxPruned is how many rows of the replay log an entry removes at most.
 const maxPruned = 16
 
-// sqlPageSize sets the same page size on all nodes. SQLite would choose it by the
-// machine, but copies must have the size of the original.
+// sqlPageSize sets the same page size on all nodes. SQLite's default can depend on the machine, but a copy
+// of a database must have the same page size as the original.
 const sqlPageSize = "PRAGMA page_size=4096"
 
 // prepareDatabase sets up an empty database for the store. It refuses one that has
@@ -85,7 +85,7 @@ type position struct {
 	chain uint64
 }
 
-// extend returns the chain after one more record.
+// extend returns the running hash of all SQL records after rec has been added to it.
 func (p position) extend(index uint64, now int64, rec []byte) uint64 {
 	var head [16]byte
 	binary.LittleEndian.PutUint64(head[:], index)
@@ -128,13 +128,14 @@ func (s *Store) hasPosition(p position) (bool, error) {
 	return found == p, err
 }
 
-// saveResults adds an entry to the replay log, as part of its transaction, and removes up to
-// maxPruned entries below pruned.
+// saveResults adds the results of an entry to the replay log, within that entry's transaction. It also
+// deletes up to maxPruned old entries whose log index is less than the parameter pruned.
 func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 	// The combined results of an entry may exceed the size limit for a client's values.
 	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	// Disable foreign keys, because a client's table may reference the replay log.
+	// Disable foreign keys while writing the replay log. A client may have declared a foreign key that
+	// references this table, and that key must not interfere.
 	defer w.c.host.suspend(flagForeignKeys)()
 	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {

@@ -81,7 +81,9 @@ func (x *Restore) Local() bool {
 		return true
 	}
 	if x.s.w == nil || x.s.replayUntil == 0 && x.s.at.entry > x.at.entry {
-		return false // There is no database, or it has already applied entries after the snapshot.
+		// The local database cannot be kept: either there is none, or this process has already applied
+		// entries beyond the snapshot.
+		return false
 	}
 	found, err := x.s.hasPosition(x.at)
 	if err != nil || !found || x.s.replayUntil > max(x.s.logEnd, x.at.entry) {

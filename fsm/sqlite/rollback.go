@@ -21,8 +21,8 @@ type statementError struct {
 func (f *statementError) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
 func (f *statementError) Unwrap() error { return f.err }
 
-// refuse rolls back the current record, which has failed with cause, and returns the fault for the client.
-// A returned error is a local failure.
+// refuse rolls back the current record, which has failed with the given error, and returns the fault for
+// the client. The second result is set instead if this machine has failed, for example with an I/O error.
 func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 	f, lost := w.c.classify(cause)
 	if lost != nil {
@@ -44,7 +44,8 @@ func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
 		return nil, p
 	}
 	if w.space < writerSpace && p.outOfMemory() {
-		// Nodes with the full address space may succeed, so this is a local failure.
+		// Nodes with more address space may run the statement successfully, so this node must stop instead
+		// of refusing it.
 		return nil, errors.Join(errWriterSpace, w.reconnect())
 	}
 	return errMemory(), w.reconnect()
@@ -75,9 +76,9 @@ func (w *writer) rollbackRecord() error {
 	return w.rollBack(sqlUndo, sqlKeep)
 }
 
-// rollBack runs the statements rollback and release to return to a savepoint that was set after the
-// operations in w.done. If that fails, or leaves the transaction unable to commit, it reaches the same
-// state by repeating w.done on a new connection.
+// rollBack returns to a savepoint that was set after the operations in w.done, by running the two given SQL
+// statements. If that fails, or leaves the transaction unable to commit, it reaches the same state by
+// repeating w.done on a new connection.
 func (w *writer) rollBack(rollback, release string) error {
 	err := recovering(func() error { return cmp.Or(w.c.exec(rollback), w.c.exec(release), w.prepareCommit()) })
 	if err == nil || w.c.host.ioErr != nil {
@@ -95,8 +96,8 @@ func (w *writer) forgetSchema() {
 	}
 }
 
-// reconnect replaces a connection after the engine has failed, and repeats the entry so
-// far.
+// reconnect replaces the connection after the engine has failed. The open transaction is lost, so it runs
+// the successful records of the current entry again.
 func (w *writer) reconnect() error {
 	if err := w.c.abandon(); err != nil {
 		return err
@@ -107,7 +108,8 @@ func (w *writer) reconnect() error {
 	return w.repeat(true)
 }
 
-// redo begins the entry's transaction again and repeats the entry so far.
+// redo begins the current entry's transaction again, and reruns the records of the entry that have
+// succeeded so far.
 func (w *writer) redo() error {
 	if err := w.begin(); err != nil {
 		return err
@@ -180,10 +182,12 @@ func (w *writer) control(sql string) error {
 	return recovering(func() error { return w.c.db.Exec(sql) })
 }
 
-// detach hands the writer over to a lane whose context is ctx. It is called between entries.
+// detach hands the writer over to a Lane, which uses it on a background goroutine. ctx is the Lane's
+// context. detach is called between entries.
 func (w *writer) detach(ctx context.Context) { w.ctx, w.detached, w.mark = ctx, true, -1 }
 
-// attach takes the writer back from a lane, and rolls back its transaction unless keep is set.
+// attach takes the writer back from a Lane's background goroutine. It rolls back the Lane's transaction
+// unless keep is true.
 func (w *writer) attach(keep bool) error {
 	w.ctx, w.detached, w.aborted, w.large = context.Background(), false, false, keep
 	w.trusted = false
@@ -199,7 +203,8 @@ func (w *writer) discard() error {
 	if w.temporary {
 		return w.dropTemporary()
 	}
-	if w.c.abandoned { // An interrupted step has lost the connection, and its error was discarded.
+	// An interrupted statement may have lost the connection. Its error was discarded, so reconnect here.
+	if w.c.abandoned {
 		return w.reconnect()
 	}
 	w.log.invalidate()

@@ -7,8 +7,8 @@ import (
 )
 
 // An SQL event identifies the changed rows, but omits their values. So that nodes can still compare the
-// values, record.SQLChanges.Digest sums up a hash of each written row, and becomes part of the entry's
-// stamp.
+// values, record.SQLChanges.Digest sums up a hash of each written row. This digest becomes part of the
+// record.Stamp, which every node checks against the leader's.
 
 // digestChange adds a row that the preupdate hook reports to the digest: its old key and its new values.
 func (l *changeLog) digestChange(u *sqlite3.PreUpdateData) {

@@ -16,8 +16,8 @@ type Runner struct {
 	seed     uint64 // the state from which nextSeed derives random seeds
 	declined *bool  // if not nil, Exec sets it and refuses the record; see Store.Decline
 
-	// joined is true if the records have already run in a lane. Exec then returns the next element of
-	// outcomes instead of running SQL.
+	// joined is true if the records have already run in the background. Exec then returns the next element
+	// of r.outcomes instead of running SQL.
 	joined   bool
 	outcomes []Outcome
 
@@ -67,13 +67,14 @@ func (r *Runner) run(x *record.SQLExec, format uint64, now int64, seed uint64) (
 	return all, f, err
 }
 
-// nextSeed returns the seed for the next record of a request that is rehearsed or approved.
+// nextSeed returns the random seed for the next record of the request. The sequence of seeds is the same in
+// the leader's trial run and when the request is applied.
 func (r *Runner) nextSeed() uint64 {
 	r.seed = Seed(r.seed, 0)
 	return r.seed
 }
 
-// nextOutcome returns the result that the lane has produced for the next record.
+// nextOutcome returns the result of the next record, which has already run in the background.
 func (r *Runner) nextOutcome() (record.Result, *record.SQLChanges, error) {
 	o := r.outcomes[0]
 	r.outcomes = r.outcomes[1:]
@@ -104,12 +105,12 @@ func (r *Runner) Undo() error {
 	return r.s.fatal(r.s.w.undo())
 }
 
-// hasWriter reports whether r may use the writing connection: the database is open, and no lane owns the
-// connection.
+// hasWriter reports whether r is allowed to use the writing connection: the database is open, and the
+// connection is not reserved for background SQL.
 func (r *Runner) hasWriter() bool { return r.s.w != nil && r.s.lane == nil && !r.joined }
 
-// Cost is the storage and time that a request has used. For a request that ends a lane, it includes all
-// steps of that lane. It may differ between nodes.
+// Cost is the storage and time that a request has used. If the request ends a transaction that has run in
+// the background, its cost includes all statements of that transaction. The cost can differ between nodes.
 type Cost struct {
 	// Stored is the growth of the database in bytes, or the size of the pages that have spilled from the
 	// cache, whichever is larger.
@@ -128,8 +129,8 @@ func (r *Runner) Measure() func() Cost {
 	return func() Cost { return Cost{Stored: max(s.entryPages()-before, 0) * pageSize, LaneTime: s.laneTime} }
 }
 
-// entryPages estimates the number of pages that the current entry has stored. It returns 0 while a lane
-// owns the writing connection.
+// entryPages estimates the number of pages that the current entry has stored. It returns 0 while the
+// writing connection is reserved for background SQL.
 func (s *Store) entryPages() int64 {
 	if s.w == nil || s.lane != nil {
 		return 0

@@ -23,7 +23,8 @@ const (
 	// outside the engine's memory. Rollback journals do not count: they are never larger than
 	// the pages that the statement changes. Nor do the temporary objects of a client; see maxTemporary.
 	maxScratch = 4 << 30
-	// spaceStep is the number of bytes between two checks of the free disk space by a query.
+	// spaceStep is the number of bytes that a query may write to temporary files between two checks of the
+	// free disk space.
 	spaceStep = 16 << 20
 	// scratchSuffix marks a temporary file between its creation and its unlinking.
 	scratchSuffix = ".scratch"
@@ -43,7 +44,7 @@ type scratch struct {
 	checkSpace func(bytes int64, frees bool) error // nil disables the check
 	unlimited  bool                                // maxScratch does not apply
 	used       int64                               // bytes in sorters and temporary tables
-	checked    int64                               // the value of used up to which disk space has been checked
+	checked    int64                               // the value of s.used up to which disk space has been checked
 	refused    error                               // the error of checkSpace
 }
 

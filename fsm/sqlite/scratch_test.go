@@ -60,7 +60,8 @@ func TestWithoutTempDir(t *testing.T) {
 	})
 }
 
-// TestRelativePath checks relative paths, also with characters that are special in URIs.
+// TestRelativePath checks that a database can be created and reopened at a relative path, even if the path
+// has characters that are special in URIs.
 func TestRelativePath(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, path := range []string{"test.db", filepath.Join("data", "sqlite", "a ?#%20.db")} {

@@ -131,8 +131,8 @@ func TestForeignKeyViolations(t *testing.T) {
 	r.must(script(t, "PRAGMA defer_foreign_keys=ON; INSERT INTO child VALUES (30, 3); INSERT INTO parent VALUES (3, 'c')"))
 }
 
-// TestScriptOnlyPragmas checks that pragmas which a script has run are still refused in other
-// records, despite the statement cache.
+// TestScriptOnlyPragmas checks that a pragma which is allowed only in scripts is refused in other records,
+// even if a script has just run it. The statement cache must not bypass this check.
 func TestScriptOnlyPragmas(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
@@ -173,7 +173,7 @@ func TestManyStatements(t *testing.T) {
 	}
 }
 
-// TestPlanRefuses checks statements that make no sense within one request.
+// TestPlanRefuses checks that syntax.Plan rejects statements that make no sense within one request.
 func TestPlanRefuses(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -196,7 +196,8 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
-// TestDump loads unmodified output of the sqlite3 shell's .dump.
+// TestDump checks that the unmodified output of the sqlite3 shell's .dump command loads as a script, and
+// that unsupported dumps are rejected.
 func TestDump(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/dump.sql")

@@ -13,8 +13,9 @@ import (
 type session struct {
 	w     *writer
 	guard diskGuard
-	// shared is the budget that all steps of a slow request share. Such a request ends at its first
-	// refusal. shared is nil for a client's transaction.
+	// shared is set if the session runs a single slow request, and is nil for a client's transaction. All
+	// records of the slow request are charged to this one budget, and the request ends as soon as one of
+	// them is refused.
 	shared   *budget
 	counters counters
 	approved bool   // true if the steps run without cost limits
@@ -31,7 +32,8 @@ type effect struct {
 	changes record.SQLChanges
 }
 
-// run runs a step. An error is a local failure.
+// run executes one step of the transaction. A refused statement is reported in the Outcome. An error means
+// that this machine has failed.
 func (s *session) run(step *Step) (o Outcome, err error) {
 	if s.approved && step.Op != record.StepExec { // For StepExec, writer.runAtomically lifts the limits itself.
 		defer s.w.liftLimits()()
@@ -66,8 +68,8 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	return o, err
 }
 
-// endAfter ends the transaction if err, the error of an internal statement, is not nil. It returns err
-// either as a refusal or as a local failure.
+// endAfter ends the transaction if err, the error of an internal statement, is not nil. It converts err to
+// a fault for the client, or returns it as an error if this machine has failed.
 func (s *session) endAfter(err error) (*fault.Error, error) {
 	if err == nil {
 		return nil, nil
@@ -95,8 +97,9 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	})
 	res := all.result(&x, f)
 	if f != nil || err != nil {
-		// A refused record that has changed the foreign key settings also ends the transaction. Refused
-		// records are not repeated after a reconnect, so the change would be lost on some nodes only.
+		// A refused record also ends the transaction if it has changed the foreign key settings. Otherwise
+		// nodes could diverge: a node that has to rebuild the transaction on a new connection reruns only
+		// the successful records, and would lose the changed settings.
 		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys != keys
 		return res, nil, err
 	}

@@ -27,9 +27,10 @@ type Config struct {
 	// Open opens the database at once, so that it can be queried. Otherwise the first
 	// SQL record opens it.
 	Open bool
-	// CheckSpace returns an error if the disk has no room for the given number of additional bytes. frees
-	// is true for writes that may use the disk reserve, such as snapshots, which allow older snapshots to
-	// be removed. If CheckSpace is nil, space is not checked.
+	// CheckSpace returns an error if the disk has no room for the given number of additional bytes. The
+	// parameter frees is true for writes that are allowed to use the node's reserve of disk space. A
+	// snapshot is such a write, because older snapshots can be removed afterwards. If CheckSpace is nil,
+	// space is not checked.
 	CheckSpace func(bytes int64, frees bool) error
 	// Readers is the maximum number of concurrent queries, each with FilesPerReader open files. Further
 	// queries wait. Zero means 64.
@@ -37,7 +38,8 @@ type Config struct {
 	// MeterScale lets a test simulate a node that counts steps differently: the step count of each request
 	// is multiplied by its result. It may be nil.
 	MeterScale func() float64
-	// RehearsalTime is the duration after which a rehearsed request counts as slow. Zero means LongStep.
+	// RehearsalTime limits the leader's trial run of a request (see Rehearsal). A request that takes longer
+	// counts as slow and runs in the background. Zero means LongStep.
 	RehearsalTime time.Duration
 	Logger        *slog.Logger
 }
@@ -147,17 +149,18 @@ func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
 	return s.checkpointer.committed(pages, large)
 }
 
-// replaysFromStart reports whether the database is left over from before a restart and still has the
-// results of every SQL record in the log. Results are pruned only after a snapshot has copied the database.
-// Keeping such a database preserves what the node has acknowledged, even if running the statements again
-// would give different results.
+// replaysFromStart reports whether the database is left over from before a restart, and still has the saved
+// results of every SQL record in the log. No results are deleted until a snapshot has copied the database.
+// Keeping such a database preserves the results that clients have received, even if running the statements
+// again would give different results.
 func (s *Store) replaysFromStart() bool {
 	inLog := s.replayUntil != 0 && s.replayUntil <= s.logEnd && s.logEnd != math.MaxUint64
 	return inLog && s.at.entry == 0 && s.CopiedSize() == 0
 }
 
-// Start is called before the first entry if no snapshot was restored. It deletes an existing database
-// unless that database has saved results for the whole log. Replaying the log then rebuilds the content.
+// Start is called before the first entry if no snapshot was restored. It keeps an existing database only if
+// that database has the saved results of the whole log. Otherwise it deletes the database, and replaying
+// the log rebuilds it.
 func (s *Store) Start() error {
 	if s.replayUntil == 0 || s.replaysFromStart() {
 		return nil

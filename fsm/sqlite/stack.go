@@ -17,9 +17,9 @@ const (
 	stackReserve = stackBytes
 	guardBytes   = 1 << 20
 	stackAlign   = 64 << 10 // the largest page size of an operating system
-	// stackSpace is the total address space reserved for the stack, most of which is never touched. Padding
-	// precedes the guard pages, because the engine reads past the end of a string when it searches for the
-	// terminator.
+	// stackSpace is the total address space reserved for the stack, most of which is never touched. It
+	// includes readable padding before the guard pages. The engine reads past the end of a string when it
+	// searches for the terminator, and must not hit a guard page in doing so.
 	stackSpace = stackAlign + guardBytes + stackBytes + stackReserve
 
 	// maxDepth is the maximum depth of an expression. maxShallowDepth replaces it on the engine's small

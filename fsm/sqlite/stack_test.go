@@ -20,8 +20,8 @@ func chainOfViews(n int) string {
 	return fmt.Sprintf("%s SELECT a FROM c%d", &chain, n)
 }
 
-// wantNested runs query both within a write and on its own. writes and reads say which of the two must
-// succeed. Other statements must not be affected.
+// wantNested runs query twice: within an INSERT, which must succeed if the parameter writes is true, and on
+// its own, which must succeed if the parameter reads is true. Other statements must not be affected.
 func wantNested(t *testing.T, r *replica, query string, writes, reads bool) {
 	t.Helper()
 	text := "INSERT INTO t " + query

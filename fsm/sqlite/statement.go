@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// statement runs the statement of op with the given index, and charges it to the budget left.
+// statement runs the statement of op with the given index, and charges its work to the given budget.
 func (w *writer) statement(op *operation, index int, left *budget) (record.SQLResult, error) {
 	x := &op.x.Statements[index]
 	if err := left.quota.start(x); err != nil {
@@ -46,8 +46,8 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	}
 	res, err := w.c.results(s, left)
 	if op.format >= record.FormatFullTextSettings && w.c.host.meter.commanded {
-		// Force a reload of the schema, because until then FTS5 remembers a changed setting even if it is
-		// rolled back.
+		// An FTS5 command may have changed a setting, which FTS5 remembers even after a rollback. Force a
+		// reload of the schema, which makes FTS5 read the stored settings again.
 		w.schema = true
 	}
 	if err = w.account(s, left, err); err == nil && w.captures() {
@@ -77,7 +77,9 @@ func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 		}
 	}
 	if w.captures() {
-		// Avoid the truncate optimization if a temporary table may shadow the table that a DELETE names.
+		// If the transaction has temporary tables, do not let a DELETE use SQLite's truncate optimization.
+		// The name in the DELETE might refer to a temporary table instead of the permanent table with that
+		// name.
 		return w.log.prepare(sql, !w.temporary)
 	}
 	return w.c.prepare(sql)
@@ -119,8 +121,8 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 	return err
 }
 
-// account charges the work of the finished statement s to the budget left. It returns the error of an
-// exceeded limit if there is one, and otherwise err, the statement's own error.
+// account charges the work of the finished statement s to the given budget. If a limit is exceeded, it
+// returns the error for that limit. Otherwise it returns err, the statement's own error.
 func (w *writer) account(s *statement, left *budget, err error) error {
 	meter := &w.c.host.meter
 	steps := s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + meter.steps + meter.hiddenSteps
@@ -133,7 +135,8 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if meter.steps > left.steps && w.format >= record.FormatMeterFirst {
 		return errSteps
 	}
-	// Check the limits directly, because a virtual table may have replaced or ignored their errors.
+	// Do not rely on err to report an exceeded limit, because a virtual table may have replaced or ignored
+	// that error.
 	if w.format >= record.FormatScheduled {
 		if left.checks < 0 {
 			return errSteps

@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestStepsEqual checks that a statement takes as many steps on a long-running node as on one
-// that has just started, including the work inside functions and full-text search. So either
-// both refuse it or neither does.
+// TestStepsEqual checks that a statement takes as many VM steps on a long-running node as on a node that
+// has just started, including the work inside functions and full-text search. Otherwise one node could
+// reach the step limit while the other does not.
 func TestStepsEqual(t *testing.T) {
 	t.Parallel()
 	const (

@@ -37,9 +37,9 @@ type Sink interface {
 	Flush() error
 }
 
-// Stream runs a read-only statement and passes its rows to out as they are found. The limits
-// apply to each row separately. A refusal is a *fault.Error; other errors come from out or are
-// local failures.
+// Stream runs a read-only statement and passes its rows to the given Sink as they are found. The limits
+// apply to each row separately. If the statement is refused, the error is a *fault.Error. Other errors come
+// from the Sink, or mean that this machine has failed.
 func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	select {
 	case r.readers.streams <- struct{}{}:
@@ -54,7 +54,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 }
 
 // collect is the fallback of Stream when maxStreams streams are already running. It buffers the whole
-// result, within the limits of Query, and passes it to out without waiting for the client.
+// result, within the limits of Query, and passes it to the Sink without waiting for the client.
 func (r *Reader) collect(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	res, err := r.Query(ctx, &Query{SQLStatement: *x})
 	if f, ok := errors.AsType[*fault.Error](err); ok && ExceedsLimit(f) && f != ErrTimeout {
@@ -144,7 +144,8 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	return c.authorizer.explain(fn(s))
 }
 
-// explain returns a *fault.Error if the statement caused the error.
+// explain converts the error of a query to a *fault.Error for the client, if the cause is the statement
+// itself or a full disk. Other errors are failures of this machine, and are not converted.
 func (r *Reader) explain(left *budget, err error) error {
 	if err == nil {
 		return nil

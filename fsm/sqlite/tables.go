@@ -15,7 +15,7 @@ import (
 // tables: SQLite's own tables, the shadow tables of virtual tables, and temporary tables. A table counts as
 // temporary if the record that creates it also drops it; see syntax.InlineTemporary.
 
-// lastDrops returns the index of the last DROP TABLE of each table, by folded name.
+// lastDrops maps the lowercase name of each dropped table to the index of the last statement that drops it.
 func lastDrops(statements []record.SQLStatement) map[string]int {
 	if len(statements) < 2 {
 		return nil
@@ -50,7 +50,8 @@ func (l *changeLog) dropInternal(s *statement, index int) error {
 	} else if l.alters, err = l.withoutInternal(s.alters); err != nil || !s.drops {
 		return err
 	}
-	// The table is being dropped or renamed, so a permanent table may reuse its name.
+	// The table is being dropped or renamed. Stop treating its name as temporary, because a permanent table
+	// may reuse that name.
 	l.temporary = slices.DeleteFunc(l.temporary, func(name string) bool { return name == syntax.FoldName(s.alters[0]) })
 	return nil
 }

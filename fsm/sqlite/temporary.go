@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A client's transaction may create temporary objects. The transaction holds the write lock, so the objects
-// belong to the writing connection. That connection is replaced at the end of the transaction, which drops
-// them in constant time.
+// A client's transaction may create temporary objects. They are stored in the writing connection, which no
+// other request uses while the transaction holds the write lock. At the end of the transaction that
+// connection is replaced, which drops all temporary objects in constant time.
 
 // FormatTemporary is the first record format in which a client's transaction may create temporary objects.
 const FormatTemporary = record.FormatTemporary

@@ -17,7 +17,7 @@ func slowCores() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 type timeSlice struct {
 	cores chan struct{}
 	until time.Time
-	held  bool // true while this query holds a slot of the semaphore cores
+	held  bool // true while this query holds a slot in the semaphore t.cores
 }
 
 // renew waits for the next slice if the current one has expired. It returns false if the

@@ -13,11 +13,12 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// The methods in this file hand the writing connection to a Lane and take it back. They are called by the
-// applying goroutine.
+// The methods in this file hand the writing connection to a Lane, which runs SQL in the background, and
+// take it back. They are called by the applying goroutine.
 //
-// SQLite commits nothing while a lane is open. If the database is ahead of the log that is being replayed,
-// it therefore already contains the end of the lane's transaction, and the lane is not started.
+// A Lane is not started while the store replays entries that the database file already contains. SQLite
+// commits nothing while a Lane is open, so a file that contains a later entry also contains the outcome of
+// the Lane's transaction.
 
 // Refusals of statements in transactions that do not hold the write lock.
 var (
@@ -29,15 +30,17 @@ var (
 // ErrNoSavepoint returns the refusal of an unknown savepoint.
 func ErrNoSavepoint(name string) *fault.Error { return refuse("no such savepoint: %s", name) }
 
-// OpenLane returns the lane for a transaction of a client, or for the records of a slow request.
-// It starts after the current entry. No Runner may run SQL until the lane is closed or joined.
+// OpenLane returns a Lane that runs the given steps in the background, once the current entry has been
+// applied. The steps belong either to a client's transaction or to a single slow request. No Runner may run
+// SQL until the Lane has been committed or rolled back.
 func (s *Store) OpenLane(steps []Step, slowRequest bool) *Lane {
 	s.lane = newLane(s.readers, steps)
 	s.lane.slowRequest = slowRequest
 	return s.lane
 }
 
-// StartLane starts the lane, if one is waiting. It is called between entries.
+// StartLane starts the background goroutine of a Lane that was opened but is not running yet. It is called
+// between entries.
 func (s *Store) StartLane() error {
 	if s.lane == nil || s.lane.done != nil || s.replayUntil != 0 {
 		return nil
@@ -57,11 +60,12 @@ func (s *Store) StartLane() error {
 	return nil
 }
 
-// ReopenLane rolls back the lane of a client's transaction, and replaces it with a new lane that runs steps
-// from the beginning.
+// ReopenLane rolls back the statements that a client's transaction has run so far, and returns a new Lane
+// that runs the given steps from the beginning.
 func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
-	// A started lane has owned the writing connection since before this entry, so its replacement can start
-	// at once.
+	// A new Lane normally starts only after the current entry, which may be using the writing connection.
+	// If the old Lane was already running, the entry cannot have used that connection, so the new Lane can
+	// start at once.
 	started := s.lane.done != nil
 	err := s.RollbackLane()
 	l := s.OpenLane(steps, false)
@@ -77,14 +81,16 @@ const longestRoomPause = 30 * time.Second
 
 var errStopped = errors.New("the node is stopping during a long SQL statement, which runs again at the next start")
 
-// StopWaiting makes apply fail instead of waiting for a lane, so that the node can stop. It is safe for concurrent use.
+// StopWaiting makes apply fail instead of waiting for SQL that is running in the background, so that the
+// node can stop. It is safe for concurrent use.
 func (s *Store) StopWaiting() { s.stopWaiting() }
 
-// joinLane waits for all steps and closes the lane. The changes stay in the transaction of the
-// current entry. It returns nil during a replay.
+// joinLane waits until the Lane has run all of its steps, and closes it. The Lane's changes become part of
+// the current entry's SQLite transaction. The returned session is nil during a replay, in which the Lane is
+// never started.
 func (s *Store) joinLane() (*session, []Outcome, error) {
-	// Admit no more SQL to this entry: if a later record were interrupted, all steps of the lane would have
-	// to be repeated.
+	// Admit no more SQL to this entry. Interrupting a later record would roll back the whole SQLite
+	// transaction, and all the background work would have to be repeated.
 	s.entry.steps = quickSteps + 1
 	if s.lane.done != nil {
 		if err := s.lane.finish(s.waiting); err != nil {
@@ -99,9 +105,9 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 	return session, l.outcomes, err
 }
 
-// overcomeExcess runs a lane that the log has committed again, without cost limits, if it has exceeded a
-// limit on this node. Only a full disk can stop the lane then, in which case overcomeExcess retries with
-// backoff.
+// overcomeExcess handles a transaction that is committed in the log, but has exceeded a cost limit on this
+// node. It runs the transaction again without cost limits. If the disk is too full for that, it retries
+// with backoff.
 func (s *Store) overcomeExcess() error {
 	defer s.noRoomSince.Store(nil)
 	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
@@ -168,8 +174,9 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 	return res.Fault, err
 }
 
-// CompleteLane waits for the lane of a slow request, and then calls apply with a Runner that returns the
-// lane's results in order. The changes are rolled back unless apply returns true.
+// CompleteLane waits until the SQL of a slow request has finished in the background. It then calls the
+// function apply with a Runner that returns the results of that SQL in order. The changes are rolled back
+// unless that function returns true.
 func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	session, outcomes, err := s.joinLane()
 	if err != nil {

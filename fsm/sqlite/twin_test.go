@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// twinSchema is the initial schema for twinStatements.
+// twinSchema creates the tables on which the random statements in twinStatements operate.
 var twinSchema = []string{
 	"CREATE TABLE a(id INTEGER PRIMARY KEY, x UNIQUE, y)",
 	"CREATE TABLE b(x PRIMARY KEY, y REFERENCES a ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED) WITHOUT ROWID",
@@ -84,7 +84,8 @@ func randomRecord(rng *rand.Rand) *record.SQLExec {
 	return x
 }
 
-// twin is a store with a transcript of its results in the current entry.
+// twin is one of two stores that a test feeds the same entries. It keeps a transcript of its results in the
+// current entry, for comparison with the other store.
 type twin struct {
 	*Store
 	runner   Runner
@@ -110,7 +111,8 @@ func (w *twin) must(err error) {
 	}
 }
 
-// exec stages a record, and notes its result and the steps that decide whether it is slow.
+// exec runs a record. It adds the result to the transcript, along with the step count that decides whether
+// the record is slow.
 func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	if w.forgets {
 		w.w.c.clearCache()
@@ -154,7 +156,8 @@ func (w *twin) end(index uint64) {
 	}
 }
 
-// apply applies a random entry, and returns its results and events, and at times a digest.
+// apply applies a random entry, and returns a transcript of its results and events. Some transcripts also
+// include a digest of the database.
 func (w *twin) apply(index uint64, rng *rand.Rand) string {
 	w.answered.Reset()
 	w.begin(index)

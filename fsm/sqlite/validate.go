@@ -34,8 +34,8 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed
 		}
 		err := v.validate(ctx, statement)
 		if errors.Is(err, errLargeSchema) {
-			// Only the writing connection can load this schema. Accept the statement, because it may be
-			// meant to shrink the schema.
+			// The schema is too large for a read connection, so the statement cannot be validated. Accept
+			// it anyway, because it may be meant to shrink the schema.
 			return nil
 		}
 		var f *fault.Error

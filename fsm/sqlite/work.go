@@ -18,12 +18,14 @@ const (
 	movedPerStep = 256
 	// wordsPerStep is roughly how many bytes of text are tokenized and indexed in the time of a step.
 	wordsPerStep = 1
-	// matchesPerStep converts the cost of LIKE, GLOB and REGEXP to steps. That cost is the length of the
-	// text times the square of the pattern's length. The square keeps short patterns cheap, because they
-	// are rarely compared at every position, whereas a long pattern can be crafted to force that.
+	// matchesPerStep converts the cost of LIKE, GLOB and REGEXP to VM steps. The cost is estimated as the
+	// length of the text times the square of the pattern's length. Squaring penalizes long patterns, which
+	// can be crafted to force a comparison at every position of the text. Short patterns rarely need that
+	// many comparisons.
 	matchesPerStep = 1024
-	// shortPair is the number of bytes of the second argument that are free of charge, for functions that
-	// scan their first argument once for each part of the second. See pairsPerStep.
+	// shortPair applies to SQL functions such as instr and replace, whose cost is the length of the first
+	// argument times the length of the second. This many bytes of the second argument are left out of that
+	// calculation. See pairsPerStep.
 	shortPair = 16
 )
 
@@ -51,7 +53,7 @@ type meter struct {
 	commanded   bool       // FTS5 has run a command, which may have changed a setting
 }
 
-// start resets the meter for a statement that may take limit steps.
+// start resets the meter for a statement that is allowed the given number of steps.
 func (m *meter) start(limit int) { *m = meter{limit: limit, counts: m.counts} }
 
 // stopMeter removes the meter's limit and clears any interrupt that the limit has caused, so that internal
@@ -199,8 +201,9 @@ func (h *host) inOutermostStatement() bool { return h.get32(uint32(h.db)+dbExecu
 // firstProgram returns the head of the connection's list of compiled statements.
 func (h *host) firstProgram() uint32 { return h.get32(uint32(h.db) + dbPrograms) }
 
-// resetSteps resets the step counters of all statements of the connection. Statements of
-// virtual tables are long-lived, and their earlier counts differ between nodes.
+// resetSteps resets the step counters of all statements of the connection. This includes the long-lived
+// internal statements of virtual tables, whose accumulated counts differ between nodes and must not be
+// charged to the next statement.
 func (h *host) resetSteps() {
 	for at := h.firstProgram(); at != 0; at = h.get32(at + programNext) {
 		h.put32(at+programSteps, 0)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestWork checks that functions of long values exhaust the budget of a query and of a write,
-// and that ordinary calls do not.
+// TestWork checks that calling SQL functions on long values exhausts the step budget, both in a query and
+// in a write, and that ordinary calls do not.
 func TestWork(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())

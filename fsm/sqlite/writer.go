@@ -46,12 +46,12 @@ type writer struct {
 	usedAtStart int64           // pages in use when the current entry began
 	uncommitted roaring.Bitmap  // zero-based indexes of the pages written since the last commit
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
-	chunks      map[uint32]bool // the snapshot chunks that contain the pages in written
+	chunks      map[uint32]bool // the snapshot chunks that contain the pages in w.written
 	freeOrder   freeOrder
 
 	done      []operation // the successful operations of the current entry so far
 	repeated  int         // steps that were repeated in this entry
-	mark      int         // the savepoint's index in done, or -1 if there is no savepoint
+	mark      int         // the savepoint's index in w.done, or -1 if there is no savepoint
 	marked    bool        // the savepoint exists in SQLite too; it is created lazily
 	schema    bool        // the current entry has changed the schema
 	keys      foreignKeys
@@ -62,18 +62,20 @@ type writer struct {
 	approved       bool           // true while liftLimits is in effect
 	meterScale     func() float64 // see Config.MeterScale
 
-	trusted     bool       // the lane has a step with record.SQLLimits.Trusted
+	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
+	trusted     bool
 	exempting   bool       // the current statement has no limit on its growth; see exempt
 	exemptPages int64      // the pages that exempt statements have added in this transaction
-	guard       *diskGuard // set while a lane runs a step
+	guard       *diskGuard // set while a statement runs in the background
 
-	// While a Lane owns the writer, detached is true and ctx is the lane's context. If SQLite then rolls
-	// the transaction back, the writer sets aborted instead of repeating the transaction.
+	// While a Lane uses the writer in the background, w.detached is true and w.ctx is the Lane's context.
+	// If SQLite rolls the transaction back during that time, the writer sets w.aborted and does not run the
+	// earlier statements again.
 	ctx      context.Context
 	detached bool
 	aborted  bool
-	// large is true if the current entry commits a lane. commit clears it unless at least largePages were
-	// written.
+	// large is true if the current entry commits a transaction that has run in the background.
+	// writer.commit resets it to false if fewer than largePages pages were written.
 	large bool
 }
 
@@ -87,10 +89,12 @@ type operation struct {
 	seed     uint64   // the seed for the record's random numbers
 	shared   *budget  // a budget shared with other records, or nil
 	quota    *quota   // the step quota, or nil if there is none
-	approved bool     // true if the record has been measured and runs without cost limits
-	open     bool     // true if the transaction continues, so foreign keys are checked later
-	cost     int      // the number of steps that the record took
-	control  string   // a client's savepoint statement; if it is set, all other fields are unused
+	// approved is true if some node has already run the record within the cost limits, so that these limits
+	// are not enforced again.
+	approved bool
+	open     bool   // true if the transaction continues, so foreign keys are checked later
+	cost     int    // the number of steps that the record took
+	control  string // a client's savepoint statement; if it is set, all other fields are unused
 }
 
 const (
@@ -191,8 +195,8 @@ func (w *writer) setMaxPages(limit int64) error {
 	return nil
 }
 
-// exec runs a record. If a statement is refused, the record has no effect. An error is a local
-// failure.
+// exec runs a record. If a statement is refused, the record has no effect, and the fault says why. An error
+// means that this machine has failed.
 func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 	if w.repeated > maxRepeated && op.format < record.FormatScheduled {
 		return execResult{}, errOverloaded(), nil
@@ -200,8 +204,8 @@ func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 	return w.tryExec(op, false)
 }
 
-// tryExec runs a record. Unless fresh is set, it retries on a new connection after a panic of
-// the engine.
+// tryExec runs a record. If the engine panics, it retries once on a new connection. The parameter fresh is
+// true if the connection is already new, in which case there is no retry.
 func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
 	left := op.shared
 	if left == nil {
@@ -217,7 +221,9 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		quotaBefore = *op.quota
 	}
 	results, err := w.runAtomically(op, left)
-	if op.quota.rehearses() { // A slow request ends the rehearsal, so there is no need to repeat the earlier records.
+	// A panic or an exceeded quota ends the leader's trial run, and all of its changes are discarded.
+	// Return at once, without restoring the changes of the earlier records.
+	if op.quota.rehearses() {
 		if isEnginePanic(err) {
 			return execResult{}, nil, err
 		}
@@ -295,7 +301,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c.catalog.off = op.format < record.FormatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < record.FormatDeepStack {
-		// Load the schema first, because it may be nested too deeply for the small stack.
+		// Load the schema before switching to the small stack, on which a deeply nested schema might not
+		// load.
 		if err := c.loadSchema(); err != nil {
 			return execResult{}, err
 		}
@@ -416,8 +423,9 @@ func (w *writer) next() error {
 }
 
 // reloadSchema resets the in-memory schema if it has changed, so that the connection behaves like the
-// connection of a freshly started node. The in-memory schema depends on the statements that built it, and
-// so may the order in which a statement finds rows.
+// connection of a freshly started node. A schema that was built statement by statement can differ from the
+// same schema loaded from the file, and the difference can affect the order in which a statement finds
+// rows.
 func (w *writer) reloadSchema() error {
 	if !w.schema {
 		return nil

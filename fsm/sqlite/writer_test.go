@@ -62,8 +62,9 @@ func TestRetainedMemory(t *testing.T) {
 	}
 }
 
-// TestRepetitionWithRetainedMemory covers a record that rolls back its entry when too little memory is left
-// to repeat an earlier record.
+// TestRepetitionWithRetainedMemory checks that an earlier record of an entry survives an INSERT OR
+// ROLLBACK. The rollback forces that record to run again, which must work even if the connection has too
+// little memory left for it.
 func TestRepetitionWithRetainedMemory(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)

@@ -14,8 +14,8 @@ type Stats struct {
 	Waiting int  // the number of requests that wait for the write lock
 	Bytes   int  // the size of the waiting requests and of the lock holder's statements
 	Drafts  int  // the number of the lock holder's steps that are not in the log yet
-	Busy    bool // true if the SQL lane has steps left to run
-	NoRoom  bool // true if the SQL lane has stopped because the disk is full
+	Busy    bool // true if statements are running or waiting to run in the background
+	NoRoom  bool // true if the background statements have stopped because the disk is full
 }
 
 // Stats returns the current statistics.
@@ -39,15 +39,17 @@ type Agenda struct {
 	Next int64 // the store's time of the next deadline, or math.MaxInt64 if there is none
 
 	Advance record.SQLAdvance
-	// Slow is the progress of the slow request that holds the write lock, or nil. Once its steps have run,
-	// the leader proposes SlowEnd to complete it. If Abort is set, the leader proposes Abort instead.
+	// Slow is the progress of the slow request that holds the write lock and runs in the background, or nil
+	// if there is none. Once the request has finished, the leader proposes SlowEnd to complete it. If Abort
+	// is set, the leader proposes Abort instead.
 	Slow    *sqlite.Progress
 	SlowEnd record.SQLEnd
 	Abort   *record.SQLAbort
 }
 
-// Agenda returns what the leader has to propose at the time now. Idle timeouts are counted from leaderSince
-// at the earliest. Both arguments are in the store's time.
+// Agenda returns the records that the leader has to propose, given the current time. leaderSince is when
+// this node became the leader; idle time before then does not count toward timeouts. Both arguments are in
+// the store's time.
 func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -78,8 +80,8 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 
 var errLaneFailed = fault.New(fault.Overloaded, "the leader has failed while it ran the statement")
 
-// abortFor returns the record that aborts the slow request t if its lane has exceeded a limit or has
-// failed. Otherwise it returns nil.
+// abortFor returns the record that aborts the slow request t, if p shows that its SQL has exceeded a limit
+// or has failed. Otherwise it returns nil.
 func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
 	switch {
 	case p.Excess != nil:

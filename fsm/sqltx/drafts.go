@@ -15,19 +15,21 @@ import (
 // to the log together with a later step. Such a step is called a draft. If the node fails, the client sends
 // its drafts again. See docs/decisions/0045-drafts.md.
 
-// These constants limit the drafts of a transaction. Once a limit is reached, the next step goes through
-// the log and carries the pending drafts with it.
+// These constants limit the drafts of a transaction, which are the steps that this node has run but not yet
+// logged. Once a limit is reached, the next step is written to the log together with all pending drafts.
 const (
 	maxDrafts     = 512
 	maxDraftBytes = 256 << 10
-	// maxDraftWork limits the total running time of the drafts, because the other nodes may have to run
-	// them all while applying the commit.
+	// maxDraftWork limits the total running time of the steps that are not logged yet. The other nodes may
+	// learn of these steps only with the commit, and must then run them all before they can apply further
+	// entries.
 	maxDraftWork = sqlite.LongStep / 2
-	// maxDraftWindowMS is the longest time after a logged step during which drafts are allowed. Drafts do
-	// not restart the idle timeout, so the timeout is extended by this window.
+	// maxDraftWindowMS limits the draft window: the time after a logged step during which further steps can
+	// run without being logged. Unlogged steps do not restart the transaction's idle timeout, so the leader
+	// adds the window to that timeout.
 	maxDraftWindowMS = 1000
-	// legacyDraftWindowMS is the longest draft window that a leader running version 0.4 adds to the idle
-	// timeout.
+	// legacyDraftWindowMS takes the place of maxDraftWindowMS while the leader may be running version 0.4,
+	// which extends the idle timeout by at most this much.
 	legacyDraftWindowMS = 100
 )
 
@@ -38,16 +40,17 @@ var (
 		"the transaction is rolled back: it has run statements other than those that Kiss-Step names")
 )
 
-// drafts holds the steps that this node has passed to its SQL lane, but that are not in the log yet.
-// Table.mu guards it.
+// drafts holds the steps of a transaction that this node has started to run, but that are not in the log
+// yet. Table.mu guards it.
 type drafts struct {
 	steps []record.SQLDraft
 	head  head          // the state of the transaction after the last draft
-	took  time.Duration // the lane's total running time before the first draft
+	took  time.Duration // the transaction's total running time before the first unlogged step
 }
 
-// draftWindowMS returns how long after its last logged step t may keep running drafts. The window opens
-// when the leader proposes that step, so it includes the round trip that commits the step.
+// draftWindowMS returns for how long after its last logged step t is allowed to run steps without logging
+// them. This period starts when the leader proposes the logged step, so replicating that step uses up part
+// of it.
 func (t *transaction) draftWindowMS() int64 {
 	if t.format == 0 { // The leader may still run version 0.4.
 		return min(t.timeoutMS/16, legacyDraftWindowMS)
@@ -55,13 +58,14 @@ func (t *transaction) draftWindowMS() int64 {
 	return min(t.timeoutMS/8, maxDraftWindowMS)
 }
 
-// inDraftWindow reports whether t holds the write lock and its draft window is still open at the time now.
-// It is called with Table.mu held.
+// inDraftWindow reports whether t is allowed to run a step at the given time without logging it. That
+// requires t to hold the write lock, and its last logged step to be recent enough. It is called with
+// Table.mu held.
 func (t *transaction) inDraftWindow(now int64) bool {
 	return t.lane != nil && now-t.active < t.draftWindowMS()
 }
 
-// tip returns the state of t after its latest step, including drafts.
+// tip returns the state of t after its latest step, even if that step is not in the log yet.
 func (t *transaction) tip() *head {
 	if len(t.drafts.steps) > 0 {
 		return &t.drafts.head
@@ -69,15 +73,15 @@ func (t *transaction) tip() *head {
 	return &t.head
 }
 
-// continuesAt reports whether this node may answer a request without writing to the log. The draft window
-// must be open, and after, the last position that the client has seen, must be the latest position of t. It
-// is called with Table.mu held.
+// continuesAt reports whether this node is allowed to answer a request without writing to the log. That
+// requires inDraftWindow to be true, and the client to have seen the latest step of t. The parameter after
+// is the position of the last step that the client has seen. It is called with Table.mu held.
 func (t *transaction) continuesAt(after record.SQLPosition, now int64) bool {
 	return t.inDraftWindow(now) && t.tip().SQLPosition == after
 }
 
-// draft passes a step to this node's SQL lane without logging it, and returns the step's position. ok is
-// false if the step has to go through the log instead. It is called with Table.mu held.
+// draft starts running a step on this node without logging it, and returns the step's position. ok is false
+// if the step has to go through the log instead. It is called with Table.mu held.
 func (t *transaction) draft(
 	op record.SQLStepOp, data []byte, now int64, limits record.SQLLimits,
 ) (_ record.SQLPosition, ok bool) {
@@ -86,10 +90,12 @@ func (t *transaction) draft(
 		d.took = took
 	}
 	full := len(d.steps) == maxDrafts || tip.bytes-t.bytes+len(data) > maxDraftBytes || took-d.took > maxDraftWork
-	// A StepCheck announces the commit. No drafts may follow it, because apply would have to undo them.
+	// A StepCheck means that a commit is on its way. Run no unlogged steps after it, because the commit
+	// would not include them, and they would have to be undone.
 	committing := len(t.steps) > 0 && t.steps[len(t.steps)-1].Op == record.StepCheck
-	// In the log, a draft inherits the limits of the later request that carries it. A step that lifts its
-	// limits can therefore be a draft only if the whole transaction was begun with lifted limits.
+	// An unlogged step reaches the log as part of a later request, and other nodes run it under that
+	// request's limits. A step that lifts the default limits must therefore be logged on its own, unless
+	// the limits are lifted for the whole transaction.
 	ownLimits := limits.Lifted() && !t.limits.Lifted()
 	if full || committing || ownLimits || !tip.hasRoom(data) {
 		return record.SQLPosition{}, false
@@ -109,8 +115,9 @@ func (t *transaction) livesAt(time int64) bool {
 	return t.began <= time && time-t.began <= t.lifetimeMS()
 }
 
-// add appends the logged step l to t, which holds the write lock. If l matches the oldest draft, it
-// confirms that draft, and if it differs, all drafts are discarded. It is called with mu held.
+// add appends the logged step l to t, which holds the write lock. This node may already have run steps
+// ahead of the log (drafts). If l equals the oldest draft, it does not run again. If l differs, all drafts
+// are undone. add is called with mu held.
 func (tb *Table) add(t *transaction, l link) error {
 	t.append(l)
 	switch d := t.drafts; {
@@ -124,16 +131,16 @@ func (tb *Table) add(t *transaction, l link) error {
 	return nil
 }
 
-// discardDrafts drops the drafts of t, and restarts its lane with only the logged steps. It is called with
-// mu held.
+// discardDrafts undoes the steps of t that are not in the log, by rolling the transaction back and running
+// the logged steps again. It is called with mu held.
 func (tb *Table) discardDrafts(t *transaction) (err error) {
 	t.drafts.steps = nil
 	t.lane, err = tb.db.ReopenLane(t.steps)
 	return err
 }
 
-// endDrafting prepares t, which holds the write lock, for its commit. Afterwards its lane contains exactly
-// the logged steps.
+// endDrafting prepares t, which holds the write lock, for its commit. It undoes any steps that this node
+// has run but that are not in the log.
 func (tb *Table) endDrafting(t *transaction) error {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -144,9 +151,9 @@ func (tb *Table) endDrafting(t *transaction) error {
 	return tb.discardDrafts(t)
 }
 
-// adopt appends the drafts that r carries to the history of t, which holds the write lock. It ignores
-// drafts that do not continue that history: either they are already in the log, or no client has received
-// their results. An error is fatal.
+// adopt appends the drafts in r to the history of t, which holds the write lock. Drafts are earlier steps
+// that a node has run without logging them. A draft that does not continue the history is ignored: either
+// it is already in the log, or no client has received its result. An error is fatal.
 func (tb *Table) adopt(t *transaction, r *request) error {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -166,9 +173,9 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 	return nil
 }
 
-// resume adopts the drafts of r, and then checks that the history of t matches the position that the client
-// has last seen. If decided is true, r must not run, and res is its result: either a refusal or, if r is a
-// retry, the number of the original step. An error is fatal.
+// resume appends the previously unlogged steps in r to the history of t, and then checks that this history
+// ends with the last step that the client has seen. If decided is true, r must not run, and res is its
+// result: either a refusal or, if r is a retry, the number of the original step. An error is fatal.
 func (tb *Table) resume(
 	c *record.Change, index uint64, t *transaction, r *request,
 ) (res record.Result, decided bool, err error) {

@@ -225,8 +225,8 @@ func readRequest(r *record.Reader) (*request, error) {
 }
 
 // Install replaces the transactions and the queue with the contents of x. The database must have been
-// restored first, which closes the old lane. format is the record format that the log had reached at the
-// snapshot.
+// restored first, which stops any SQL that was running in the background. format is the record format that
+// the log had reached at the snapshot.
 func (s *Scheduler) Install(x *Restore, format uint64) error {
 	tb, waiters := s.Table, map[uint64]bool{}
 	s.Close()

@@ -95,8 +95,9 @@ func (h Handle) Wait(ctx context.Context) (_ sqlite.Progress, ok bool) {
 	return a.lane.Progress(), true
 }
 
-// Done returns the value for record.SQLProgress.Done, by which a commit attests which steps this node has
-// run. withDrafts is true if the commit also carries this node's drafts.
+// Done returns the value of record.SQLProgress.Done for a commit. That value tells the other nodes which
+// steps this node has run within the cost limits. withDrafts is true if the commit also carries the steps
+// that this node has run but not yet logged.
 func (h Handle) Done(withDrafts bool) record.Optional {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -124,8 +125,9 @@ type Answer struct {
 	Position record.SQLPosition // zero if the transaction does not hold the lock
 	Drafts   int                // the number of steps, including this step, that may not be logged yet
 	Ended    bool               // the step has rolled the transaction back
-	// Exceeded is true if the transaction has exceeded a cost limit on this node. Other nodes may still
-	// commit it, so the refusal is final only once a rollback is in the log.
+	// Exceeded is true if the transaction has exceeded a cost limit on this node. Another node might stay
+	// within the limit and commit the transaction, so the refusal is final only once a rollback is in the
+	// log.
 	Exceeded bool
 }
 
@@ -147,7 +149,7 @@ func newAnswer(o sqlite.Outcome, at record.SQLPosition, offset uint64) Answer {
 // Result waits until this node has run a logged step, and returns the answer. step is the result that apply
 // has returned for the step's record. The error is a *fault.Error.
 func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error) {
-	if step.Count == 0 { // A savepoint before the first write has nothing to run.
+	if step.Count == 0 { // The step is a savepoint statement before the transaction's first write, so no SQL has to run.
 		return Answer{Result: record.Result{Offset: step.Offset, SQL: make([]record.SQLResult, 1)}}, nil
 	}
 	for {
@@ -166,9 +168,11 @@ func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error)
 	}
 }
 
-// laneOf returns the SQL lane that runs the given logged step, and the step's position in the transaction.
+// laneOf returns the sqlite.Lane that runs the given logged step in the background, and the step's position
+// in the transaction.
 func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPosition, err error) {
-	// Until this node has applied the step, its lane may hold a different draft with the same number.
+	// Check that this node has applied the step. Until then, the same step number may refer to a different
+	// statement that this node has run without logging it.
 	var applied bool
 	h.s.machine.View(func(index uint64) { applied = index >= step.Index })
 	tb := h.s.Table
@@ -184,9 +188,10 @@ func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPositi
 	}
 }
 
-// Draft runs a step on this node without logging it. after is the last position that the client has seen,
-// op and data are the fields of a record.SQLStep, and now is the store's time. If ok is false, the caller
-// must propose the step to the log, together with the result of Drafts.
+// Draft runs a step on this node without logging it. The parameter after is the position of the last step
+// that the client has seen, op and data are the fields of a record.SQLStep, and now is the store's time. If
+// ok is false, the caller must propose the step to the log, together with the steps that Handle.Drafts
+// returns.
 func (h Handle) Draft(
 	ctx context.Context, after record.SQLPosition, op record.SQLStepOp, data []byte, now int64,
 ) (a Answer, ok bool) {
@@ -199,7 +204,8 @@ func (h Handle) Draft(
 	if !ok {
 		return a, false
 	}
-	// Give up on a slow step, so that it goes to the log and the other nodes start running it too.
+	// Wait only briefly for the result. If the step is slow, the caller proposes it to the log, so that the
+	// other nodes start running it too.
 	ctx, cancel := context.WithTimeout(ctx, sqlite.LongStep)
 	defer cancel()
 	o, err := lane.Outcome(ctx, at.Step)
@@ -211,8 +217,9 @@ func (h Handle) Draft(
 	return a, true
 }
 
-// continueAt checks whether a request that follows the position after can be answered without a log record.
-// If so, it calls f with the table locked and returns the transaction's lane. Otherwise it returns nil.
+// continueAt checks whether a request can be answered without a log record, given the position of the last
+// step that its client has seen. If so, it calls f with the table locked, and returns the sqlite.Lane that
+// runs the transaction. Otherwise it returns nil.
 func (h Handle) continueAt(after record.SQLPosition, now int64, f func(*transaction)) *sqlite.Lane {
 	tb := h.s.Table
 	tb.mu.Lock()
@@ -239,8 +246,9 @@ func (h Handle) Drafts() []record.SQLDraft {
 // QueryFunc runs a query. It returns the same errors as sqlite.Reader.Query.
 type QueryFunc func(context.Context, *sqlite.Query) (record.SQLResult, error)
 
-// Unannounced returns a function that runs a query without first announcing it in the log, or nil if a log
-// record is required. after is the last position that the client has seen, and now is the store's time.
+// Unannounced returns a function that runs a query in the transaction without writing to the log. It
+// returns nil if a record.StepRead has to be logged first. The parameter after is the position of the last
+// step that the client has seen, and now is the store's time.
 func (h Handle) Unannounced(after record.SQLPosition, now int64) QueryFunc {
 	if lane := h.continueAt(after, now, func(*transaction) {}); lane != nil {
 		return inLane(lane)
@@ -258,7 +266,8 @@ func inLane(lane *sqlite.Lane) QueryFunc {
 	}
 }
 
-// Announced returns a function that runs a query which was announced by the log entry at index.
+// Announced returns a function that runs a query in the transaction. index is the log index of the
+// record.StepRead that was logged for this query.
 func (h Handle) Announced(index uint64) QueryFunc {
 	return func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) { return h.query(ctx, index, q) }
 }

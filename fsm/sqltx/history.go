@@ -95,7 +95,7 @@ func changeSavepoints(
 type history struct {
 	head
 	steps  []sqlite.Step
-	chains []uint64 // the chain hash after each step
+	chains []uint64 // chains holds, for each step, the hash of all steps up to and including it.
 }
 
 func newHistory(id uint64) history { return history{head: head{SQLPosition: Start(id), id: id}} }

@@ -7,8 +7,8 @@ import (
 
 // This file is needed only for logs from before record.FormatScheduled, whose entries have no schedule.
 
-// runMetered stages r under a step quota that this node measures for itself. A request that exceeds the
-// quota takes the write lock and runs in the background, in the SQL lane.
+// runMetered runs r while counting its VM steps, so that this node decides for itself whether r is slow. A
+// slow request takes the write lock and runs in the background instead.
 func (s *Scheduler) runMetered(
 	c *record.Change, index uint64, r *request,
 ) (res record.Result, complete bool, err error) {

@@ -26,8 +26,9 @@ type Guess struct {
 	Waiter uint64 // identifies the request
 	Slow   bool
 	// Cold is true if the statement ran for the first time in this replay or in this leader's term. The
-	// replay and the leader may then have measured different costs, because only one of their connections
-	// may have held operands left over from an earlier execution.
+	// measured cost of a cached statement includes values left over from its previous execution. For a cold
+	// statement, the replay may lack leftover values that the original leader had, or the reverse, so the
+	// two may have measured different costs.
 	Cold bool
 
 	statement uint64 // a hash of the request's SQL text, without the parameters
@@ -57,24 +58,28 @@ type Audit struct {
 	Requests   uint64 // the number of requests that were classified as quick or slow
 	LastRandom uint64 // the last log index at which such a request drew random numbers
 	// LastRiskMS is the time of the last request that may have taken effect in the original cluster but not
-	// in the replay: a step of a transaction, or a request that the replay has refused or found slow. It
-	// stays 0 until mayDiffer is set.
+	// in the replay. Such a request is either a step of a transaction, or a request that the replay has
+	// refused or found slow. LastRiskMS stays 0 as long as the replay cannot have diverged (see mayDiffer).
 	LastRiskMS int64
 	// mayDiffer is true once the replay may have diverged: it has made a Guess, or a transaction may have
 	// used a temporary view with stale columns.
 	mayDiffer bool
 
-	overrides map[uint64]sqlite.Override // the forced decisions, keyed by waiter
+	// overrides forces requests to count as quick or slow. It is keyed by record.Queued.Waiter, which
+	// identifies a request.
+	overrides map[uint64]sqlite.Override
 	guesses   []Guess
 	warm      map[uint64]bool // the hashes of the statements that have run in this term
 
-	// unused maps the first transaction id that each recent entry did not issue to the index of that entry.
-	// When the map is full, it moves to the field older, and a new map is started.
+	// For each recent entry, the map unused holds the id that one more transaction in that entry would have
+	// received, and maps it to the entry's index. If the log refers to such an id, the leader began a
+	// transaction that the replay did not. When the map is full, it replaces a.older, and a new map is
+	// started.
 	unused, older map[uint64]uint64
 }
 
-// NewAudit returns an Audit that forces certain requests to count as quick or slow. overrides is keyed by
-// the requests' waiter numbers.
+// NewAudit returns an Audit that forces certain requests to count as quick or slow. The map overrides
+// identifies each request by its record.Queued.Waiter.
 func NewAudit(overrides map[uint64]sqlite.Override) *Audit {
 	return &Audit{overrides: overrides, warm: map[uint64]bool{}, unused: map[uint64]uint64{}}
 }
@@ -93,7 +98,8 @@ func (a *Audit) override(r *request) sqlite.Override {
 	return a.overrides[r.waiters[0]]
 }
 
-// noteReading records that r was classified as quick or slow, and adds a Guess if the reading is uncertain.
+// noteReading records that r was classified as quick or slow. It adds a Guess if the original leader may
+// have classified r differently.
 func (a *Audit) noteReading(c *record.Change, index uint64, r *request, reading sqlite.Reading) {
 	if a == nil {
 		return
@@ -185,8 +191,9 @@ func (a *Audit) checkEnd(id uint64) error {
 	return nil
 }
 
-// MeteredSince returns the log index at which the current slow request took the write lock, if this node's
-// own measurement, rather than a schedule, classified it as slow. Otherwise it returns 0.
+// MeteredSince returns the log index at which the current slow request took the write lock, provided that
+// this node itself classified the request as slow, as nodes do in old logs. It returns 0 if there is no
+// slow request, or if the leader's decision is recorded in the log.
 func (tb *Table) MeteredSince() (index uint64) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()

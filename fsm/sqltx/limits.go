@@ -19,8 +19,8 @@ func (t *transaction) lifetimeMS() int64 {
 	return max(maxLifetimeMS, t.extendedMS)
 }
 
-// extend lengthens the lifetime of t to cover the timeout of a request with lifted limits. It is called
-// with Table.mu held.
+// extend lengthens the lifetime of t, so that t does not expire before the timeout of a request whose
+// timeout replaces the default limits. It is called with Table.mu held.
 func (t *transaction) extend(now int64, limits record.SQLLimits) {
 	if limits.Lifted() && t.format >= record.FormatSQLLimits {
 		t.extendedMS = max(t.extendedMS, now+limits.TimeoutMS-t.began)
@@ -28,7 +28,7 @@ func (t *transaction) extend(now int64, limits record.SQLLimits) {
 }
 
 // Limits returns the effective limits for a request within the transaction, given the request's own limits
-// and the store's time now. If the transaction was begun with a timeout, the request gets at most the
+// and the store's current time. If the transaction was begun with a timeout, the request gets at most the
 // remainder of that time.
 func (h Handle) Limits(own record.SQLLimits, now int64) record.SQLLimits {
 	tb := h.s.Table
@@ -45,8 +45,9 @@ func (h Handle) Limits(own record.SQLLimits, now int64) record.SQLLimits {
 	return own
 }
 
-// stepLimits returns the limits for a step, given the limits of its request. A missing timeout defaults to
-// the transaction's timeout, because the proposing node may not have applied the begin yet.
+// stepLimits returns the limits for a step, given the limits of its request. A request without a timeout
+// inherits the transaction's timeout. That default is filled in here, because the proposing node may not
+// have known about the transaction yet.
 func (t *transaction) stepLimits(request record.SQLLimits) record.SQLLimits {
 	if t.format < record.FormatSQLLimits {
 		return record.SQLLimits{}

@@ -12,14 +12,17 @@ import (
 const (
 	maxWaiting      = 8192
 	maxWaitingBytes = 64 << 20
-	maxWaiters      = 16 // the number of waiters per request; each retry adds a waiter
+	// maxWaiters limits how many attempts of one request, including retries, can wait for its result.
+	maxWaiters = 16
 )
 
 // request is a parsed request that contains SQL, with its scheduling state.
 type request struct {
 	record.Request
-	waiters  []uint64 // the numbers under which nodes expect the result, oldest first
-	deadline int64    // the store's time at which the request stops waiting for the lock
+	// waiters holds the record.Queued.Waiter of each attempt that waits for the request's result, oldest
+	// first.
+	waiters  []uint64
+	deadline int64 // the store's time at which the request stops waiting for the lock
 
 	writes bool           // true if the request needs the write lock
 	execs  bool           // true if the request runs SQL outside a client's transaction
@@ -59,8 +62,8 @@ func (r *request) clone() *request {
 	return c
 }
 
-// retries reports whether r, which has an idempotency key, is a retry of first. The two attempts may have
-// different timeouts.
+// retries reports whether r, which has an idempotency key, is a retry of the given earlier request. The two
+// attempts are allowed to have different timeouts.
 func (r *request) retries(first *request) bool {
 	if r.SQLLimits == first.SQLLimits {
 		return bytes.Equal(r.Body, first.Body)
@@ -117,7 +120,8 @@ func (q *queue) remove(r *request) {
 	}
 }
 
-// withdraw removes waiter from its queued request, and removes the request if no waiter is left.
+// withdraw records that the attempt with the given waiter number no longer waits for its result. The
+// request leaves the queue unless another attempt still waits for it.
 func (q *queue) withdraw(waiter uint64) {
 	r := q.find(func(r *request) bool { return slices.Contains(r.waiters, waiter) })
 	if r == nil {

@@ -11,11 +11,13 @@ import (
 // entry. The leader writes that schedule after a rehearsal, in which it runs the SQL and rolls it back. See
 // docs/decisions/0047-schedules.md.
 
-// turnGraceMS is how long past its deadline a request may wait to be scheduled while the write lock is
-// free. The deadline is only meant to limit the wait for other transactions, and may allow no wait at all.
+// turnGraceMS is how long past its deadline a request is allowed to wait for the leader to schedule it,
+// while the write lock is free. The deadline is only meant to limit the wait for other transactions.
+// Without this grace period, a request that allows no waiting could time out although nobody holds the
+// lock.
 const turnGraceMS = 500
 
-// turns holds the remaining part of the current entry's schedule.
+// turns tracks which SQL requests the leader has scheduled for the current entry and have not run yet.
 type turns struct {
 	required bool   // true once the log has reached record.FormatScheduled
 	after    uint64 // the index of the leader's last applied entry when it made the schedule
@@ -35,8 +37,8 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 			continue
 		}
 		statements, malformed := r.statements()
-		// Nothing more can be scheduled: a transaction is about to take the lock, or apply is about to
-		// fail.
+		// Schedule no further requests if r belongs to a client's transaction, which is about to take the
+		// write lock, or if r is malformed, which will make apply fail.
 		if !r.execs || malformed != nil {
 			break
 		}
@@ -69,7 +71,8 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 // requests by one entry.
 type Forecast func(operation []byte) (doomed bool, undo func())
 
-// candidates returns the waiting requests, and then the requests with SQL among records.
+// candidates yields the requests that the leader can schedule: first the requests in the queue, and then
+// the SQL requests in the given records.
 func (s *Scheduler) candidates(records [][]byte) iter.Seq[*request] {
 	return func(yield func(*request) bool) {
 		for _, r := range s.queue.waiting {
@@ -93,13 +96,13 @@ func (s *Scheduler) candidates(records [][]byte) iter.Seq[*request] {
 	}
 }
 
-// scheduledFormat returns the record format under which r runs when it is scheduled. The format is at least
-// record.FormatScheduled, so that a request that was in flight during the last node's upgrade follows the
-// same rules as later requests.
+// scheduledFormat returns the record format under which r runs when the leader has scheduled it. The result
+// is at least record.FormatScheduled, so that a request that was proposed just before the cluster finished
+// its upgrade follows the same rules as later requests.
 func (r *request) scheduledFormat() uint64 { return max(r.Format, record.FormatScheduled) }
 
-// seed returns the random seed for r. index is the leader's last applied entry at the time of the
-// rehearsal.
+// seed returns the random seed for r, which is the same in the leader's trial run and in apply. index is
+// the leader's last applied entry at the time of the trial run.
 func (r *request) seed(index uint64) uint64 { return sqlite.Seed(index, r.waiters[0]) }
 
 // BeginEntry is called before the requests of an entry. format is the format of the log so far.
@@ -114,7 +117,8 @@ func (s *Scheduler) HasSchedule() bool { return len(s.turns.left) > 0 }
 // from the state for which the leader made the schedule. The remaining requests wait for the next entry.
 func (s *Scheduler) DropSchedule() { s.turns.left = nil }
 
-// hasTurn reports whether the schedule lets a request run next.
+// hasTurn reports whether r is allowed to run now according to the schedule, the leader's list of the SQL
+// requests to run in the current entry.
 func (s *Scheduler) hasTurn(r *request) bool {
 	if !s.turns.required || !r.execs {
 		return true
@@ -122,7 +126,8 @@ func (s *Scheduler) hasTurn(r *request) bool {
 	return len(s.turns.left) > 0 && s.turns.left[0].Waiter == r.waiters[0] || s.answered(r)
 }
 
-// runTurn stages a request for which hasTurn is true.
+// runTurn applies r, or starts it in the background if the leader has found it slow. hasTurn must be true
+// for r.
 func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	format := r.scheduledFormat()
 	run := func(sql sqlite.Runner) { res, err = s.machine.Run(index, r.withFormat(format), sql) }

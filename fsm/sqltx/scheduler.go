@@ -84,10 +84,10 @@ func New(machine Machine, db *sqlite.Store) *Scheduler {
 // Locked reports whether SQL outside a transaction must wait.
 func (s *Scheduler) Locked() bool { return s.Table.holder != nil || s.db.EntryIsFull() }
 
-// FollowFormat passes format, the record format of the log, to sqlite.Store.FollowFormat, which chooses the
-// kind of a new database file. If the lock holder began before record.FormatScheduled, it passes an older
-// format instead: other nodes may already be running that transaction in a non-shrinking file, and all
-// nodes must use the same kind.
+// FollowFormat passes the log's record format to sqlite.Store.FollowFormat, which decides whether a new
+// database file uses auto-vacuum. All nodes must decide alike. If the transaction that holds the write lock
+// began before record.FormatScheduled, other nodes may already be running it in a file without auto-vacuum.
+// In that case FollowFormat passes an older format, which disables auto-vacuum here too.
 func (s *Scheduler) FollowFormat(format uint64) error {
 	if t := s.Table.holder; t != nil && t.format == 0 {
 		format = min(format, sqlite.FormatShrinkingFile-1)
@@ -95,8 +95,9 @@ func (s *Scheduler) FollowFormat(format uint64) error {
 	return s.db.FollowFormat(format)
 }
 
-// Submit stages a request that has a waiter. If the request has to wait for the write lock or runs in the
-// background, the result has the kind record.KindQueued, and Waiters delivers the final result later.
+// Submit applies a request that is wrapped in a record.Queued. If the request has to wait for the write
+// lock or runs in the background, the result has the kind record.KindQueued, and s.Waiters delivers the
+// final result later.
 func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request) (record.Result, error) {
 	r, err := newRequest(parts)
 	if err != nil {
@@ -172,8 +173,8 @@ func (s *Scheduler) original(r *request) *request {
 	return s.queue.find(r.retries)
 }
 
-// run stages r. If r is too slow to run within apply, it takes the write lock and runs in the background
-// instead, and complete is false.
+// run applies r. If r is so slow that it would delay the following log entries, r takes the write lock and
+// runs in the background instead, and the result complete is false.
 func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	if !r.execs {
 		res, err = s.machine.Run(index, &r.Request, s.db.Runner())
@@ -206,7 +207,9 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 // request's non-SQL operations and its idempotency key take effect only now.
 func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) error {
 	if t.lockedAt == index {
-		return nil // The request took the lock in this entry, so its lane has not started yet.
+		// The request cannot be completed yet. It took the lock in this entry, and its SQL starts running
+		// only after the entry.
+		return nil
 	}
 	var res record.Result
 	var err error
@@ -219,9 +222,9 @@ func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) err
 	return errors.Join(err, failed)
 }
 
-// Resume refuses the queued requests that have waited too long, and stages the requests that can now run.
-// It is called at the end of each entry. Before each request it calls the function more, and stops if the
-// result is false.
+// Resume refuses the queued requests that have waited too long, and applies the requests that can now run.
+// It is called at the end of each entry. Before each request it invokes the given callback, and stops if
+// the callback returns false.
 func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) error {
 	if len(s.queue.waiting) == 0 {
 		return nil
@@ -269,8 +272,8 @@ func (s *Scheduler) Flush(c *record.Change, index uint64) {
 	}
 }
 
-// Publish updates the Agenda and delivers results to their waiters. It is called once the entry is visible
-// to readers.
+// Publish updates the Agenda, and delivers the results of queued requests to the goroutines that wait for
+// them. It is called once the entry is visible to readers.
 func (s *Scheduler) Publish() {
 	s.Table.publish(&s.queue)
 	s.Waiters.publish()

@@ -58,8 +58,8 @@ type transaction struct {
 	// The fields below are local to this node and are not replicated.
 	lane   *sqlite.Lane // set while the transaction holds the write lock
 	drafts *drafts      // set while the transaction holds the write lock
-	// pin is the database version that an outdated transaction reads. It is nil if this node has lost that
-	// version.
+	// pin keeps the database readable as of readAt, once later writes have changed it. It is nil if this
+	// node has lost that version.
 	pin *sqlite.Pin
 }
 
@@ -143,7 +143,8 @@ func (tb *Table) beginSlow(c *record.Change, index uint64, r *request, format ui
 	return err
 }
 
-// lock gives t the write lock and opens its SQL lane. It is called with mu held.
+// lock gives t the write lock, and opens the sqlite.Lane that runs its statements in the background. It is
+// called with mu held.
 func (tb *Table) lock(t *transaction, index uint64) {
 	tb.holder, t.lockedAt, t.readAt = t, index, 0
 	t.lane, t.drafts = tb.db.OpenLane(t.steps, t.request != nil), &drafts{}
@@ -176,8 +177,8 @@ func (tb *Table) wouldLock(c *record.Change, index, id uint64, owner []byte) boo
 	return !t.outdated
 }
 
-// Step stages a record.SQLStep. If the step is passed to the SQL lane, res.Count is the step number under
-// which the lane reports its outcome. An error is fatal.
+// Step applies a record.SQLStep. If the step has SQL to run, that happens in the background, and res.Count
+// is the step number under which the outcome can be retrieved. An error is fatal.
 func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Result, err error) {
 	step, err := record.DecodeSQLStep(rec)
 	if err != nil {
@@ -247,9 +248,9 @@ func fixedFormat(request uint64) uint64 {
 	return request
 }
 
-// isSettled reports whether r may be applied to t, which holds the write lock. A commit is accepted only
-// from a node that has run exactly the logged steps without exceeding a limit, because it obliges all other
-// nodes to finish those steps at any cost.
+// isSettled reports whether r is allowed to be applied to t, which holds the write lock. Once a commit is
+// accepted, every node has to finish the transaction's steps, however long they take. A commit is therefore
+// accepted only from a node that has already run exactly the logged steps without exceeding a limit.
 func (t *transaction) isSettled(r *request) bool {
 	done := r.Progress.Done
 	if t.format == 0 {
@@ -258,9 +259,9 @@ func (t *transaction) isSettled(r *request) bool {
 	return r.step.Op != record.StepCommit || t.Step == 0 || done == record.Some(t.Chain)
 }
 
-// stepFormat returns the record format for a step of t, given the format of the step's request. A cluster
-// upgrade does not raise the format of an open transaction, because a draft must be logged with the format
-// under which it ran.
+// stepFormat returns the record format for a step of t, given the format of the step's request. An open
+// transaction keeps its format during a cluster upgrade. A node may run a step before logging it, and the
+// other nodes must later run that step under the same format.
 func (t *transaction) stepFormat(request uint64) uint64 {
 	if t.format != 0 {
 		return t.format
@@ -292,7 +293,9 @@ func (tb *Table) upgrade(c *record.Change, index uint64, t *transaction) *fault.
 
 func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused *fault.Error, err error) {
 	if t.lockedAt == index {
-		return errTooEarly, nil // The transaction took the lock in this entry, so its lane has not started yet.
+		// The transaction cannot commit yet. It took the lock in this entry, and its statements start
+		// running only after the entry.
+		return errTooEarly, nil
 	}
 	defer tb.remove(t)
 	if t != tb.holder {
@@ -323,8 +326,9 @@ func (tb *Table) remove(t *transaction) {
 	t.pin.Release()
 }
 
-// noteWrites checks whether the current entry has changed the database. If so, it marks the transactions
-// that have already read as outdated, and pins the last committed version for them.
+// noteWrites checks whether the current entry has changed the database. If so, the transactions that have
+// already run a query must not see the change. noteWrites marks them as outdated, and keeps the previous
+// version of the database readable for them.
 func (tb *Table) noteWrites(c *record.Change, index uint64) {
 	isSQL := func(e record.Event) bool { return e.Type == record.SQLExecuted }
 	if len(tb.open) == 0 || !slices.ContainsFunc(c.Events, isSQL) {

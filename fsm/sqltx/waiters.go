@@ -23,9 +23,10 @@ type delivery struct {
 
 func newWaiters() *Waiters { return &Waiters{expected: map[uint64]chan []byte{}} }
 
-// Expect registers waiter. The caller must call it before proposing the record.Queued, and must call forget
-// when it stops waiting. The channel receives the encoded result once that is visible. It is closed instead
-// if this node skips the entry with the result by installing a snapshot. Expect is safe for concurrent use.
+// Expect registers interest in the result of the request whose record.Queued.Waiter equals waiter. The
+// caller must call Expect before proposing the request, and must call the returned function when it stops
+// waiting. The channel receives the encoded result once that is visible. If this node installs a snapshot
+// and so never computes the result, the channel is closed. Expect is safe for concurrent use.
 func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	to := make(chan []byte, 1)
 	ws.mu.Lock()
@@ -38,8 +39,8 @@ func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	}
 }
 
-// stage queues res for delivery to waiters. Every waiter after the first belongs to a retry, so its result
-// is marked as replayed.
+// stage queues res for delivery to all attempts of a request, which are identified by their waiter numbers.
+// Every attempt after the first is a retry, so its result is marked as replayed.
 func (ws *Waiters) stage(c *record.Change, waiters []uint64, res record.Result) {
 	c.AddResult(&res)
 	ws.mu.Lock()

@@ -11,8 +11,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// TestMath compares with Go's functions, which are off by a few units of the
-// last digit at most.
+// TestMath checks that the functions agree with Go's math package, whose results may be off in the last
+// digits.
 func TestMath(t *testing.T) {
 	t.Parallel()
 	reference := map[string]func(float64) float64{

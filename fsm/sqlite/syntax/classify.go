@@ -39,8 +39,9 @@ type Class struct {
 	ReadsCounters bool
 }
 
-// Classify returns the class of a statement by its text alone. Queries and writes are checked
-// when they are compiled, so a wrong guess is refused then. BEGIN may end with libSQL's READONLY.
+// Classify returns the class of a statement, judging by its text alone. Mistaking a write for a query, or
+// the reverse, is safe, because the statement is checked again when it is compiled. BEGIN may be followed
+// by libSQL's keyword READONLY.
 func Classify(sql string) (Class, error) {
 	l := lexer{text: sql}
 	var c Class
@@ -91,8 +92,8 @@ func errNear(token string) error {
 	return refuse("near %q: syntax error", excerpt([]byte(token)))
 }
 
-// control reads a statement that begins or ends a transaction or a savepoint, and whose first word is
-// verb. ok is false if the name of a savepoint is missing.
+// control parses a statement that begins or ends a transaction or a savepoint. The parameter verb is the
+// statement's first word. ok is false if the name of a savepoint is missing.
 func (l *lexer) control(verb string) (c Class, ok bool) {
 	l.accept(verb)
 	switch verb {

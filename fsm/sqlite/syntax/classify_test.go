@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTransactionControl runs test cases that are shared with the drivers and the console.
+// TestTransactionControl checks how statements such as BEGIN, COMMIT and SAVEPOINT are classified. The
+// drivers and the console are tested with the same cases.
 func TestTransactionControl(t *testing.T) {
 	type controlCase struct{ SQL, Verb, Mode, Name string }
 	var cases []controlCase

@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// CountsRows reports whether a statement sets SQLite's count of changed rows. Schema changes
-// leave the count of an earlier statement.
+// CountsRows reports whether a statement sets SQLite's count of changed rows. After other statements, such
+// as schema changes, SQLite still reports the count of an earlier statement.
 func CountsRows(sql string) bool {
 	switch FirstWord(sql) {
 	case "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH":
@@ -92,7 +92,8 @@ func RenamedTo(sql string) (name string, ok bool) {
 	return l.tableName(), true
 }
 
-// FoldName returns the form in which SQLite compares names: it ignores the case of ASCII only.
+// FoldName converts the ASCII letters in name to lower case. This matches SQLite, which ignores case in
+// names only for ASCII letters.
 func FoldName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {

@@ -93,8 +93,8 @@ func (l *lexer) scan(first byte) tokenKind {
 	return tokenWord
 }
 
-// quoted scans a token that is enclosed in the quote character mark. Within the token, a doubled mark
-// stands for a literal mark.
+// quoted scans a token that is enclosed in the given quote character. Within the token, two consecutive
+// quote characters stand for one literal quote.
 func (l *lexer) quoted(mark byte, kind tokenKind) tokenKind {
 	for l.at++; ; {
 		end := strings.IndexByte(l.text[l.at:], mark)

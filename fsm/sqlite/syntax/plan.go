@@ -93,7 +93,7 @@ func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	name, value := parsePragma(string(s.SQL))
-	lasts := p.multi || p.open // The pragma can affect a later statement.
+	lasts := p.multi || p.open // This is true if the pragma can affect a later statement.
 	switch {
 	case name == "user_version" || name == "application_id":
 		p.script = p.script || value != "" || p.multi
@@ -104,7 +104,8 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	case name == "foreign_keys" && isOn(value):
 		return p.set(s, record.SQLForeignKeysOn)
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):
-		return p.set(s, record.SQLSkip) // Every request starts with these pragmas off.
+		// Turning these pragmas off can be skipped, because every request starts with them off.
+		return p.set(s, record.SQLSkip)
 	case name == "foreign_keys" && lasts:
 		return p.set(s, record.SQLForeignKeysOff)
 	case name == "defer_foreign_keys" && lasts:

@@ -10,8 +10,8 @@ import (
 
 var errLongScript = refuse("the script has more than %d statements", record.MaxScript)
 
-// Split splits a script into its statements, without semicolons and surrounding space.
-// A trigger contains semicolons; it ends with "; END".
+// Split splits a script into its statements, without semicolons and surrounding space. The semicolons
+// within a CREATE TRIGGER do not split it; that statement ends with "; END".
 func Split(script string) ([]record.SQLStatement, error) {
 	var all []record.SQLStatement
 	l := lexer{text: script}

@@ -28,8 +28,8 @@ func InlineTemporary(statements []record.SQLStatement) error {
 	return nil
 }
 
-// inlineTable removes the keyword TEMP if s creates a temporary table, and adds the table's name to open.
-// If s drops a table, it removes the name from open.
+// inlineTable removes the keyword TEMP if s creates a temporary table, and adds the table's name to the
+// given set. If s drops a table, it removes that table's name from the set.
 func inlineTable(s *record.SQLStatement, open map[string]bool) {
 	l := lexer{text: string(s.SQL)}
 	_, verb := l.next()

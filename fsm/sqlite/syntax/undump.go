@@ -95,8 +95,8 @@ func isShadowSuffix(name string) bool {
 	return false
 }
 
-// create rewrites s, which inserts a virtual table into the schema table, to the CREATE VIRTUAL TABLE
-// statement in the last inserted value.
+// create rewrites s, an INSERT with which a dump adds a virtual table directly to the schema table. The
+// last value of the inserted row is a CREATE VIRTUAL TABLE statement, which becomes the new text of s.
 func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	var create string
 	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
