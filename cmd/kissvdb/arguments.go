@@ -34,7 +34,8 @@ func normalize(root *kong.Node, args []string) ([]string, error) {
 	return slices.Concat(path, rest), nil
 }
 
-// expectsCommand reports whether word can only be meant as a subcommand of parent.
+// expectsCommand reports whether word, the next word on the command line after the command parent, must be
+// read as the name of a subcommand rather than as a flag or a positional argument.
 func expectsCommand(parent *kong.Node, word string) bool {
 	if parent.DefaultCmd != nil && len(parent.DefaultCmd.Positional) > 0 {
 		return findCommand(parent, word) != nil
@@ -48,11 +49,12 @@ var synonyms = map[string]string{
 }
 
 // unknownCommand returns the error for a word that is not a subcommand of parent. The error suggests the
-// commands below parent whose names are most similar to word.
+// subcommands of parent, at any depth, whose names are most similar to word.
 func unknownCommand(parent *kong.Node, word string) error {
 	var nearest []string
-	// Allow one typo in a word of fewer than five bytes, and two in a longer word. Each typo adds 2 to the
-	// distance, and being a nested command adds 1.
+	// least is the smallest distance found so far. Its initial value limits the suggestions to one typo in
+	// a word of fewer than five bytes, and two in a longer word. Each typo adds 2 to a command's distance,
+	// and a command that is not a direct subcommand of parent gets 1 more.
 	least := 2 * (1 + min(len(word)/5, 1))
 	for _, command := range slices.Concat(parent.Children, parent.Leaves(true)) {
 		distance := 2 * search.Distance(strings.ToLower(word), command.Name)

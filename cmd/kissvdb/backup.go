@@ -66,8 +66,9 @@ type BackupTarget string
 
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:/`)
 
-// parseBackupTarget parses a path or an s3:// URL. It refuses any other URL, which would be treated as a
-// directory name and would leave the backup on this machine while the user believes it to be elsewhere.
+// parseBackupTarget parses a path or an s3:// URL, and refuses any other URL. If such a URL were accepted,
+// it would be treated as a directory name, and the backup would stay on this machine while the user
+// believed it to be elsewhere.
 func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
 	switch {
 	case text == "" && tag.Arg:
@@ -155,7 +156,8 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 		b, err := fetchChanges(ctx, from, stored)
 		var refused *client.Error
 		if errors.As(err, &refused) && refused.Status == http.StatusRequestEntityTooLarge {
-			// The list of stored files is too long for one request, so fetch the whole backup.
+			// The request lists the files that the repository already has, and the node refused it as too
+			// large. Ask for the complete backup, which needs no such list.
 			b, err = fetchChanges(ctx, from, nil)
 		}
 		return b, err
@@ -282,8 +284,9 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// replayBackups verifies the backups and also restores them to the directory cfg.Dir. A single backup file
-// is checked only by the restore, because it may be a pipe that can be read only once.
+// replayBackups verifies the backups and also restores them to the directory cfg.Dir. If the source is a
+// single backup file, there is no separate verification pass before the restore, because the file might be
+// a pipe that can be read only once.
 func replayBackups(ctx context.Context, cfg offline.Config, from archive.Target, to offline.RestorePoint) error {
 	if from.IsRepository() {
 		if err := verifyBackups(ctx, from); err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestBackupAndRestore backs up a running node. It then restores a second node from the backup, and a third
-// from the first node's data directory.
+// TestBackupAndRestore backs up a running node, and checks that the data can be restored both from the
+// backup and from the node's data directory.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	temp := t.TempDir()
@@ -157,8 +157,8 @@ func TestEncryptedBackup(t *testing.T) {
 	}
 }
 
-// TestBackupThroughPipe passes a backup through standard output and standard input, as when piping it to
-// another machine over ssh.
+// TestBackupThroughPipe checks that a backup written to standard output can be verified, inspected and
+// restored from standard input, as when piping it over ssh, and that a truncated backup is refused.
 func TestBackupThroughPipe(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")

@@ -108,8 +108,9 @@ func (c *listChanges) selection() (s offline.Selection, err error) {
 	return s, nil
 }
 
-// printChange prints a change in the format of "kissvdb watch". It adds the offset that restores the state
-// just before the change, and any collections or tables that the change dropped.
+// printChange prints a change in the format of "kissvdb watch". It adds the offset to pass to "kissvdb
+// restore --to" to get the data as it was just before the change, and lists any collections or tables that
+// the change dropped.
 func printChange(out *results.Printer, c *offline.Change) error {
 	_, data, _ := bytes.Cut(bytes.TrimSpace(c.SSE()), []byte("\ndata: {"))
 	object := fmt.Appendf(nil, `{"before":%d,`, c.Before)

@@ -19,7 +19,8 @@ func benchUntilAnswered(endpoint, args string) (stdout, stderr string, code int)
 	}
 }
 
-// TestBench runs every operation against a node in memory.
+// TestBench checks that "kissvdb bench" runs every kind of operation against an in-memory node without
+// failed requests, and that it exits with an error if no request succeeds or the endpoint is invalid.
 func TestBench(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error", "--max-json-bytes", "1024", "--sqlite-enabled")

@@ -65,7 +65,9 @@ func TestCerts(t *testing.T) {
 		{"--renew n1", "renewed", "n1 db1.example 10.0.0.1"},
 		{"--renew n1=::1", "renewed", "n1 ::1"},
 		{"--renew --days 1 n1", "renewed", "n1 ::1"},
-		{"n1", "kept", "n1 ::1"}, // the day of backdating for clock skew counts as elapsed
+		// A one-day certificate is backdated by another day, so half of its lifetime remains. That is more
+		// than the third below which it would be renewed.
+		{"n1", "kept", "n1 ::1"},
 	} {
 		said := makeCerts(t, append([]string{"--dir", dir}, strings.Fields(step.args)...)...)
 		lines := strings.Split(said, "\n")
@@ -124,8 +126,8 @@ func TestCertsRefusals(t *testing.T) {
 	}
 }
 
-// TestSecuredNodes runs three nodes with generated certificates on both the peer port and the
-// API, and queries them with the other commands.
+// TestSecuredNodes checks that three nodes form a cluster with generated certificates on both the peer port
+// and the API, and that commands connect only if they trust the CA and use a host name in the certificate.
 func TestSecuredNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -168,7 +170,8 @@ func TestSecuredNodes(t *testing.T) {
 	}
 }
 
-// TestKeyPairIsRenewed replaces the certificate files of a key pair while it is in use.
+// TestKeyPairIsRenewed replaces the certificate file of a key pair that is in use. An invalid certificate
+// must be ignored with a warning, and a renewed certificate must be loaded.
 func TestKeyPairIsRenewed(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1", "n2")

@@ -138,7 +138,8 @@ func (s *Settings) checkPeerAddress() error {
 			fmt.Sprintf("is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)}
 	}
 	if s.DataDir == "" {
-		// An in-memory node accepts no peers, and by default picks a free peer port.
+		// Skip the check for a collision with the API port. An in-memory node accepts no peers, and by
+		// default picks any free port as its peer port.
 		return nil
 	}
 	if s.ClusterBind != "" {
@@ -218,8 +219,8 @@ func (s *Settings) otherNodes() (others []peerAddress) {
 	return others
 }
 
-// checkReachable returns an error if this node would report a peer address that nodes on
-// other machines cannot reach, such as a loopback address.
+// checkReachable returns an error if this node would advertise a loopback address to its peers although
+// some of them run on other machines, from where that address is unreachable.
 func (s *Settings) checkReachable(ctx context.Context) error {
 	host, port := s.ClusterAddr.split()
 	if !isLoopback(host) {
@@ -287,8 +288,9 @@ func (s *Settings) warnings() (warnings []string) {
 	return warnings
 }
 
-// minRequestTimeout is the lowest request timeout, in seconds, that causes no warning. Requests must
-// outlast a failover, and replacing an unreachable leader takes about two seconds.
+// minRequestTimeout is the lowest request timeout, in seconds, that causes no warning. The timeout should
+// be long enough for a request to wait out a failover, and replacing an unreachable leader takes about two
+// seconds.
 const minRequestTimeout = 5
 
 // split returns the host and the port of a valid address.
@@ -300,8 +302,8 @@ func (a HostPort) split() (host, port string) {
 	return host, port
 }
 
-// isLoopback reports whether host is a loopback address. It does not resolve names,
-// because safety must not depend on DNS.
+// isLoopback reports whether host is "localhost" or a loopback IP address. It does not resolve other names,
+// because security checks use the result and must not depend on DNS.
 func isLoopback(host string) bool {
 	if strings.EqualFold(host, "localhost") {
 		return true

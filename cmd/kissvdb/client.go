@@ -34,9 +34,9 @@ func (c *Cluster) urls() []string {
 	return []string{devFallback(c.url())}
 }
 
-// newClient returns a client for the endpoints that the user has specified, which retries requests for at
-// least retryTimeout. Without endpoints, the client talks only to the local node and retries for retryFor;
-// a negative value disables retries. The caller must close the client.
+// newClient returns a client, which the caller must close. If the user has specified endpoints, the client
+// connects to them, and retries a request for the longer of retryFor and retryTimeout. Otherwise it talks
+// only to the local node and retries for retryFor; in that case a negative retryFor disables retries.
 func (c *Cluster) newClient(retryFor time.Duration) (*client.Client, error) {
 	if len(c.Endpoints) > 0 {
 		return c.open(c.Endpoints, max(retryFor, retryTimeout))

@@ -241,7 +241,8 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 	}
 }
 
-// TestWatch follows the stream across a restart of the node.
+// TestWatch checks that "kissvdb watch" prints each matching change exactly once, even across a restart of
+// the node.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

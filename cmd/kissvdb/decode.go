@@ -60,7 +60,8 @@ func (environment) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
 func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-	// Plain strings have no custom decoder, so kong must get the bare text.
+	// Most flag types have a custom decoder, which accepts a fromEnvironment value. Flags of type string
+	// are decoded by kong itself, which needs the variable's text without that wrapper.
 	_, plain := flag.Target.Interface().(string)
 	for _, name := range flag.Envs {
 		if text := e[name]; text != "" && plain {
@@ -72,9 +73,9 @@ func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 	return nil, nil
 }
 
-// disableKongEnv prevents kong from reading the environment of the process. The environment type resolves
-// variables instead, which lets tests supply their own values and lets errors name the variable. The
-// variable names remain in flag.Envs for the help text.
+// disableKongEnv prevents kong from reading environment variables itself. They are looked up by
+// environment.Resolve instead, which lets tests supply their own values and lets errors name the variable.
+// The variable names remain in flag.Envs for the help text.
 func disableKongEnv(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {

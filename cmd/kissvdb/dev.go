@@ -74,7 +74,8 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if c.DataDir == "" {
 		return &usageError{"--data-dir", "is empty"}
 	}
-	dir, err := filepath.Abs(string(c.DataDir)) // nodes may be restarted from another directory
+	// Use an absolute path, because the user might run a node's restart command from another directory.
+	dir, err := filepath.Abs(string(c.DataDir))
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	settings := append(childEnviron(p.Environ), "LOGS="+devLogLevel(newEnvironment(p.Environ)))
 	environ := settings
 	for _, key := range c.keys() {
-		// The key is not passed as a flag, which other users can read.
+		// Pass the key in the environment, because other users of this machine can see command-line flags.
 		environ = append(slices.Clone(environ), key.variable+"="+string(key.value))
 		if err := key.write(); err != nil {
 			return err
@@ -129,8 +130,9 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	})
 }
 
-// supervise publishes the devRecord of a cluster that has become ready, prints instructions for the user,
-// and then reports nodes that exit until ctx ends. restart returns the shell command that restarts a node.
+// supervise is called once the cluster is ready. It writes the file through which client commands find the
+// nodes (see devRecord), prints instructions for the user, and then reports each node that exits, until ctx
+// ends. The callback restart returns the shell command that restarts a node.
 func (c *devCommand) supervise(
 	ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string,
 ) error {
@@ -185,8 +187,8 @@ func (c *devCommand) arguments(node *devNode, nodes []*devNode) []string {
 		"--bind", "127.0.0.1", "--port", strconv.FormatInt(node.port, 10),
 		"--data-dir", node.dir, "--peers", strings.Join(peers, ","), "--sqlite-enabled"}
 	if c.APIKey == "" {
-		// The empty flag overrides any API key in the environment, in case the user restarts the node from
-		// another terminal.
+		// This cluster has no API key. Say so with an empty flag, so that the node does not pick up a key
+		// from the environment if the user restarts it from another terminal.
 		arguments = append(arguments, "--api-key=")
 	}
 	return arguments
@@ -214,7 +216,8 @@ func (c *devCommand) keys() (keys []devKey) {
 
 func (k *devKey) write() error {
 	if err := os.Remove(k.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// WriteFile would keep the old file's permissions, which might let other users read the key.
+		// An old key file must be removed first. WriteFile would keep its permissions, which might let
+		// other users read the key.
 		return err
 	}
 	return os.WriteFile(k.file, []byte(k.value), 0o600)

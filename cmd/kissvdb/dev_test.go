@@ -19,7 +19,8 @@ import (
 
 var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid (\d+)$`)
 
-// TestDev runs a cluster of child processes, kills one, and stops the rest.
+// TestDev starts a "kissvdb dev" cluster and kills its first node. It checks that commands keep working,
+// that the printed restart command brings the node back, and that stopping "kissvdb dev" stops all nodes.
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
 	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "CLUSTER_BIND=127.0.0.1:1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
@@ -65,8 +66,8 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// TestDevFallback checks that commands fall back from the first node only to a node of the same dev
-// cluster, and only while "kissvdb dev" runs.
+// TestDevFallback checks which node a command uses when the first node of a dev cluster is down. It must
+// switch only to a node of the same cluster, and only while "kissvdb dev" is running.
 func TestDevFallback(t *testing.T) {
 	node := func(cluster string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Kiss-Cluster", cluster) }))
@@ -123,7 +124,8 @@ func restartFromShell(t *testing.T, printed, port string) {
 	}
 	end()
 
-	// Now omit the API key from the command. Such a node must not open the cluster to everybody.
+	// Restart the node without the API key. It must refuse requests rather than serve the cluster's data
+	// without authentication.
 	_, keyless, _ := strings.Cut(command, `" `)
 	log, end = paste(t, keyless)
 	defer end()

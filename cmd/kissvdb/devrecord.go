@@ -50,8 +50,8 @@ func (r *devRecord) publish(port int64) (withdraw func(), err error) {
 	return withdraw, nil
 }
 
-// readDevRecord returns the record of the dev cluster whose first node has the URL first. ok is false
-// unless such a cluster is running and belongs to the current user.
+// readDevRecord returns the record of a dev cluster, given the URL of the cluster's first node. The result
+// ok is false unless such a cluster is running and belongs to the current user.
 func readDevRecord(first string) (r devRecord, ok bool) {
 	u, err := url.Parse(first)
 	if err != nil || u.Scheme != "http" || u.Hostname() != "127.0.0.1" {
@@ -73,9 +73,9 @@ func readDevRecord(first string) (r devRecord, ok bool) {
 	return r, ok
 }
 
-// devFallback returns the URL that a command should connect to. Normally that is node itself. If node is
-// the first node of a "kissvdb dev" cluster and does not answer, devFallback returns another node that
-// answers with the same cluster id.
+// devFallback returns the URL that a command should connect to, which is normally the given URL. If that
+// URL belongs to the first node of a "kissvdb dev" cluster and the node does not answer, devFallback
+// returns the URL of another node that answers with the same cluster id.
 func devFallback(node string) string {
 	record, ok := readDevRecord(node)
 	if !ok {

@@ -19,9 +19,9 @@ const (
 	exitUnavailable = 5
 )
 
-// exitCode returns the exit code for the error of the command verb, which is nil if the command line could
-// not be parsed. For compatibility, the commands that existed in version 0.1 fail only with exitError or
-// exitUsage.
+// exitCode returns the exit code for err. The argument verb is the command that failed, or nil if the
+// command line could not be parsed. For compatibility, the commands that existed in version 0.1 fail only
+// with exitError or exitUsage.
 func exitCode(verb runner, err error) int {
 	var usage *usageError
 	var argument *commands.ArgumentError

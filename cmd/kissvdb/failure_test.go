@@ -139,9 +139,9 @@ func (c *failingCluster) put(ctx context.Context, node int, key string) uint64 {
 	return offset
 }
 
-// poison writes the key that makes apply fail, amid concurrent writes through all nodes, so that the
-// failing log entry also holds other writes and is followed by more entries. It returns the offset of each
-// acknowledged write, by key.
+// poison writes the key "poison", whose log entry the nodes fail to apply. Other keys are written
+// concurrently through all nodes, so that the failing entry also holds other writes and is followed by more
+// entries. poison returns the offset of each acknowledged write, by key.
 func (c *failingCluster) poison(t *testing.T) map[string]uint64 {
 	var mu sync.Mutex
 	acknowledged := map[string]uint64{}
@@ -170,8 +170,8 @@ func (c *failingCluster) poison(t *testing.T) map[string]uint64 {
 	return acknowledged
 }
 
-// TestAllNodesStopAtOneEntry follows the recovery procedure in docs/PRODUCTION.md for a log entry that no
-// node can apply.
+// TestAllNodesStopAtOneEntry checks that the recovery procedure in docs/PRODUCTION.md for a log entry that
+// no node can apply yields a working cluster with all acknowledged writes.
 func TestAllNodesStopAtOneEntry(t *testing.T) {
 	for _, how := range []string{"error", "panic"} {
 		t.Run(how, func(t *testing.T) {
@@ -236,7 +236,8 @@ func (c *failingCluster) checkKeys(t *testing.T, acknowledged map[string]uint64)
 }
 
 // TestEntryThatOnlyTheRestoreCannotApply restores a backup with a log entry that the original cluster
-// applied, but the restore cannot. Leaving out such an entry loses acknowledged writes.
+// applied, but that fails during the restore. The error must suggest a --to that stops before the entry. It
+// must also warn that the cluster had applied the entry, because stopping there loses acknowledged writes.
 func TestEntryThatOnlyTheRestoreCannotApply(t *testing.T) {
 	t.Parallel()
 	dir, backups := t.TempDir(), t.TempDir()

@@ -11,13 +11,13 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// fileShares divides the process's limit of open files among the things that need file descriptors,
-// including connections. Every use that grows with the data or the load has a share. The shares plus
-// otherFiles stay within the limit, unless the limit is very low.
+// fileShares divides the process's limit of open files into quotas ("shares"). There is one share for each
+// use of file descriptors that grows with the data or the load, such as client connections. The sum of the
+// shares and otherFiles stays within the limit, unless the limit is very low.
 type fileShares struct {
 	limit int
-	// clients is the maximum number of API connections. It is three quarters of the limit if the other
-	// shares leave room.
+	// clients is the maximum number of API connections. It is three quarters of the limit of open files, or
+	// less if all other uses need more than the remaining quarter.
 	clients int
 	// spare is the number of extra API connections reserved for health checks and maintenance.
 	spare int

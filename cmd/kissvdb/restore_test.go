@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// tree describes the contents of a directory, to detect changes.
+// tree lists the path, size and modification time of everything below dir, so that a test can detect
+// changes.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var text strings.Builder
@@ -31,8 +32,9 @@ func tree(t *testing.T, dir string) string {
 	return text.String()
 }
 
-// TestTargetOfTwoClusters covers a backup directory that holds backups of two clusters. That happens when a
-// node restarts on an empty volume with its old BACKUP_TO.
+// TestTargetOfTwoClusters checks that commands ask for --cluster, and honor it, if a directory holds the
+// backups of two clusters. Such a directory results when a node restarts on an empty volume, and so founds
+// a new cluster, with its old BACKUP_TO.
 func TestTargetOfTwoClusters(t *testing.T) {
 	temp := t.TempDir()
 	target, made := filepath.Join(temp, "backups"), filepath.Join(temp, "made")
@@ -121,7 +123,7 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	}
 	expect(exitOK, "no backups", append(first, "--if-exists")...)
 
-	// A container may have no directory for temporary files.
+	// The commands must also work without a directory for temporary files, which some containers lack.
 	t.Setenv("TMPDIR", filepath.Join(temp, "absent"))
 	expect(exitOK, "state  2 keys", "inspect", target)
 	expect(exitOK, "state  2 keys", "inspect", folder)

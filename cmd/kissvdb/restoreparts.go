@@ -80,7 +80,8 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		if lines {
 			printErr = errors.Join(printErr, out.Text(name+": "+c.summarize(done)))
 		}
-		// A dry run counts existing items as skipped, but --overwrite would write them.
+		// A dry run counts existing items as skipped. With --overwrite a real run would replace them, so
+		// report them as written.
 		if c.Overwrite {
 			done.Written, done.Skipped = done.Written+done.Skipped, 0
 		}

@@ -32,8 +32,9 @@ const (
 	resolveTimeout  = 3 * time.Second
 )
 
-// resignTimeout is how long a transient node (see Settings.transient) may try to give up its vote before it
-// stops. The leader may first have to remove members that have just failed, which takes up to 15 s.
+// resignTimeout is how long a stopping node keeps trying to give up its vote, if it is a member of the
+// cluster only while it runs (see Settings.transient). The leader might first have to remove members that
+// have just failed, which takes up to 15 s.
 const resignTimeout = 20 * time.Second
 
 // serveCommand runs a node.
@@ -213,8 +214,9 @@ func withTLS(listener net.Listener, pair *keypair.Pair) net.Listener {
 	})
 }
 
-// leave makes a transient node give up its vote in the background. The returned channel is closed once that
-// attempt has ended and the drain period has passed.
+// leave makes the node give up its vote in the background, if it is a member of the cluster only while it
+// runs (see Settings.transient). The returned channel is closed once that attempt has ended and the
+// duration drain has passed.
 func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} {
 	left, drained := make(chan struct{}), time.After(drain)
 	go func() {
@@ -253,8 +255,8 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 }
 
 // awaitOwnNames waits until the host names on which this node listens resolve to this machine, because a
-// container's DNS name is often published only after it has started. A single node does not wait.
-// awaitOwnNames returns false if ctx ends first.
+// container's DNS name is often published only after the container has started. A node that runs without
+// peers does not wait. awaitOwnNames returns false if ctx ends first.
 func (c *serveCommand) awaitOwnNames(
 	ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error),
 ) bool {

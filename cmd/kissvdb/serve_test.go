@@ -25,8 +25,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestServe runs a node in memory, queries it with the other commands, and stops it while a
-// stream is open.
+// TestServe checks that an in-memory node answers the health, status and verify commands, and that it shuts
+// down cleanly while a stream is open.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	node, port := serveOnFreePort(t)
@@ -94,7 +94,8 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// TestRestart stops a node with data and starts it again.
+// TestRestart checks that a node keeps its data across a restart, and that a second node cannot use the
+// same data directory at the same time.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")

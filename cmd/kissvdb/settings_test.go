@@ -302,7 +302,8 @@ func TestLegacyNames(t *testing.T) {
 	}
 }
 
-// TestSettingWarnings covers values that are still accepted but do not work as intended.
+// TestSettingWarnings checks that each setting that is accepted but would not work as intended causes a
+// warning that names it, and that the defaults cause no warning.
 func TestSettingWarnings(t *testing.T) {
 	if doubts := new(settingsOf(t, nil)).warnings(); len(doubts) > 0 {
 		t.Errorf("the defaults: %q", doubts)
@@ -319,8 +320,8 @@ func TestSettingWarnings(t *testing.T) {
 	}
 }
 
-// TestEverySetting pins the variables and flags of the settings: existing deployments must
-// keep working.
+// TestEverySetting checks that the names of the environment variables and flags have not changed, because
+// existing deployments depend on them.
 func TestEverySetting(t *testing.T) {
 	var got []string
 	eachSetting(t, func(flag *kong.Flag) {
@@ -335,7 +336,8 @@ func TestEverySetting(t *testing.T) {
 	golden(t, "settings.txt", strings.Join(got, "\n")+"\n")
 }
 
-// TestVariablesOfPlainTexts covers plain string settings, which kong parses itself.
+// TestVariablesOfPlainTexts checks that environment variables also set the flags of type string, which kong
+// parses without a custom decoder.
 func TestVariablesOfPlainTexts(t *testing.T) {
 	parser, err := newParser(&commandLine{}, newEnvironment([]string{"AWS_ENDPOINT_URL=http://s3", "KISSVDB_ENDPOINTS=http://n1"}), io.Discard, func(int) {})
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestShell drives the shell through a pseudo-terminal.
+// TestShell types into the interactive SQL shell through a pseudo-terminal, and checks the output and the
+// prompt after each input.
 func TestShell(t *testing.T) {
 	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
 	home := t.TempDir()

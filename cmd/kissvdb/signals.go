@@ -6,9 +6,9 @@ import (
 	"os/signal"
 )
 
-// notifyContext returns a child of ctx that is canceled when one of the wanted signals arrives and the
-// callback ends returns true for it. A signal that was ignored at startup, like SIGHUP under nohup, remains
-// ignored. If SIGPIPE is wanted, writing to a closed output returns an error instead of ending the process.
+// notifyContext returns a child of ctx that is canceled when a signal s from the list wanted arrives and
+// ends(s) returns true. A signal that was ignored at startup, like SIGHUP under nohup, remains ignored. If
+// the list includes SIGPIPE, writing to a closed output returns an error instead of ending the process.
 func (p *Program) notifyContext(
 	ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal,
 ) (context.Context, context.CancelFunc) {

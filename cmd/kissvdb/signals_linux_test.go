@@ -28,8 +28,8 @@ func process(t *testing.T, terminal *os.File, log io.Writer, args ...string) *ex
 	if terminal != nil {
 		cmd.Stdin, cmd.SysProcAttr.Setctty = terminal, true
 	}
-	// The tests may run under nohup, and a child inherits ignored signals. Handling SIGHUP here gives the
-	// child the default behavior.
+	// Under nohup this process ignores SIGHUP, and the child would inherit that. A signal that has a
+	// handler is reset to its default in the child, so install a handler for SIGHUP.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,8 @@ func process(t *testing.T, terminal *os.File, log io.Writer, args ...string) *ex
 	return cmd
 }
 
-// openTerminal returns both ends of a pseudo-terminal. Closing window hangs up the terminal.
+// openTerminal returns both ends of a pseudo-terminal: window is the master side, and terminal is the side
+// that a program uses. Closing the master side hangs up the terminal.
 func openTerminal(t *testing.T) (window, terminal *os.File) {
 	t.Helper()
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -66,7 +67,8 @@ func send(t *testing.T, cmd *exec.Cmd, s syscall.Signal) {
 	}
 }
 
-// TestReload sends SIGHUP to a node that has no terminal, as "systemctl reload" does.
+// TestReload checks that a node without a terminal reloads its certificate and keeps running when it gets
+// SIGHUP, as from "systemctl reload".
 func TestReload(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1")

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// TestSystemd runs a node as systemd does, and reads its notifications.
+// TestSystemd checks the notifications that a node sends to systemd while it starts, serves, reloads and
+// stops.
 func TestSystemd(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

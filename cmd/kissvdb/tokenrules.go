@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// ruleWarnings returns a warning for each field on which rule excludes a value, such as "secret", but not
-// an array that contains the value, such as ["secret"]. Such a rule allows more than the same filter would
-// in MongoDB.
+// ruleWarnings warns about negated conditions in an access rule that allow more than the same filter would
+// in MongoDB. For example, a rule that excludes documents whose field equals "secret" still allows
+// documents whose field is the array ["secret"]. There is one warning for each such field.
 func ruleWarnings(rule access.Rule) (warnings []string) {
 	e := exclusions{values: map[string][]string{}, arrays: map[string]bool{}}
 	e.visit("", json.RawMessage(rule.Where), false)

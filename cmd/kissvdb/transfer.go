@@ -118,8 +118,8 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	return errors.Join(err, printErr)
 }
 
-// unit returns the noun for what an import or export of where counts: "statement" for a whole SQL database,
-// and otherwise "row".
+// unit returns the noun in which an import or export is counted: "statement" if the argument is "sql",
+// which stands for the whole SQL database, and otherwise "row".
 func unit(where string) string {
 	if where == "sql" {
 		return "statement"

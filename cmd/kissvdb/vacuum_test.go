@@ -11,7 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestVacuum vacuums one collection while the node runs, and another while it is stopped.
+// TestVacuum checks that "kissvdb vacuum" reclaims space both on a running node and in the data directory
+// of a stopped node, and that the vectors are intact afterwards.
 func TestVacuum(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")

@@ -50,7 +50,8 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	want := mostCommon(members)
-	// The printer's default format is tab-separated rows without a header, which the tabwriter aligns.
+	// Without --output, the printer writes tab-separated rows without a header. Pass them through a
+	// tabwriter to align the columns.
 	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	out := &results.Printer{Out: table, Format: c.Output}
 	if c.Output == "" || out.Tabular() {

@@ -23,7 +23,8 @@ func TestClientsHaveTheVersion(t *testing.T) {
 	}
 }
 
-// TestVersionOfEachBuild covers the build information that Go embeds for each way of building.
+// TestVersionOfEachBuild checks the commit that is reported for a build from a clean clone, from a modified
+// clone, and by "go install" of a commit or a release tag.
 func TestVersionOfEachBuild(t *testing.T) {
 	clone := []debug.BuildSetting{{Key: "vcs.revision", Value: "b09cf5cf8ea5fa3811fa68cd82e9162325d44905"}, {Key: "vcs.time", Value: "2026-12-23T03:58:51Z"}}
 	for want, info := range map[string]*debug.BuildInfo{

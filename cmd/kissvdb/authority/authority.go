@@ -33,7 +33,8 @@ const maxPEM = 1 << 20
 type Authority struct {
 	Certificate *x509.Certificate
 	pair        tls.Certificate
-	pem         []byte // contents of ca.crt, which may hold other authorities too
+	// pem is the content of ca.crt, which can also contain the certificates of other authorities.
+	pem []byte
 }
 
 // Open opens the authority in dir, creating it if it does not exist.
@@ -59,7 +60,8 @@ func Open(dir string) (a *Authority, created bool, err error) {
 	return a, created, err
 }
 
-// create writes a self-signed certificate, and a key unless one exists.
+// create writes the authority's self-signed certificate to the file crt. It signs with the private key in
+// the file key, which it generates if that file does not exist.
 func create(crt, key string) error {
 	signer, err := openKey(key)
 	if err != nil {
@@ -75,8 +77,9 @@ func create(crt, key string) error {
 	return replaceFile(crt, encodePEM("CERTIFICATE", der), 0o644)
 }
 
-// issue signs a certificate for node id and returns it in PEM format. The certificate is
-// also valid for an API served at hosts. It expires no later than the authority.
+// issue signs a certificate for the node with the given id, and returns it in PEM format. The certificate
+// also lists the names in hosts, so that the node can use it for its HTTPS API. It expires no later than
+// the authority's own certificate.
 func (a *Authority) issue(id string, hosts []string, key *ecdsa.PrivateKey, notAfter time.Time) ([]byte, error) {
 	if notAfter.After(a.Certificate.NotAfter) {
 		notAfter = a.Certificate.NotAfter

@@ -74,7 +74,7 @@ func Names(leaf *x509.Certificate) []string {
 	return names
 }
 
-// replaceIfChanged replaces a file unless it already contains text.
+// replaceIfChanged replaces the content of file with text, unless the two are already equal.
 func replaceIfChanged(file string, text []byte) error {
 	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, text) {
 		return nil

@@ -13,7 +13,8 @@ const (
 	// maxExactSearch is the collection size below which a node may search by brute force and never build a
 	// graph index. The benchmark does not wait for such a collection to be indexed.
 	maxExactSearch = 5000
-	// A collection counts as indexed once at most one in maxUnindexedShare vectors is unindexed.
+	// A collection counts as fully indexed once at most 1/maxUnindexedShare of its vectors are missing from
+	// the index.
 	maxUnindexedShare = 100
 	pollInterval      = 100 * time.Millisecond
 )
@@ -66,8 +67,9 @@ func describeCollection(c *conn, name string) (info collectionInfo, err error) {
 	return info, nil
 }
 
-// waitIndexed waits until the named collection has at least loaded vectors on the given node, and nearly
-// all of them are indexed. After timeout it stops waiting, and fails only if vectors are still missing.
+// waitIndexed waits until the named collection on the given node holds at least the number of vectors in
+// the argument loaded, and nearly all of them are indexed. When the timeout expires, missing vectors are an
+// error, but an incomplete index is not.
 func waitIndexed(
 	ctx context.Context, to target, name string, loaded uint64, timeout time.Duration,
 ) (info collectionInfo, err error) {

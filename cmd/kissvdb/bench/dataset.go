@@ -102,8 +102,8 @@ func parseMatrix[T any](content []byte, magic string, value func(uint32) T) (m m
 const (
 	randomQueries = 1000
 	randomTopics  = 256
-	// topicSpread is the approximate distance of a random vector from its topic, the unit vector at the
-	// center of its cluster.
+	// topicSpread is the approximate distance of a generated vector from its "topic". The vectors are
+	// generated in groups, and a topic is the unit vector at the center of a group.
 	topicSpread = 0.8
 )
 

@@ -42,7 +42,7 @@ func runIngest(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	return report, err
 }
 
-// openDataset reads the data set that cfg names, or generates random vectors if cfg names none.
+// openDataset reads the data set at cfg.Vectors.Data, or generates random vectors if that path is empty.
 func openDataset(cfg Config) (*dataset, error) {
 	rows, dim := cfg.Keys, cfg.Vectors.Dim
 	var d *dataset

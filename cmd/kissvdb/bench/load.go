@@ -101,8 +101,8 @@ func (r *Report) fail(count uint64, first string) {
 	}
 }
 
-// step sends a request and returns how many items it found, or how many vectors it
-// wrote.
+// A step sends one request of a benchmark. It returns the number of items that the request found, or the
+// number of vectors that it wrote.
 type step func() (got int, err error)
 
 // worker sends one request after the other.

@@ -45,8 +45,8 @@ func (r *Report) Print(w io.Writer) error {
 	return err
 }
 
-// printUsage prints the CPU time used and the throughput per CPU second of the servers. what names the unit
-// of work, such as "requests".
+// printUsage prints the CPU time used and the throughput per CPU second of the servers. The argument "what"
+// is the unit of work, such as "requests".
 func (r *Report) printUsage(w io.Writer, what string) error {
 	done := r.Done
 	if r.Vectors > 0 {

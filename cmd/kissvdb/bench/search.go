@@ -91,8 +91,8 @@ func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, 
 	return ctx.Err()
 }
 
-// searchRequests prepares a request for each query, so that the clients use little
-// processor time.
+// searchRequests encodes the HTTP request for each query in advance, so that the clients use little CPU
+// time during the measurement.
 func searchRequests(cfg Vectors, to target, queries *matrix[float32]) [][]byte {
 	path := collectionPath(cfg.Collection) + "/search"
 	requests := make([][]byte, queries.rows)
@@ -114,8 +114,8 @@ func searchRequests(cfg Vectors, to target, queries *matrix[float32]) [][]byte {
 	return requests
 }
 
-// slotsOf returns how many slot values a filter must accept to match the fraction selectivity of the
-// vectors. The result is at least 1.
+// slotsOf returns how many values of the metadata field "slot" a filter must accept in order to match the
+// given fraction of all vectors. The result is at least 1.
 func slotsOf(selectivity float64) int {
 	return max(1, min(slots, int(selectivity*slots+.5)))
 }
@@ -129,8 +129,8 @@ func search(c *conn, request []byte) (response []byte, err error) {
 	return response, err
 }
 
-// measureRecall sends each query once, spreading them over the nodes, and stores the mean recall in
-// searched.
+// measureRecall sends each query once, spreading the queries over the nodes, and stores their mean recall
+// in searched.Recall.
 func measureRecall(
 	ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *SearchReport,
 ) error {

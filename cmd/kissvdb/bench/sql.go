@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// sqlFill is how many rows a statement writes to fill the table.
+// sqlFill is the number of rows that each INSERT statement writes when the benchmark table is filled.
 const sqlFill = 10_000
 
 // runSQL inserts single rows, or selects them by primary key.

@@ -191,9 +191,10 @@ func (r *streamRun) write(ctx context.Context, to target, report *Report) error 
 	return usageErr
 }
 
-// pace sends sequence numbers to the writers at the configured rate for the duration d, starting at next,
-// and returns the first unused number. If all writers are busy, ticks are dropped, so the report shows
-// fewer writes.
+// pace triggers writes at the configured rate for the duration d, by sending sequence numbers to the
+// writers. The argument next is the first number to send, and the result is the first number that was not
+// sent. If all writers are busy, pace skips writes instead of catching up later, and the report shows fewer
+// writes.
 func (r *streamRun) pace(ctx context.Context, numbers chan<- int, next int, d time.Duration) int {
 	if r.cfg.Rate == 0 {
 		sleep(ctx, d)

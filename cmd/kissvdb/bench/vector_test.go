@@ -365,8 +365,8 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// FuzzMatrix looks for a file that crashes the reader, or makes it allocate
-// more than the file has.
+// FuzzMatrix checks that no data set file crashes the parser, or makes it allocate more memory than the
+// size of the file.
 func FuzzMatrix(f *testing.F) {
 	f.Add([]byte("VF32\x01\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00\x80\x3f"))
 	f.Fuzz(func(t *testing.T, content []byte) {

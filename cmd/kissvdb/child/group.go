@@ -56,7 +56,8 @@ func (g *Group) starter() {
 	}
 }
 
-// Start runs this program with arguments.
+// Start starts this program as a child process with the given arguments. Each line of the child's output is
+// prefixed with name.
 func (g *Group) Start(name string, arguments []string) (*Process, error) {
 	cmd := exec.Command(g.program, arguments...)
 	output := &prefixWriter{prefix: name + " | ", to: g.output}

@@ -8,8 +8,9 @@ import (
 )
 
 // reaperScript reads a process id from standard input, waits until the input is closed, and then sends that
-// process SIGTERM and, 0.5 s later, SIGKILL. The process is thus dead before its lock can expire: even with
-// the shortest TTL, a lock outlives its holder by two thirds of a second.
+// process SIGTERM and, 0.5 s later, SIGKILL. The delay is short so that a program run by "kissvdb lock" is
+// dead before another client can get the lock. Even with the shortest TTL, the lock does not expire until
+// two thirds of a second after "kissvdb lock" was killed.
 const reaperScript = `read -r target || exit; read -r _; ` +
 	`kill -s TERM -- "$target" || exit; sleep 0.5; kill -s KILL -- "$target"`
 

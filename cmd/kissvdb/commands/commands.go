@@ -35,7 +35,8 @@ type Session struct {
 
 	// Prompt opens the line editor. It is nil if standard input is not a terminal.
 	Prompt func() Prompt
-	// Interruptible returns a context that is canceled by Ctrl-C, but not by ctx.
+	// Interruptible derives a context from ctx that is canceled when the user presses Ctrl-C. Canceling ctx
+	// does not cancel the derived context.
 	Interruptible func(ctx context.Context) (context.Context, context.CancelFunc)
 	// Spawn runs a subprocess, and terminates it when ctx is done. If it fails, the error is
 	// an [*ExitError].

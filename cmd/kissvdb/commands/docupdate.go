@@ -38,7 +38,8 @@ func (c *InsertDocument) Run(ctx context.Context, s *Session) error {
 	return s.Out.Note(documentJSON(written), "%s", written.ID)
 }
 
-// UpdateDocuments changes the first documents that match a filter.
+// UpdateDocuments changes up to --limit documents that match a filter, choosing them in the order of
+// --sort.
 type UpdateDocuments struct {
 	Collection string     `arg:"" help:"Name of the collection."`
 	Filter     string     `arg:"" help:"What the fields must be, in JSON."`

@@ -24,7 +24,8 @@ func (s *Session) read(name, argument string) ([]byte, error) {
 			return nil, fmt.Errorf("standard input: %w", err)
 		}
 	}
-	if !utf8.Valid(text) { // JSON encoding would replace the invalid bytes
+	// Refuse invalid UTF-8, because encoding the text as JSON would silently replace the invalid bytes.
+	if !utf8.Valid(text) {
 		return nil, &ArgumentError{name, "is not UTF-8: encode other data as base64, for example"}
 	}
 	return text, nil

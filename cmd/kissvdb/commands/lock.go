@@ -33,8 +33,8 @@ type Invocation struct {
 	Command []string `arg:"" passthrough:"partial" help:"The program and its arguments, after --."`
 }
 
-// check drops a leading "--" and verifies that the program can be run, so that no lock is acquired and no
-// job is claimed in vain.
+// check drops a leading "--" and verifies that the program can be run. This avoids acquiring a lock or
+// claiming a job for a program that then fails to start.
 func (i *Invocation) check() error {
 	if i.Command[0] == "--" {
 		i.Command = i.Command[1:]
@@ -107,7 +107,8 @@ func (c *Lock) acquire(ctx context.Context, s *Session) (*client.Lock, error) {
 	defer cancel()
 	lock, err := s.Lock(limited, c.Name, c.TTL)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		// One last attempt distinguishes a lock that is held from a cluster that is slow or unavailable.
+		// The wait has timed out, which does not tell whether another client holds the lock or the cluster
+		// is slow or unavailable. Try once more without waiting, to get an error that says which.
 		return s.TryLock(ctx, c.Name, c.TTL)
 	}
 	return lock, err

@@ -17,7 +17,8 @@ import (
 // explainNoMatch prints a note on why filter matches no document in collection, if it can find a reason. It
 // reports whether the collection is empty.
 func (s *Session) explainNoMatch(ctx context.Context, collection string, filter client.Filter) (empty bool) {
-	// Errors are ignored, because a token may allow writing to the collection but not reading it.
+	// Errors are ignored, because the note is optional. The lookup fails, for example, if the user's token
+	// allows writing to the collection but not reading it.
 	if found, err := s.anyMatch(ctx, collection, nil); !found && err == nil {
 		fmt.Fprintf(s.Stderr,
 			"note: the collection %s has no documents; kissvdb doc list shows the others\n", collection)
@@ -27,8 +28,9 @@ func (s *Session) explainNoMatch(ctx context.Context, collection string, filter 
 	return false
 }
 
-// noteArrays prints a note for each equality condition in filter whose value occurs as an array element in
-// that field. Equality does not match array elements, so the note suggests $contains.
+// noteArrays prints a note for each condition {"field": value} in filter if some document has an array in
+// that field that contains the value. An equality condition does not match array elements, so the note
+// suggests $contains.
 func (s *Session) noteArrays(ctx context.Context, collection string, filter client.Filter) {
 	for _, field := range slices.Sorted(maps.Keys(filter)) {
 		value := filter[field]
@@ -50,7 +52,8 @@ func (s *Session) noteArrays(ctx context.Context, collection string, filter clie
 // noteUnknownFields prints a note for each name in fields that no document in collection has. flag is the
 // command-line flag that listed the names.
 func (s *Session) noteUnknownFields(ctx context.Context, collection, flag string, fields []string) {
-	// Deeper paths are skipped, because each dot doubles the size of the filter that exists builds.
+	// Paths with more than maxDots dots are not checked, because each dot doubles the size of the filter
+	// returned by the function exists.
 	const maxDots = 4
 	for _, field := range fields {
 		if strings.Count(field, ".") > maxDots {

@@ -59,8 +59,8 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		return s.completeSQL(ctx, line, pos)
 	})
 	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and exit ends.")
-	// A Ctrl-C that interrupts a statement also cancels ctx, so ctx is ignored from then on to keep the
-	// shell running.
+	// Normally the shell ends when ctx is canceled. But a Ctrl-C that is only meant to interrupt a
+	// statement cancels ctx too, so after such an interrupt the loop no longer checks ctx.
 	for interrupted := false; interrupted || ctx.Err() == nil; {
 		prompt := "sql> "
 		if s.tx != nil {
@@ -165,8 +165,8 @@ func readStatement(
 	}
 }
 
-// addHistory adds a statement to the history. It joins the lines, unless a -- comment
-// depends on a line break.
+// addHistory adds a statement to the history as a single line. If the statement contains "--", its line
+// breaks are kept, because they might end an SQL comment.
 func addHistory(lines Prompt, text string) {
 	if !strings.Contains(text, "--") {
 		text = strings.ReplaceAll(text, "\n", " ")

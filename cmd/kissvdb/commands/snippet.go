@@ -15,8 +15,8 @@ import (
 const (
 	// snippetLead is the maximum length of the context before the first match.
 	snippetLead = 16
-	// snippetWindow is the length of the passages that are compared to choose a snippet. It is about what a
-	// narrow terminal shows.
+	// snippetWindow is the length of the candidate passages whose matches are scored to choose where a
+	// snippet starts. It is about as much text as a narrow terminal shows.
 	snippetWindow = 50
 	// snippetLength is the maximum length of a whole snippet.
 	snippetLength = 200

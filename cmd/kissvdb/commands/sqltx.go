@@ -46,8 +46,9 @@ func needsSavepoints(statement string) bool {
 	return hasVerb(statement, "ROLLBACK", "SAVEPOINT", "RELEASE")
 }
 
-// firstStep splits off the statements to send in the next request. The step is either a single transaction
-// control statement, or a script of all statements up to the next control statement.
+// firstStep splits statements into the SQL to send in the next request (step) and the remaining statements
+// (rest). The step is either a single transaction control statement, such as BEGIN or SAVEPOINT, or a
+// script of all statements before the next control statement.
 func firstStep(statements []string) (step string, rest []string) {
 	n := slices.IndexFunc(statements, isControl)
 	if n < 0 {
@@ -133,7 +134,8 @@ func (s *Session) runNested(ctx context.Context, statements []string, params []a
 		statements = slices.Concat([]string{"SAVEPOINT script"}, statements, []string{"RELEASE script"})
 		total, err := s.runSteps(ctx, statements, params)
 		if err != nil {
-			// This fails only if the transaction has ended.
+			// Undo the failed script. The error is ignored, because the rollback fails only if the whole
+			// transaction has already ended.
 			_, _ = s.runSteps(ctx, []string{"ROLLBACK TO script", "RELEASE script"}, nil)
 			return err
 		}

@@ -220,7 +220,8 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 			return err
 		}
 		if strings.HasPrefix(i.Key, indexPrefix) && !strings.HasPrefix(c.Prefix, indexPrefix) {
-			// Index keys are derived from the documents, so they are listed only on request.
+			// Skip the "docidx:" keys, which are derived from the documents. They are listed only if the
+			// user's prefix asks for them.
 			continue
 		}
 		revision := strconv.FormatUint(i.Revision, 10)

@@ -35,8 +35,8 @@ func (*Watch) Help() string {
 // recentEvents is the number of past events that watch prints by default.
 const recentEvents = 10
 
-// otherCluster is the Reason of a gap event when the stream continues on a different cluster, whose offsets
-// are unrelated to the earlier offsets.
+// otherCluster is the Reason of the gap event that a stream delivers when it reconnects to a different
+// cluster. The offsets of that cluster are unrelated to the offsets seen so far.
 const otherCluster = "other_cluster"
 
 // Run follows the stream until ctx is done or the limit is reached.
@@ -64,15 +64,15 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 			return err
 		}
 		if c.First > 0 && event.Type == client.Progress && last == client.Progress {
-			// With --first, a progress event marks the end of a group of changes. A second one in a row
-			// adds nothing.
+			// With --first, a progress event marks the end of a group of changes. Skip it if the previous
+			// event was a progress event too, because the group would be empty.
 			continue
 		}
 		leadingGap := last == "" && event.Type == client.Gap && event.Offset <= head && event.Reason != otherCluster
 		last = event.Type
 		if leadingGap && c.Since == "" {
-			// The user asked for no particular offset, so a gap in the recent history is not worth
-			// reporting.
+			// The stream begins with a gap event, which says that some past changes are no longer
+			// available. Do not print it, because without --since the user has not asked for those changes.
 			continue
 		}
 		if err := s.printEvent(&event); err != nil {

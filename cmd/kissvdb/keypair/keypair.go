@@ -19,7 +19,8 @@ const (
 	reloadInterval = time.Second // how often the files are checked
 	// expiryWarning is how long before a certificate expires the health check starts to warn.
 	expiryWarning = 30 * 24 * time.Hour
-	// expiryShare limits the warning to the last quarter of the lifetime of a short-lived certificate.
+	// expiryShare shortens the warning period for a short-lived certificate: the health check warns for at
+	// most the last 1/expiryShare of the certificate's lifetime.
 	expiryShare = 4
 )
 
@@ -75,7 +76,7 @@ func (k *Pair) Current() node.Credentials {
 	return k.pair
 }
 
-// Reload checks the files now.
+// Reload rereads the certificate files at once, without waiting for reloadInterval to pass.
 func (k *Pair) Reload() {
 	k.mu.Lock()
 	k.checked = time.Time{}

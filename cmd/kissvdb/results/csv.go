@@ -6,9 +6,9 @@ import (
 )
 
 var (
-	// formula matches a cell that a spreadsheet would evaluate as a formula, and that is therefore escaped
-	// with a leading apostrophe. It also matches such a cell after any number of apostrophes, so that
-	// removing one apostrophe always restores the original.
+	// formula matches the CSV cells that are escaped with a leading apostrophe, because a spreadsheet would
+	// evaluate them as formulas. A formula that already has leading apostrophes matches too, and gets one
+	// more, so that a reader can always restore the original by removing exactly one.
 	formula = regexp.MustCompile(`^'*[-+=@\t\r]`)
 	number  = regexp.MustCompile(`^-\d+(\.\d+)?([eE][-+]?\d+)?$`)
 )

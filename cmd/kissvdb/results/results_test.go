@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTable prints rows for a terminal that is too narrow for them.
+// TestTable checks that the columns of a table are aligned, and are truncated to fit a narrow terminal.
 func TestTable(t *testing.T) {
 	for _, tt := range []struct {
 		width int
@@ -32,7 +32,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestManyRows prints more rows than are buffered to size the columns.
+// TestManyRows checks that each format prints all rows when there are more than sampleRows, the number of
+// rows that are buffered to determine the column widths.
 func TestManyRows(t *testing.T) {
 	for format, want := range map[Format]int{Table: 3*sampleRows + 1, JSON: 3*sampleRows + 2, JSONLines: 3 * sampleRows, "": 3 * sampleRows} {
 		var out strings.Builder

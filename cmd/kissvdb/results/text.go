@@ -56,8 +56,8 @@ func escape(text, except string) string {
 	return b.String()
 }
 
-// isUnprintable reports whether a terminal may not display r. Joiners count as printable,
-// because they are part of words and emoji.
+// isUnprintable reports whether r must be escaped because a terminal might not display it. The zero-width
+// joiner and non-joiner count as printable, because they are part of words and emoji.
 func isUnprintable(r rune) bool {
 	const zeroWidthNonJoiner, zeroWidthJoiner = '\u200c', '\u200d'
 	return r == utf8.RuneError ||

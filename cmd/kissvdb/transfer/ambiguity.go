@@ -16,8 +16,8 @@ type ambiguity struct {
 	column *column
 	name   string
 	at     cellRef // the ambiguous cell
-	// among describes the numbers in the column if the cell is a non-number among them. It is nil if the
-	// cell is a number such as 1,234, whose separator is ambiguous.
+	// If the ambiguous cell is a non-number in a column of numbers, the field among summarizes those
+	// numbers. It is nil if the cell is a number such as 1,234, whose separator is ambiguous.
 	among *numberSummary
 }
 
@@ -56,8 +56,8 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 			usual, separator = decimalComma, ","
 		}
 		if slices.ContainsFunc(columns, func(c column) bool { return c.implies(usual.other()) }) {
-			// Another column uses the opposite decimal separator, and --decimal would affect that column
-			// too.
+			// Suggest reading this column as text. Setting --decimal would not work, because it applies to
+			// all columns, and another column uses the opposite decimal separator.
 			o.types[a.name] = typeText
 		} else {
 			o.decimal = separator

@@ -43,8 +43,8 @@ func mentions(report, text string) bool {
 	return strings.Contains(report, text) && (text != "" || report == "")
 }
 
-// TestCells checks that a cell is converted only if that is lossless, unambiguous or
-// reported.
+// TestCells checks that an import converts the text of a CSV cell to another value only if the conversion
+// is lossless or unambiguous, or if the user is told about it.
 func TestCells(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -100,7 +100,8 @@ func compress(t *testing.T, text string, with func(io.Writer) io.WriteCloser) st
 	return out.String()
 }
 
-// TestFiles checks that no row is lost or merged without a message.
+// TestFiles checks that an import never drops a row of a file, or merges it with another row, without
+// telling the user.
 func TestFiles(t *testing.T) {
 	t.Parallel()
 	const table, rows = "id,a\n1,x\n", `{"id":1,"a":"x"}`

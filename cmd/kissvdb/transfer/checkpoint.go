@@ -24,8 +24,9 @@ type checkpoint struct {
 	// Staged is true if an SQL script was first run in a temporary SQLite database, and the import reads
 	// from that database.
 	Staged bool
-	// Aborted lists the idempotency keys of aborted requests. They cannot be reused, because the cluster
-	// would replay the stored error.
+	// Aborted lists the idempotency keys of requests that an operator has aborted. A resumed import must
+	// not reuse these keys, because the cluster would return the stored error instead of running the
+	// request.
 	Aborted []string `json:",omitempty"`
 
 	resumed bool
@@ -65,8 +66,8 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 
 const keyPrefix = "import-"
 
-// idPrefix returns the prefix of generated ids. It is stable across a resume, so that
-// resent rows overwrite themselves.
+// idPrefix returns the prefix of the ids that the import generates. A resumed import uses the same prefix,
+// so that a row that is sent again replaces its earlier copy instead of being duplicated.
 func (c *checkpoint) idPrefix() string {
 	return fmt.Sprintf("%.12s", strings.ToLower(strings.TrimPrefix(c.Key, keyPrefix)))
 }

@@ -43,8 +43,8 @@ type column struct {
 	cells int
 	// addresses counts the cells that are IPv4 addresses.
 	addresses int
-	// code is true if some cell must stay text although it may look numeric: 007, a phone number, or a cell
-	// escaped with an apostrophe.
+	// code is true if some cell looks like a number but must stay text, such as the code 007, a phone
+	// number, or a cell escaped with an apostrophe.
 	code     bool
 	plus     bool // whether any number has a plus sign
 	quantity bool // whether any number is negative or has a fraction
@@ -59,7 +59,8 @@ type column struct {
 
 	// placeholders is the set of missing-value placeholders that occur in the column.
 	placeholders map[string]bool
-	// quotedPlaceholder is true if a placeholder occurs in quotes, where --null does not apply to it.
+	// quotedPlaceholder is true if a missing-value placeholder such as N/A occurs in a quoted cell. The
+	// --null flag does not apply to quoted cells.
 	quotedPlaceholder bool
 }
 
@@ -75,10 +76,11 @@ type numberSummary struct {
 	numbers int
 	// integers counts the numbers that have neither a fraction nor an exponent.
 	integers int
-	// integral is true if a number with a fraction or an exponent may have an integer value, like 2.0 or
-	// 1e3.
+	// integral is true if some number is written with a fraction or an exponent but might have an integer
+	// value, like 2.0 or 1e3.
 	integral bool
-	// exclusive is true if some number is valid only with this decimal separator.
+	// exclusive is true if some cell is a valid number with this summary's decimal separator, but not with
+	// the other separator.
 	exclusive bool
 	// certain is true if some number, like 1,234.5, has both a thousands separator and a decimal separator.
 	certain bool
@@ -103,9 +105,9 @@ type numberSummary struct {
 	scales bool
 }
 
-// significantZero returns a number whose trailing zero may distinguish it from another,
-// as in the versions 1.10 and 1.1. Zeros that pad all numbers alike, as in prices, are
-// not significant.
+// significantZero returns a cell whose trailing zero might carry meaning that is lost in a number, as with
+// the versions 1.10 and 1.1. It returns the zero cellRef if there is no such cell. Zeros that pad all
+// numbers to the same number of decimal places, as in prices, do not count.
 func (s *numberSummary) significantZero() cellRef {
 	switch {
 	case s.scales && s.zero.found():
@@ -246,7 +248,8 @@ func (j *jsonSummary) encoded() bool {
 }
 
 // sqlType returns the SQL type with which to declare the column, given how its cells are converted. It
-// returns "" if every type's affinity would alter some of the values.
+// returns "" if the column must stay untyped, because with any declared type SQLite would convert some of
+// the values.
 func (c *column) sqlType(how conversion) string {
 	switch s := &c.notations[how.notation]; {
 	case how.columnType == typeText:

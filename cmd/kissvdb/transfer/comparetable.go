@@ -78,9 +78,10 @@ func (s *suspects) examples() string {
 	return text
 }
 
-// matches yields each row of the table in the file, together with how it compares with the cluster. Rows
-// that differ but will not be overwritten are counted in kept. Rows that will be written are checked
-// against the foreign keys in refs.
+// matches yields each row of the table in the source file, together with whether the cluster lacks it, has
+// an equal row, or has a different row. It adds the differing rows that will not be overwritten to the
+// argument kept. For the rows that will be written, it also compares their parent rows through the foreign
+// keys in refs.
 func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspects) iter.Seq2[matchedRow, error] {
 	return func(yield func(matchedRow, error) bool) {
 		for rows, err := range batches(t.set.rows) {
@@ -210,8 +211,9 @@ type reference struct {
 	suspects suspects
 }
 
-// references returns the foreign keys of t whose parent rows may still differ from the file after the
-// merge, because the parent table exists in the cluster and will not be overwritten.
+// references returns the foreign keys of t whose parent table exists in the cluster and will not be
+// overwritten. Through such a key, a copied row can end up referencing a parent row that differs from its
+// parent in the source file.
 func (t *mergeTable) references(ctx context.Context) (all []*reference, err error) {
 	if t.source != t.name {
 		// A table that is restored under another name loses its foreign keys.

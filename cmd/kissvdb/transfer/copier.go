@@ -99,8 +99,9 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }
 	err := im.copyAll(ctx, rows)
 	done := im.checkpoint.Result
-	// Rows that the writer skipped count as differing: either another client has written them since the
-	// comparison, or they conflict with another row on a unique column.
+	// done.Skipped counts rows that the comparison did not find in the cluster, but that could not be
+	// inserted. Count them as differing: either another client has written them since, or they conflict
+	// with another row on a unique column.
 	done.Differing = set.found.Differing + done.Skipped
 	done.Skipped += kept
 	return done, err

@@ -69,8 +69,8 @@ func (r record) text(i int) string {
 	return r.cells[i].text()
 }
 
-// blank reports whether r is a blank line, as opposed to a row whose values are all empty. Python and
-// Export mark an all-empty row by quoting its first cell only.
+// blank reports whether r is a blank line, as opposed to a row whose values are all empty. To keep the two
+// apart, Python and this package's Export write such a row with quotes around its first cell and no other.
 func (r record) blank() bool {
 	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
 }

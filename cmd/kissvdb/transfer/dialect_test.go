@@ -187,8 +187,8 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestColumnTypes checks that codes stay text, that types are inferred per column, and
-// that one odd cell does not change a text column.
+// TestColumnTypes checks that an import infers one type for a whole CSV column. Codes such as 01234 must
+// stay text, and so must a number in a column that otherwise holds text.
 func TestColumnTypes(t *testing.T) {
 	t.Parallel()
 	for cells, want := range map[string]string{

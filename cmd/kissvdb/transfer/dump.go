@@ -158,7 +158,8 @@ func sortSchema(objects []schemaObject) []schemaObject {
 }
 
 // dump returns the statements that recreate the named tables, or the whole database if no names are given.
-// It calls split if it needs several queries, in which case the rows do not come from a single snapshot.
+// If the rows have to be read with several queries, and so might reflect different moments, it reports that
+// through the callback split.
 func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Seq2[dumpStatement, error] {
 	objects, err := readSchema(ctx, c, only...)
 	if err != nil {
@@ -181,9 +182,9 @@ func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Se
 	return concat(all, dumpVersions(ctx, c))
 }
 
-// dumpSchema returns the statements that create the objects of a schema, together with
-// the INSERTs that data returns. Triggers are created after the INSERTs, so that they do
-// not fire.
+// dumpSchema returns the statements that create the objects of a schema, together with the INSERTs that the
+// callback data returns for its tables. Triggers are created after the INSERTs, so that the INSERTs do not
+// fire them.
 func dumpSchema(
 	objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error],
 ) iter.Seq2[dumpStatement, error] {

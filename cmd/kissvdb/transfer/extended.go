@@ -13,9 +13,9 @@ import (
 )
 
 // extendedRows is a rowReader that converts the type wrappers of MongoDB's Extended JSON, such as {"$oid":
-// "..."}, to plain values. Documents exported from KissVDB may contain such objects as ordinary data, but
-// their _id is always a string. So without --extended-json, conversion starts only at a row whose _id is
-// not a string.
+// "..."}, to plain values. In a file exported from KissVDB, such objects are ordinary data and must not be
+// converted. That kind of file always has strings as its _id values. Unless --extended-json is set,
+// conversion therefore starts only at a row whose _id is not a string.
 type extendedRows struct {
 	rowReader
 	convert bool // whether the file is known to come from MongoDB

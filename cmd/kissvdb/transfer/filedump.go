@@ -45,8 +45,9 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 	}
 }
 
-// fixQuotes rewrites double-quoted string literals in a schema with single quotes. It
-// relies on SQLite doing so when a column is renamed.
+// fixQuotes rewrites double-quoted string literals in a schema with single quotes. SQLite makes this change
+// as a side effect of renaming a column, so fixQuotes loads the schema into an in-memory database and
+// renames a column there.
 func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	f, err := openSQLite("schema", "memory")
 	if err != nil {
@@ -77,8 +78,9 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	return nil
 }
 
-// chooseColumns adds the rowid to the table's column list if its rows would otherwise get different rowids
-// on insertion. If not, it marks the table as needing no column list in INSERTs.
+// chooseColumns decides which columns the INSERT statements for a table list. If the rows would get
+// different rowids when inserted, it adds the rowid to the column list. Otherwise it marks the table as
+// needing no column list.
 func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	t := obj.table
 	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
@@ -113,9 +115,9 @@ func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (se
 }
 
 // A tableGroup is a set of tables that are imported together. Usually it is a single table whose rows can
-// be inserted in order. If rows may reference rows that come later, held is true: the rows are first loaded
-// into "holding tables", which are staging tables without constraints, and one transaction then moves them
-// all to the real tables.
+// be inserted in order. If a row might have a foreign key to a row that is inserted later, the field held
+// is true. The rows are then first loaded into "holding tables", which are staging tables without
+// constraints, and one transaction moves them all to the real tables.
 type tableGroup struct {
 	tables []*schemaTable
 	held   bool
@@ -149,7 +151,8 @@ func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups 
 }
 
 // checkKeysLast is the statement that makes the cluster check foreign keys only once, at the end of the
-// request. Deferred foreign keys would instead scan the child table for each row inserted into the parent.
+// request. PRAGMA defer_foreign_keys is not used for this, because it would scan the child table for each
+// row inserted into the parent table.
 const checkKeysLast = "PRAGMA foreign_keys=OFF"
 
 // insertsInParts returns the statements that insert the rows of tables, in an order that can be split into
@@ -198,7 +201,7 @@ func (t *schemaTable) refersTo(tables map[string]bool) bool {
 	})
 }
 
-// refersForward reports whether a row of t may reference a later row of t.
+// refersForward reports whether some row of t might have a foreign key to a later row of t.
 func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 	name, table := literal(quote(t.name)), sqlite3.QuoteIdentifier(t.name)
 	joins := `SELECT group_concat(format('p."%w" = c."%w"', coalesce("to", ` +
@@ -208,7 +211,8 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 		if err != nil {
 			return true
 		}
-		// A failing query, as on a table without a rowid, conservatively counts as a forward reference.
+		// If the query fails, as it does on a table without a rowid, assume to be safe that some row
+		// references a later row.
 		query := "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM " + table + " c JOIN " + table + " p" +
 			" ON " + unquote(join[0]) + " WHERE p.rowid > c.rowid)"
 		if !f.exists(ctx, query) {

@@ -48,7 +48,7 @@ func (in *idReader) identify(r *row) (err error) {
 	}
 	i := r.find(in.names...)
 	if i < 0 {
-		// No field has that name, but --id-column may be a dotted path to a nested field.
+		// No field has the name given by --id-column, so try the name as a dotted path to a nested field.
 		r.id, err = idText(source.at(in.names[0]))
 		return err
 	}

@@ -183,8 +183,9 @@ func (f *inference) implied(in notation, c *column) bool {
 	return slices.ContainsFunc(f.evidence, func(other *column) bool { return other != c && other.implies(in) })
 }
 
-// confirms reports whether there is further evidence that the separators in a column
-// belong to numbers, and not to lists such as 101,102.
+// confirms reports whether anything confirms that the commas or periods in column c are number separators
+// in the given notation, rather than list separators as in 101,102. The evidence can be the --decimal flag,
+// an unambiguous number in this or another column, or a semicolon as the file's delimiter.
 func (f *inference) confirms(c *column, in notation) bool {
 	return f.decimal != "" || c.notations[in].certain || f.implied(in, c) || f.semicolons && in == decimalComma
 }

@@ -18,17 +18,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// The cluster is stricter than the sqlite3 shell: it enforces foreign keys, has no
-// savepoints, and treats "text" as an identifier. So a script is first staged in a
-// temporary SQLite file, which is then imported like any other. Only a script that
-// depends on the cluster's tables is sent unchanged.
+// The cluster runs a script more strictly than the sqlite3 shell does: it enforces foreign keys, allows no
+// savepoints, and treats a double-quoted string as an identifier. To accept scripts written for that shell,
+// the import first runs ("stages") a script in a temporary SQLite file, and then imports that file. Only a
+// script that depends on the cluster's tables is sent unchanged.
 
 const (
 	// maxScript is the size limit, in bytes, for a script that is sent as a single request and is therefore
 	// imported atomically.
 	maxScript = 8 << 20
 	// maxDump is the size limit for a generated dump that is sent as a single request. It is larger than
-	// maxScript because staging a script and dumping it again can make it longer.
+	// maxScript because a script is first run in a temporary database, whose dump can be longer than the
+	// script.
 	maxDump = maxScript + maxScript/4
 	// maxStatement is the nodes' limit for the text of a statement.
 	maxStatement = 2 << 20
@@ -103,8 +104,9 @@ func (im *importer) loadScript(ctx context.Context) error {
 			return nil
 		case wasAborted(err):
 			return err
-		// Fall back to the original script. It may rely on foreign key actions such as ON DELETE CASCADE,
-		// which did not run during staging.
+		// The cluster has refused the dump of the temporary database, so try the original script. The
+		// script might rely on foreign key actions such as ON DELETE CASCADE, which were disabled in the
+		// temporary database.
 		case errors.Is(err, client.ErrSQLite):
 			if im.sendScript(ctx) == nil {
 				return nil
@@ -112,8 +114,8 @@ func (im *importer) loadScript(ctx context.Context) error {
 			return err
 		case !errors.Is(err, errDumpTooLarge):
 			return err
-		// The staged data violates a foreign key, so importing it in several transactions would fail
-		// partway.
+		// The dump is too large for one request, and its data violates a foreign key. Importing it in
+		// several transactions would fail partway, so send the original script in one request.
 		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
 			return im.sendScript(ctx)
 		}
@@ -273,7 +275,8 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 var creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
 
 // runLocally runs the script in a new SQLite database at path. It returns nil if a statement fails, or if
-// the script creates or drops an object that exists in the cluster, as determined by the pattern existing.
+// the script creates or drops an object that exists in the cluster. The regular expression passed as
+// existing matches the names of the cluster's objects.
 func (im *importer) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
 	f, err := openSQLite(path, "rwc")
 	if err != nil {

@@ -103,8 +103,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// TestLargeDumpInAnyOrder imports rows that reference later tables, later rows and each
-// other, across transactions.
+// TestLargeDumpInAnyOrder checks that a dump that needs several transactions is imported completely, even
+// if its foreign keys point to later tables or later rows, or form cycles.
 func TestLargeDumpInAnyOrder(t *testing.T) {
 	t.Parallel()
 	const rows = 2*batchRows + 9

@@ -10,7 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestAbortAndResume checks that an abort ends an import without rejecting rows, and that it can be resumed.
+// TestAbortAndResume checks that an import stops without rejecting rows when an operator aborts its SQL
+// statement, and that the import can then be resumed.
 func TestAbortAndResume(t *testing.T) {
 	t.Parallel()
 	c, ctx, file := startSQL(t), t.Context(), filepath.Join(t.TempDir(), "t.csv")

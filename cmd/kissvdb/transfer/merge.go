@@ -113,7 +113,8 @@ func (m *merge) run(ctx context.Context, report func(name string, done Result)) 
 			others = append(others, obj.name)
 		}
 	}
-	// Create the views and derived tables first, because the triggers of the other tables may use them.
+	// First create the views and the tables that store no rows of their own, because the triggers of the
+	// remaining tables might use them.
 	if _, err := m.exec(ctx, others); err != nil {
 		return err
 	}
@@ -142,8 +143,8 @@ func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Resu
 	for _, t := range group.tables {
 		table := m.tables[t.name]
 		done, err := m.copy(ctx, table.set, table)
-		// If no row was written, the table's schema changes may not have been applied yet. An empty batch
-		// applies them.
+		// A table's schema changes are normally applied together with a batch of its rows. If no row was
+		// written, apply them with an empty batch.
 		if err == nil && done.Written == 0 {
 			_, err = m.exec(ctx, []string{t.name})
 		}

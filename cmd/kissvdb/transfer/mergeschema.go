@@ -39,10 +39,10 @@ func (c objectChange) describe() []SchemaChange {
 	return []SchemaChange{change("drop", c.from), change("create", c.to)}
 }
 
-// differences returns the changes needed to bring the file's objects into the cluster, whose current schema
-// is target. Existing table definitions are never changed, and objects that exist only in the cluster are
-// kept. The exception is a trigger that was merely renamed: it is replaced, because its action would
-// otherwise run twice.
+// differences returns the changes needed to bring the file's schema objects into the cluster. The argument
+// target is the cluster's current schema. Existing table definitions are never changed, and objects that
+// exist only in the cluster are kept. However, if the cluster has one of the file's triggers under another
+// name, that trigger is replaced, because its action would otherwise run twice.
 func (m *merge) differences(target []schemaObject) (changes []objectChange) {
 	for i := range m.objects {
 		obj := &m.objects[i]
@@ -77,7 +77,7 @@ func (obj *schemaObject) isRenamedAs(other schemaObject) bool {
 }
 
 // allows reports whether the options of the merge permit the change c. Replacing an object requires
-// overwrite, and adding an object to an existing table requires overwrite or extends.
+// m.overwrite. Adding an object to an existing table requires m.overwrite or m.extends.
 func (m *merge) allows(target []schemaObject, c objectChange) bool {
 	ownerIsNew := findObject(target, schemaObject{name: c.to.owner}) == nil
 	return m.overwrite || c.from == nil && (ownerIsNew || m.extends)
@@ -105,8 +105,9 @@ func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error)
 	return allowed, nil
 }
 
-// warnOfOtherTriggers warns if c adds a trigger to a table that has another trigger which is not in the
-// backup, since that may be a newer version of the same trigger. all is the full list of changes.
+// warnOfOtherTriggers warns if c adds a trigger to a table that, in the cluster, has a trigger that the
+// backup lacks. The cluster's trigger might be a newer version of the added trigger. The argument all is
+// the full list of planned changes.
 func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c objectChange) {
 	if c.from != nil || c.to.kind != "trigger" {
 		return

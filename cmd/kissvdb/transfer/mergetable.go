@@ -29,7 +29,7 @@ type mergeTable struct {
 // compatible shapes.
 type tableShape struct {
 	name string
-	// columns lists the writable columns, preceded by rowid if that field is not empty.
+	// columns lists the writable columns. If the field rowid is not empty, its value is the first element.
 	columns []string
 	// key lists the columns of the primary key, or the rowid if there is no primary key.
 	key []string
@@ -172,8 +172,9 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
 		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
 			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {
-		// Copy the row with the highest key first, so that keys generated for concurrent inserts do not
-		// collide with the rows still to be copied.
+		// Copy the row with the highest key first. SQLite generates new keys above the highest existing
+		// key, so rows that other clients insert during the copy then cannot take the key of a row that is
+		// still to be copied.
 		highest := "(SELECT max(" + key + ") FROM " + table + ")"
 		query += " WHERE " + key + " IS " + highest + " UNION ALL " + query + " WHERE " + key + " IS NOT " + highest
 	}

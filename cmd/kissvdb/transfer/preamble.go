@@ -95,8 +95,9 @@ func (o *tableOptions) namesKnownColumns(r record) bool {
 	})
 }
 
-// names returns the cells of r that may be column names. It omits empty cells, and also integers, because
-// an integer in --id-column means a column position.
+// names returns the cells of r that could be column names. It omits empty cells. It also omits integers,
+// which would wrongly match a numeric --id-column, where a number means a column's position rather than its
+// name.
 func (r record) names() (names []string) {
 	for _, c := range r.cells {
 		if name := c.text(); digits(name) != name {

@@ -65,7 +65,9 @@ func expectText(t *testing.T, got, want string) {
 	}
 }
 
-// TestRestoreDatabase drops a database with everything that is hard to copy, and restores it twice.
+// TestRestoreDatabase drops all tables of a database that has hard cases such as virtual tables and cyclic
+// foreign keys. It checks that a restore brings back the same contents, and that repeating the restore
+// changes nothing.
 func TestRestoreDatabase(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
@@ -95,7 +97,9 @@ func TestRestoreDatabase(t *testing.T) {
 	})
 }
 
-// TestRestoreRows restores into tables that are in use.
+// TestRestoreRows restores into tables that have changed since the backup. It checks that newer rows are
+// kept unless Overwrite is set, that an interrupted restore can be repeated, and that incompatible tables
+// are refused.
 func TestRestoreRows(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
@@ -160,7 +164,8 @@ func TestRestoreItems(t *testing.T) {
 	if err := c.Vectors("none").Create(ctx, 3, client.Euclidean); err != nil {
 		t.Fatal(err)
 	}
-	// state returns all data. An expiry is restored as a TTL, so only its presence is compared.
+	// state returns all data as text. A restore converts each expiration time to a TTL, which shifts the
+	// time slightly, so the text shows only whether an item expires.
 	state := func() string {
 		var text strings.Builder
 		for _, from := range []string{"state", "vector/v"} {
@@ -197,7 +202,8 @@ func TestRestoreItems(t *testing.T) {
 		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0! vector/none 0+0 vector/v 2+0! state/job:* 2+0!")
 		expectText(t, state(), want)
 
-		// Delete a document that sorts after a full batch of other documents.
+		// The restore must also find a missing document whose id sorts after a full batch of existing
+		// documents.
 		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil {
 			t.Fatal(err)
 		}

@@ -136,8 +136,8 @@ func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 	}
 }
 
-// documentSet returns the documents of the backup's collection name, to be restored into the cluster's
-// collection target.
+// documentSet returns the documents of one collection in the backup. The argument name is the collection's
+// name in the backup, and target is the name under which it is restored.
 func documentSet(ctx context.Context, c *copier, from *offline.Data, name, target string) *itemSet {
 	prefix, targetPrefix := documentPrefix+name+":", documentPrefix+target+":"
 	backup := trimIDs(from.Items(prefix), prefix)
@@ -161,8 +161,8 @@ func trimIDs(all items, prefix string) items {
 	}
 }
 
-// vectorSet returns the vectors of the backup's collection v, to be restored into the cluster's collection
-// target.
+// vectorSet returns the vectors of the collection v in the backup. The argument target is the name under
+// which the collection is restored.
 func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.VectorCount,
 	target string,
 ) (*itemSet, error) {

@@ -27,8 +27,9 @@ func newRand() *rand.Rand { return rand.New(rand.NewPCG(*seed, 0)) }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
-// randomColumn returns a few JSON values. Types are inferred per column, so small sets of
-// similar values are the hard case.
+// randomColumn returns a few JSON values from which the cells of one column are drawn. The import infers a
+// column's type from all its cells, and is most likely to guess wrong if there are only a few similar
+// values.
 func randomColumn(r *rand.Rand) (values []string) {
 	kind := r.IntN(8)
 	for range 1 + r.IntN(3) {
@@ -82,8 +83,8 @@ func sorted(t *testing.T, rows iter.Seq2[row, error]) (all []string) {
 	return all
 }
 
-// TestTablesRoundTrip writes random tables and reads back the same rows. No cell may be a
-// spreadsheet formula.
+// TestTablesRoundTrip checks that random tables are read back with the same rows that were written, and
+// that no written cell would be evaluated as a formula by a spreadsheet.
 func TestTablesRoundTrip(t *testing.T) {
 	t.Parallel()
 	r := newRand()
@@ -145,8 +146,8 @@ func copyThrough(t *testing.T, from *client.Client, what string, to *client.Clie
 	return string(text)
 }
 
-// TestModelsRoundTrip exports random keys, documents and vectors in every format, imports
-// them into another cluster, and compares.
+// TestModelsRoundTrip checks that random keys, documents and vectors are unchanged after they are exported
+// in each format and imported into another cluster.
 func TestModelsRoundTrip(t *testing.T) {
 	t.Parallel()
 	from, to, r := start(t), start(t), newRand()

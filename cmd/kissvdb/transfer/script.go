@@ -74,8 +74,8 @@ func (s *scriptReader) next() (row, error) {
 	return r, nil
 }
 
-// sentinel is appended to a chunk of a script. It parses as a statement of its own only
-// if the chunk ends between two statements.
+// sentinel detects whether a chunk of a script ends in the middle of a statement. It is appended to the
+// chunk, and parses as a statement of its own only if the chunk ends between two statements.
 const sentinel = "SELECT 'the part ends here'"
 
 // split reads the next chunk of complete statements.

@@ -50,8 +50,8 @@ func withMaxTimeout(c *client.Client) *client.Client {
 }
 
 // wasAborted reports whether err means that an operator aborted the statement, in which case the import
-// must not retry it. It checks the message because the error code is the same as for an exceeded limit,
-// after which the import retries with smaller requests.
+// must not retry it. The error code is not enough to tell, so it checks the message. A statement that
+// exceeds a limit has the same code, and the import does retry that with smaller requests.
 func wasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }

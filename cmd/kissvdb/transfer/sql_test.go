@@ -69,8 +69,8 @@ func contents(t *testing.T, db database) string {
 	return all.String()
 }
 
-// TestDatabase exports a database with everything that is hard to dump, and imports it
-// into another cluster.
+// TestDatabase checks that a database with features that are hard to dump has the same schema and rows
+// after it is exported and imported into another cluster.
 func TestDatabase(t *testing.T) {
 	t.Parallel()
 	from := startSQL(t)
@@ -109,7 +109,7 @@ func TestDatabase(t *testing.T) {
 	}
 }
 
-// TestLargeDatabase imports databases that do not fit in one request.
+// TestLargeDatabase checks that a database can be imported even if it does not fit in one request.
 func TestLargeDatabase(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

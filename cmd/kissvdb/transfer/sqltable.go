@@ -64,9 +64,10 @@ func declareColumn(declared string) sqlColumn {
 	return sqlColumn{converts: true}
 }
 
-// encodes reports whether the cells summarized by j are JSON-encoded, as Export would write them for a
-// column declared like c. Export also uses JSON for a TEXT column that holds blobs, or that holds NULL
-// although it has a default value.
+// encodes reports whether the CSV cells summarized by j must be decoded as JSON when they are imported into
+// the SQL column c. That is the case if they look like the output of Export for such a column. Export
+// writes JSON where plain text would be read back as another type. It also does so for a TEXT column that
+// holds blobs, or that holds NULL and has a default value.
 func (c sqlColumn) encodes(j *jsonSummary) bool {
 	if c.columnType != typeText {
 		return j.encoded() || j.strings == j.cells && j.strings > 0 && c.takesAsNumbers(j.decoded)

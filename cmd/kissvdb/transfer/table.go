@@ -173,8 +173,8 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 			t.progress()
 		}
 		r, err := t.in.read()
-		// An unclosed quote only ends the scan. The next method reports it when the import reaches that
-		// line.
+		// An unclosed quote ends the scan, but is not reported here. table.next returns the error when the
+		// import reaches that line.
 		if errors.Is(err, io.EOF) || errors.As(err, new(unclosedQuote)) {
 			t.marked = !t.plain && formulas.marked && !formulas.unmarked
 			return columns, nil

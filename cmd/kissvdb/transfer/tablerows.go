@@ -72,8 +72,8 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 	}
 }
 
-// rowsInParts is like rows, but falls back to several smaller queries if the node refuses a query as too
-// large. It calls split each time that happens.
+// rowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query
+// as too large. It reports each such fallback through the callback split.
 func (c cluster) rowsInParts(ctx context.Context, tables []*schemaTable, split func()) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 	parts:
@@ -103,10 +103,10 @@ func isTooLarge(err error) bool {
 		refused.SQLiteCode == "SQLITE_TOOBIG" || refused.SQLiteCode == "SQLITE_NOMEM")
 }
 
-// selectAll returns a query for the rows of all tables. Each row has the table's index, a
-// string with one tag per column, and the columns. A tag marks what the API cannot
-// represent: + and - are infinities, and t is text, which is sent as a blob because it
-// need not be UTF-8.
+// selectAll returns one query for the rows of all tables. Each result row consists of the table's index in
+// tables, a string with a one-character type tag for each column, and the column values. The tags mark
+// values that the API's JSON cannot represent: "+" and "-" are the infinities, and "t" is text, which is
+// sent as a blob because it need not be valid UTF-8.
 func selectAll(tables []*schemaTable) string {
 	all := make([]selection, len(tables))
 	for i, t := range tables {
@@ -184,7 +184,8 @@ func unionAll(parts []selection) selection {
 		padding := strings.Repeat(",NULL", width-part.width)
 		fmt.Fprintf(&from, " UNION ALL SELECT %s%s FROM %s", part.columns, padding, part.from)
 	}
-	// The OFFSET keeps SQLite from copying the expressions of the outer query into each term.
+	// The OFFSET does not change the result. It keeps SQLite's optimizer from copying the expressions of
+	// the outer query into each SELECT of the UNION ALL.
 	from.WriteString(" LIMIT -1 OFFSET 0)")
 	return selection{"*", from.String(), width}
 }

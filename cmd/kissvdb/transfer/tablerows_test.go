@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestExportLargeSchema exports schemas that exceed SQLite's limits for a plain compound SELECT.
+// TestExportLargeSchema checks that all rows are exported even if the database has too many tables or
+// columns, or too long names, to be read with a simple UNION ALL within SQLite's limits.
 func TestExportLargeSchema(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -72,7 +72,7 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 }
 
 // omits reports whether m is written as an empty cell. That is the case for an SQL NULL, unless the column
-// has a default value, which an empty cell would get on import.
+// has a default value, because an import would then store the default instead of NULL.
 func (t *tableWriter) omits(m member) bool {
 	return t.sql != nil && m.value.Kind() == 'n' && !t.sql.column(m.name).hasDefault
 }

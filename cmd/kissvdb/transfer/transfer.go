@@ -65,8 +65,9 @@ var extensions = map[string]format{
 	".sql": formatSQL, ".sqlite": formatSQLite, ".sqlite3": formatSQLite, ".db": formatSQLite,
 }
 
-// findFormat returns the format called named or, if named is empty, the format that the extension of path
-// implies. Standard input and output default to JSON Lines, or to an SQL dump for the whole SQL database.
+// findFormat returns the format with the given name or, if the name is empty, the format that the extension
+// of path implies. Standard input and output default to JSON Lines, or to an SQL dump for the whole SQL
+// database.
 func findFormat(named, path string, m model) (format, error) {
 	if named != "" {
 		for _, f := range extensions {

@@ -88,7 +88,8 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// TestKeys exports keys with every kind of value, and with an expiry.
+// TestKeys checks that keys with every kind of value, and a key with an expiry, survive export and import
+// in each text format.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	from := start(t)

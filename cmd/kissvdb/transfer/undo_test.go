@@ -14,7 +14,9 @@ func listChanges(r Restore, text *string) Restore {
 	return r
 }
 
-// TestRestoreAfterMigration restores rows into a table whose indexes and triggers have changed.
+// TestRestoreAfterMigration restores a table whose indexes and triggers have changed since the backup. It
+// checks that the restore keeps the new indexes and triggers by default, and brings back the old
+// definitions with Overwrite.
 func TestRestoreAfterMigration(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
@@ -55,7 +57,8 @@ func TestRestoreAfterMigration(t *testing.T) {
 	})
 }
 
-// TestRestoreReusedKey restores rows whose parent was deleted, after another row has taken its key.
+// TestRestoreReusedKey checks that a restore warns if the restored rows reference a parent row that was
+// deleted, and whose key now belongs to a different row.
 func TestRestoreReusedKey(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)

@@ -74,7 +74,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// TestArrays reads arrays as NumPy saves them.
+// TestArrays checks that NumPy arrays of various element types and layouts are imported as the right
+// vectors, and that truncated or unsupported files are refused.
 func TestArrays(t *testing.T) {
 	t.Parallel()
 	c := start(t)
@@ -119,8 +120,8 @@ func TestArrays(t *testing.T) {
 	}
 }
 
-// TestVectorsOfOtherPrograms checks the member names that other programs use, and that
-// further members become metadata.
+// TestVectorsOfOtherPrograms checks that an import recognizes the JSON field names that other programs use
+// for vectors and metadata, and that any further fields become metadata.
 func TestVectorsOfOtherPrograms(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

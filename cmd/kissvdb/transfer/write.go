@@ -72,8 +72,8 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 		b.results = done[len(before):][:len(b.statements)]
 	case !errors.As(err, &refused) || refused.Operation < 0:
 	case refused.Operation < len(before) || refused.Operation >= len(all)-len(after):
-		// One of the surrounding statements failed. The error is not wrapped, so that the caller does not
-		// blame a row for it.
+		// The failed statement is one of those that run before or after the rows' statements. The error is
+		// not wrapped, so that the caller does not mistake it for the error of a row and reject that row.
 		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message)
 	default:
 		refused.Operation -= len(before)

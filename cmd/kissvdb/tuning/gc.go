@@ -20,25 +20,28 @@ const (
 	// smallHeap.
 	smallHeap       = 256 << 20
 	garbageHeadroom = 48 << 20
-	// largeHeapPercent is the highest GOGC for a heap above smallHeap, and the lowest GOGC for a smaller
-	// heap.
+	// largeHeapPercent is the GOGC value at the boundary between small and large heaps. A heap above
+	// smallHeap gets at most this value, and a smaller heap gets at least this value.
 	largeHeapPercent = 50
 	maxPercent       = 1200 // the highest GOGC for any heap
 	gcTunePeriod     = 2 * time.Second
 
-	// The process is idle while it allocates less than idleGarbage per gcTunePeriod. After being idle for
-	// shortIdle, it releases memory to the operating system if it has allocated more than minReclaim since
-	// the last release. Releasing splits huge pages and slows down later requests. So a process that has
-	// allocated busyGarbage since the last release counts as busy: it gets huge pages back, and must be
-	// idle for longIdle before it releases memory again.
+	// These constants decide when the process releases free memory to the operating system. The process is
+	// idle while it allocates less than idleGarbage per gcTunePeriod. After being idle for shortIdle, it
+	// releases memory if it has allocated more than minReclaim since the last release.
+	//
+	// Releasing memory splits the heap's huge pages, which slows down later requests, so a busy process
+	// does it less eagerly. The process is busy once it has allocated busyGarbage since the last release.
+	// Its heap is then backed by huge pages again, and it must be idle for longIdle before the next
+	// release.
 	idleGarbage = 4 << 20
 	minReclaim  = 16 << 20
 	busyGarbage = 2 * garbageHeadroom
 	shortIdle   = 8 * time.Second
 	longIdle    = 30 * time.Second
 
-	// minEnded is the number of goroutines whose exit makes an idle process release memory, even if it has
-	// allocated less than minReclaim.
+	// If at least minEnded goroutines have exited, an idle process releases memory to the operating system
+	// even if it has allocated less than minReclaim.
 	minEnded = 100
 
 	// minHugeLimit is the lowest memory limit with which the heap gets huge pages.

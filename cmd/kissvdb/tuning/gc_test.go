@@ -24,9 +24,10 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
-// TestActivity describes each scenario with one character per period. "b" is a period with many
-// allocations, and "B" is such a period after which the process must count as busy. All other periods are
-// idle: memory must be released after "T", connections open after "+", and they close after "-".
+// TestActivity checks when the process counts as busy and when it releases memory. Each scenario has one
+// character per period. "b" is a period with many allocations, and "B" is such a period after which the
+// process must count as busy. All other periods are idle: memory must be released after "T", connections
+// open after "+", and they close after "-".
 func TestActivity(t *testing.T) {
 	for _, periods := range []string{"............", "b...T........", "b...b..Bb..............T....", "b...T..b...T....", "+b...T......-T....", "+.-T...."} {
 		var process activity

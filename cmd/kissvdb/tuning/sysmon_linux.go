@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// sysmonSlack is the timer slack for the Go runtime's monitor thread, sysmon: the kernel may wake it
-	// this much later than requested. Go's timers are no more precise than this, so the slack does little
-	// harm to a thread that inherits it.
+	// sysmonSlack is the timer slack for the Go runtime's monitor thread, sysmon: the kernel is allowed to
+	// wake it this much later than requested. Threads that sysmon starts inherit the slack. That does
+	// little harm, because Go's timers are no more precise than this anyway.
 	sysmonSlack = time.Millisecond
 	// spareThreads is the number of extra threads to start in advance, because threads that sysmon starts
 	// later inherit its timer slack.

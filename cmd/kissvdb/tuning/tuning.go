@@ -27,11 +27,10 @@ func Start(ctx context.Context) (builders int) {
 // maxBuilders is the maximum number of threads that build vector graphs.
 const maxBuilders = 4
 
-// addBuilders raises GOMAXPROCS for the threads that build vector graphs, and returns
-// their number, which depends on the number of cores. With additional Ps in Go's
-// scheduler, the operating system decides which threads run, and requests never wait
-// for a P. The builders pause when other threads need the cores. It does not change a
-// GOMAXPROCS that the user has set.
+// addBuilders returns the number of threads that build vector index graphs, which depends on the number of
+// cores. It raises GOMAXPROCS by that number, unless the user has set GOMAXPROCS. The builders then cannot
+// occupy all processor slots (Ps) of Go's scheduler and make requests wait; the operating system decides
+// which threads run. The builders pause when other threads need the cores.
 func addBuilders() int {
 	procs := runtime.GOMAXPROCS(0)
 	builders := min(procs, maxBuilders)
