@@ -28,7 +28,8 @@ func TestLimitedAddressSpace(t *testing.T) {
 	if _, err := p.exec(t, "CREATE TABLE t AS SELECT value AS a FROM generate_series(1, 50000)"); err != nil {
 		t.Fatal(err)
 	}
-	// Each running query reserves address space.
+	// Each running query reserves address space. Many concurrent queries must still succeed within the
+	// limit.
 	concurrently(t, 64, func(int) error {
 		_, err := p.Do(requestContext(t), http.MethodPost, "/v1/sql/query", map[string]any{"sql": "SELECT sum(a) FROM t"}, nil)
 		return err

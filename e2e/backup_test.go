@@ -91,7 +91,8 @@ func (d *backupData) vector() []float32 {
 	return v
 }
 
-// change writes a fraction 1/every of the documents, keys, rows and vectors.
+// change writes a part of the documents, keys, rows and vectors: all of them if the argument is 1, one in a
+// hundred if it is 100, and so on.
 func (d *backupData) change(every int) {
 	d.t.Helper()
 	texts := *megabytes * 1e6 / backupText
@@ -111,7 +112,8 @@ func (d *backupData) change(every int) {
 	d.insertRows(texts, every, backupText)
 }
 
-// loadVectors imports a fraction 1/every of the given number of vectors.
+// loadVectors imports a part of the given number of vectors: all of them if the argument every is 1, one in
+// a hundred if it is 100, and so on.
 func (d *backupData) loadVectors(vectors, every int) {
 	d.t.Helper()
 	d.load("vector/faces", "vectors.npy", func(w io.Writer) {
@@ -124,8 +126,8 @@ func (d *backupData) loadVectors(vectors, every int) {
 	})
 }
 
-// insertRows writes each row whose id is below rows and a multiple of every, with a text of the given size
-// in bytes. The first call creates the table.
+// insertRows writes the SQL rows whose ids satisfy id < rows and id%every == 0. Each row has a text of the
+// given size in bytes. The first call creates the table.
 func (d *backupData) insertRows(rows, every, bytes int) {
 	d.t.Helper()
 	exec := func(statement string) {
@@ -154,7 +156,8 @@ func TestIncrementalBackup(t *testing.T) {
 	backups := filepath.Join(d.dir, "backups")
 	first := d.backup(backups)
 	var next []int64
-	// Take the median of three backups, because a change may move the boundaries of some chunks.
+	// Take the median of three backups. A backup stores data in chunks, and a change that happens to move
+	// chunk boundaries makes one backup unusually large.
 	for range 3 {
 		d.change(100)
 		next = append(next, d.backup(backups))
@@ -162,7 +165,7 @@ func TestIncrementalBackup(t *testing.T) {
 	if slices.Sort(next); next[1] > first/20+1e6 {
 		t.Errorf("the next backups store %d of %d bytes", next, first)
 	}
-	// Killing the node skips the slow comparison at the end of the test.
+	// The test's cleanup compares the data of all running nodes, which is slow. Kill the node to skip that.
 	node.Kill()
 	began := time.Now()
 	d.run("restore", backups, "--data-dir", filepath.Join(d.dir, "restored"))

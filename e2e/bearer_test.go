@@ -29,17 +29,18 @@ const (
 	smallMemory = 256 << 20
 	// seedTime is how long requests are generated from each seed.
 	seedTime = 10 * time.Second
-	// bearerPatience is how long the token's bearer waits for a response before it sends the next request
-	// concurrently.
+	// bearerPatience is how long the client of TestOneBearer waits for a response. After that, it sends its
+	// next request while the earlier request is still running.
 	bearerPatience = 300 * time.Millisecond
 	// retryPause is the delay before a rate-limited request is retried. It is much shorter than the
 	// Retry-After header asks for.
 	retryPause = 50 * time.Millisecond
 )
 
-// TestOneBearer sends generated requests to all nodes of a small cluster, using one token that has a rule
-// and a rate limit. Meanwhile a second user's puts must succeed, unless stored data has filled a node, and
-// all of them must appear in that user's stream.
+// TestOneBearer checks that the holder of one token cannot disrupt other users. It sends generated requests
+// to all nodes of a small cluster, using a token with an access rule and a rate limit. Meanwhile a second
+// user's puts must succeed, unless stored data has filled a node, and all these puts must appear in that
+// user's stream.
 func TestOneBearer(t *testing.T) {
 	if *bearerTime == 0 {
 		t.Skip("needs -bearer DURATION")
@@ -64,7 +65,8 @@ func TestOneBearer(t *testing.T) {
 	}
 	b := newBearer(t)
 	for seed, start := *bearerSeed, time.Now(); time.Since(start) < *bearerTime && !t.Failed(); seed++ {
-		// No room is made for the first seed, so that with -bearer-fill it runs against full nodes.
+		// If the nodes are full, delete data before the next seed. The first seed is exempt, so that with
+		// -bearer-fill it runs against full nodes.
 		if seed > *bearerSeed && user.refused.Load() {
 			t.Logf("making room before seed %d", seed)
 			makeRoom(t, admin)

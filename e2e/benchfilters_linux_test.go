@@ -59,8 +59,9 @@ func (s *slowRequests) heavyUpdate() {
 	}
 }
 
-// openHeavyStreams opens four streams with heavyFilter. It also opens a fifth stream, and makes each put to
-// the leader wait until its event arrives there.
+// openHeavyStreams opens four streams with the expensive heavyFilter, and a fifth stream that follows the
+// benchmark's puts. From then on, the measured latency of a put to the leader includes the time until its
+// event arrives on the fifth stream.
 func (s *slowRequests) openHeavyStreams() {
 	since := fmt.Sprint(s.put(s.leader) + s.puts.Load())
 	for range 4 {

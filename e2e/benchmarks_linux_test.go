@@ -111,9 +111,9 @@ func BenchmarkVectors(b *testing.B) {
 	benchLoad(b, "write", cfg)
 }
 
-// BenchmarkMemory reports how much resident memory an item takes. A node in this process gets
-// the same number of items twice, and only the second half counts, which excludes its fixed
-// buffers.
+// BenchmarkMemory reports how much resident memory an item takes. It writes two equally large sets of items
+// to a node in this process. Only the growth during the second set is measured, so that the node's fixed
+// buffers are not counted.
 func BenchmarkMemory(b *testing.B) {
 	const batch = 100
 	value := map[string]string{"d": randomText(256 - len(`{"d":""}`))}
@@ -139,7 +139,8 @@ func BenchmarkMemory(b *testing.B) {
 		b.Run(kind.name, func(b *testing.B) {
 			c := Start(b, 1)
 			m := c.Leader()
-			// Stop the node, so that the final comparison does not read its stream.
+			// Stop the node at the end, so that the cluster's cleanup, which compares all running nodes,
+			// does not read its whole event stream.
 			defer m.Stop()
 			m.post("/v1/vector/c", map[string]any{"dim": backupDim, "metric": "dot"})
 			var resident [2]int64

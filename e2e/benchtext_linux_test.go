@@ -107,8 +107,8 @@ func BenchmarkText(b *testing.B) {
 	b.Run("restart", func(b *testing.B) { t.restart(b, p, g.Question(-1)) })
 }
 
-// restart measures the time from the start of a killed node to its first answer, while a client
-// writes the texts again.
+// restart kills and restarts the node, and measures the time until it answers its first search. Meanwhile a
+// client overwrites the stored texts, and the highest latency of these writes is reported too.
 func (t texts) restart(b *testing.B, p *Process, question string) {
 	p.Kill()
 	ctx, stop := context.WithCancel(b.Context())

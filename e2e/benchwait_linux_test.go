@@ -19,7 +19,8 @@ type slowRequests struct {
 	leader  *Process
 	filling time.Duration // the duration of the slowest call of fill
 	puts    atomic.Uint64 // the number of calls of put
-	// foreign is the number of events, as of the last call of put, that other writes have caused.
+	// foreign is the number of events in the stream that were not caused by the method put. Each call of
+	// put updates it.
 	foreign atomic.Uint64
 	// await, if not nil, is called after each put to the leader, and its duration counts toward the put's
 	// latency.
@@ -64,7 +65,8 @@ func BenchmarkBeside(b *testing.B) {
 	})
 	run("drop", fill, func() { s.delete(http.MethodDelete, "", nil, *keys) })
 
-	var expired uint64 // the value of s.foreign after the expiry
+	// expired is the value that s.foreign reaches once all keys have been written and have expired.
+	var expired uint64
 	run("expiry", func() {
 		due := time.Now().Add(time.Second + 3*max(s.filling, time.Duration(*keys)*10*time.Microsecond)/2)
 		expired = s.put(s.leader) + 2*uint64(*keys)
@@ -126,7 +128,8 @@ func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 	return longest
 }
 
-// put writes a key, and returns the new value of s.foreign.
+// put writes a key through p. It returns the number of events so far that were caused by other writes than
+// these puts, which it also stores in s.foreign.
 func (s *slowRequests) put(p *Process) uint64 {
 	_, offset, err := p.Set(s.b.Context(), "probe", "1")
 	if err != nil {
@@ -160,7 +163,8 @@ func (s *slowRequests) runaway() {
 	}
 }
 
-// fill writes n values of 200 bytes, which expire at due unless that is zero.
+// fill writes n values of 200 bytes. They expire at the time given as due, or never if that is the zero
+// time.
 func (s *slowRequests) fill(prefix string, n int, due time.Time) {
 	const batch = 250
 	start, text := time.Now(), randomText(170)

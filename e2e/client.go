@@ -181,7 +181,7 @@ type Stream struct {
 	lines *bufio.Reader
 }
 
-// Stream opens /v1/stream, starting after the offset since. The stream is closed when ctx is done.
+// Stream opens /v1/stream, starting after the given offset. The stream is closed when ctx is done.
 func (c *Client) Stream(ctx context.Context, since uint64) (*Stream, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"/v1/stream", nil)
 	if err != nil {

@@ -137,7 +137,8 @@ func readStream(ctx context.Context, c *Client, offset uint64) (events string, f
 	return b.String(), floor, nil
 }
 
-// compare checks that the running members are equal, including their hash chains.
+// compare checks that the running members have the same data, and the same running hash over their event
+// logs.
 func (c *Cluster) compare() {
 	c.t.Helper()
 	nodes := map[string]*Client{}

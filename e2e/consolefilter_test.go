@@ -57,7 +57,8 @@ func (p console) refusesFilters(selector string) {
 	}
 }
 
-// filterVectors clears a search, and deletes the two pages of vectors that its filter matches.
+// filterVectors checks that the filter still applies after a vector search is cleared, and that deleting
+// all listed vectors, which span two pages, deletes only those that match the filter.
 func (p console) filterVectors() {
 	p.t.Helper()
 	p.post("/v1/vector/chunks", map[string]any{"dim": 2, "metric": "cosine"})
@@ -87,7 +88,8 @@ func (p console) filterVectors() {
 	p.expect(names, "far,near")
 }
 
-// hybridSearch changes the syntax and the weight of a search, without submitting the form.
+// hybridSearch checks that the hits of a combined vector and text search are updated as soon as the syntax
+// option or the text weight changes, without submitting the form.
 func (p console) hybridSearch() {
 	p.t.Helper()
 	const inTextRanking = "[...document.querySelectorAll('td.text-score')].map(cell => cell.textContent > 0).join()"
@@ -174,7 +176,8 @@ func (p console) facetsThroughArrays() {
 	}
 }
 
-// conditionsThroughArrays applies each comparison to the documents of facetsThroughArrays.
+// conditionsThroughArrays checks that each operator of the filter form finds the right documents when the
+// field's path passes through arrays. It uses the documents that facetsThroughArrays has stored.
 func (p console) conditionsThroughArrays() {
 	p.t.Helper()
 	p.open("documents?collection=shapes")

@@ -182,8 +182,8 @@ func flipBit(t *testing.T, path, text string) {
 	alter(t, path, text, func(b []byte) []byte { return []byte{b[0] ^ 4} })
 }
 
-// alter finds text in the first MiB of the file at path. It passes the bytes from there to the end of that
-// MiB to change, and writes the result at the position of text.
+// alter finds text in the first MiB of the file at path. It calls the callback change with the bytes from
+// there to the end of that MiB, and writes the result at the position of text.
 func alter(t *testing.T, path, text string, change func([]byte) []byte) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)

@@ -87,8 +87,8 @@ func TestLowDisk(t *testing.T) {
 	c.WaitApplied(c.members[0].set("room", "again"))
 }
 
-// checkInsufficientStorage returns an error unless err refuses a write for lack of space, with
-// why in its message.
+// checkInsufficientStorage returns an error unless err is an insufficient_storage response whose message
+// contains the given text.
 func checkInsufficientStorage(err error, why string) error {
 	var f *Failure
 	if !errors.As(err, &f) || f.Status != http.StatusInsufficientStorage || f.Code != "insufficient_storage" || !strings.Contains(f.Message, why) {
@@ -100,7 +100,8 @@ func checkInsufficientStorage(err error, why string) error {
 // checkDeletesAccepted checks that every member accepts deletes while it refuses writes.
 func (c *Cluster) checkDeletesAccepted() {
 	c.t.Helper()
-	// A new leader accepts writes until it has asked the members for their resources.
+	// Repeat the check if an election interrupts it. A new leader accepts writes until it has asked the
+	// members how much disk space and memory they have left.
 	inOneTerm(c.t, c.members[0].Client, func() error {
 		write := func(m *Member) error {
 			_, _, err := m.Set(c.ctx(), "no", "room")

@@ -123,8 +123,8 @@ func (m *Member) searchWriters(offset uint64) string {
 	return string(answer)
 }
 
-// checkFound checks that m finds exactly the documents that writer has written, both with a filter and
-// through the index key.
+// checkFound checks that m returns exactly the documents of the given writer, both from a find with a
+// filter and in the "docidx:" key that indexes the field "writer".
 func checkFound(t *testing.T, m *Member, offset uint64, writer string, written map[string]int) {
 	t.Helper()
 	ids := slices.Sorted(maps.Keys(written))

@@ -136,7 +136,8 @@ func browseStreams(t *testing.T, saw *receivedIDs, urls []string) {
 		}
 		saw.mu.Lock()
 		defer saw.mu.Unlock()
-		// Reports may arrive out of order, so keep the longest.
+		// Each report from the page lists all ids received so far. Reports can arrive out of order, so keep
+		// the longest list.
 		for url, ids := range seen {
 			if len(ids) > len(saw.ids[url]) {
 				saw.ids[url] = ids

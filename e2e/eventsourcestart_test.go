@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestEventSourceLosesItsNode opens a stream in Chromium, behind a proxy, for each way of choosing the
-// starting point. The node is killed before the first change, and a key is written before the browser can
-// reconnect.
+// TestEventSourceLosesItsNode checks that a browser's EventSource misses no change if its node is killed
+// before the stream has delivered any change, and a document is written before the browser reconnects. It
+// opens one stream in Chromium, behind a proxy, for each way of choosing the starting point.
 func TestEventSourceLosesItsNode(t *testing.T) {
 	t.Parallel()
 	browser, c := startChromium(t), StartProcesses(t, 3)

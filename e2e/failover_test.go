@@ -67,8 +67,8 @@ func (l *load) note(w write, err error, over bool) {
 	}
 }
 
-// accepted returns the time from at until the first response to a write that was sent after at. It returns
-// 0 if there is no such response yet.
+// accepted returns how long after the given time the first write that was sent after that time was
+// answered. It returns 0 if no such write has been answered yet.
 func (l *load) accepted(at time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,7 +121,8 @@ func (o outages) String() string {
 	}, "\n")
 }
 
-// measure calls lose while it writes through clients, and returns the resulting outage.
+// measure writes through the clients while the callback lose takes the leader down, and returns how long
+// the writes were interrupted. It fails the test if any client sees an error.
 func measure(t *testing.T, clients []*Client, lose func()) outage {
 	t.Helper()
 	l := startLoad(clients, 0)
@@ -144,8 +145,8 @@ func measure(t *testing.T, clients []*Client, lose func()) outage {
 	return outage{accepted: l.accepted(at), slowest: slowest, errors: len(errors)}
 }
 
-// loseLeader measures failovers in a cluster of processes. In each trial, lose takes the leader down and
-// restore brings it back.
+// loseLeader measures failovers in a cluster of processes. In each trial, the callback lose takes the
+// leader down, and the callback restore brings it back.
 func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	c := StartProcesses(t, 3)
 	var all outages
@@ -162,7 +163,8 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	t.Logf("\n%s", all)
 }
 
-// TestFailoverKill kills the leader's process, so that the kernel resets its connections.
+// TestFailoverKill checks that writes through the followers continue without errors when the leader's
+// process is killed, in which case the kernel resets its connections.
 func TestFailoverKill(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGKILL) }, func(p *Process) {
@@ -171,7 +173,8 @@ func TestFailoverKill(t *testing.T) {
 	})
 }
 
-// TestFailoverTerm sends SIGTERM to the leader, which transfers leadership before it exits.
+// TestFailoverTerm checks that writes through the followers continue without errors when the leader gets
+// SIGTERM, and transfers leadership before it exits.
 func TestFailoverTerm(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGTERM) }, func(p *Process) {
@@ -182,13 +185,15 @@ func TestFailoverTerm(t *testing.T) {
 	})
 }
 
-// TestFailoverStop freezes the leader's process, which only a timeout can detect.
+// TestFailoverStop checks that writes through the followers continue without errors when the leader's
+// process is frozen, which they can detect only by a timeout.
 func TestFailoverStop(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGSTOP) }, func(p *Process) { p.Signal(syscall.SIGCONT) })
 }
 
-// TestFailoverCut partitions the leader from all other nodes.
+// TestFailoverCut checks that writes through the followers continue without errors when the leader is
+// partitioned from all other nodes.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, productionTimeouts)

@@ -190,7 +190,8 @@ func (w *steadyWriter) waitMore(t *testing.T, n int64) {
 	})
 }
 
-// idleMemory waits until the memory use of p has not fallen for the duration rest, and returns it.
+// idleMemory waits until the memory use of p has stopped falling for the given duration, and returns the
+// memory use.
 func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 	t.Helper()
 	least, since := memoryOf(t, p), time.Now()

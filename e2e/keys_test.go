@@ -23,8 +23,9 @@ func request(m *clienttest.Member, path string) (int, string, error) {
 	return res.StatusCode, string(body), err
 }
 
-// TestMissingAPIKey enables the API key node by node, as a rolling restart does, and then starts nodes
-// without the key. In this test, nodes only tell their peers that they require a key; they do not check it.
+// TestMissingAPIKey checks that a node without an API key stops serving data once a majority of the cluster
+// requires a key. It enables the key node by node, as a rolling restart does, and then restarts nodes
+// without it. In this test, nodes only tell their peers that they require a key; they do not check it.
 func TestMissingAPIKey(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3).nodes

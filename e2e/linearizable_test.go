@@ -54,9 +54,9 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 	return &wg
 }
 
-// TestLinearizableOverLeaderPause pauses the leader for longer than its lease, so that the other nodes
-// elect a new leader. The old leader then resumes, with clients connected, and believes that it still
-// leads.
+// TestLinearizableOverLeaderPause checks that reads and writes stay linearizable when the leader is paused
+// until the other nodes have elected a new leader. The old leader then resumes, with clients connected, and
+// believes that it still leads.
 func TestLinearizableOverLeaderPause(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -132,8 +132,8 @@ func TestWokenLeader(t *testing.T) {
 	}
 }
 
-// TestLinearizableOverPartition cuts the leader off, so that for a while two
-// nodes believe that they lead.
+// TestLinearizableOverPartition checks that reads and writes stay linearizable when the leader is
+// partitioned from the other nodes, so that for a while two nodes believe that they lead.
 func TestLinearizableOverPartition(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

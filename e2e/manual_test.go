@@ -75,7 +75,8 @@ func TestManual(t *testing.T) {
 	for _, page := range manualPages(t) {
 		text := readPage(t, page)
 		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") {
-			// A translation has the same code blocks as its original.
+			// Skip the page. A translation need not be run, because it has the same code blocks as its
+			// original.
 			continue
 		}
 		t.Run(page, func(t *testing.T) {
@@ -302,7 +303,7 @@ func (w *walkthrough) try(commands, want string) {
 	ended := make(chan error, 1)
 	go func() { ended <- shell.Wait() }()
 	defer func() {
-		// A command that follows a stream never exits by itself.
+		// Kill the shell and its children, because a command that follows a stream never exits by itself.
 		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
 	}()
 
@@ -383,8 +384,8 @@ func outline(text string) (lines []string) {
 	return lines
 }
 
-// TestSpanishPage compares the outlines of the page for operators and of its
-// translation.
+// TestSpanishPage checks that docs/PRODUCTION.md and its Spanish translation have the same code blocks and
+// the same structure.
 func TestSpanishPage(t *testing.T) {
 	english, spanish := outline(readPage(t, "docs/PRODUCTION.md")), outline(readPage(t, "docs/PRODUCTION.es.md"))
 	for i := range max(len(english), len(spanish)) {
@@ -410,7 +411,7 @@ func anchors(text string) map[string]bool {
 	return all
 }
 
-// TestManualLinks follows the links between the pages and to the source.
+// TestManualLinks checks that the manual's links to other pages and to source files have existing targets.
 func TestManualLinks(t *testing.T) {
 	for _, page := range manualPages(t) {
 		for _, l := range link.FindAllStringSubmatch(readPage(t, page), -1) {

@@ -55,7 +55,7 @@ func (c *Cluster) addVoter(m *Member) {
 	})
 }
 
-// remove removes m from the cluster. It sends the request to the member passed as through.
+// remove removes m from the cluster, by sending a request to the member in the second argument.
 func (c *Cluster) remove(m, through *Member) {
 	c.t.Helper()
 	c.wait(m.ID+" to be removed", func() error {

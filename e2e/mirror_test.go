@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestMirror tests docs/examples/mirror.py with crashes, a gap in the stream, a restore, and a switch to
-// another cluster.
+// TestMirror checks that docs/examples/mirror.py keeps its SQLite copy equal to the cluster across its own
+// crashes, a gap in the stream, a restore, and a switch to another cluster.
 func TestMirror(t *testing.T) {
 	t.Parallel()
 	source := startShop(t, "--wal-segment-max-bytes", "1048576", "--wal-retention-segments", "2", "--live-broadcast-capacity", "16")
@@ -43,7 +43,8 @@ func TestMirror(t *testing.T) {
 		t.Errorf("%s documents were applied, want %d", got, source.sales-1)
 	}
 
-	// The event lists only the first 1,000 rows, which leaves out the sale.
+	// An SQL event lists at most 1,000 changed rows. Insert 1,200 other rows first, so that the event omits
+	// the row of the sale. The mirror must still get that row.
 	source.sellAfter(1200)
 	m.waitFor(source)
 

@@ -21,7 +21,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestStreamsMeetAnotherCluster replaces the cluster behind the address that the three clients follow.
+// TestStreamsMeetAnotherCluster replaces the cluster behind the address from which the Go, JavaScript and
+// Python clients stream. Each stream must report a gap with the right reason, and each live view must start
+// over with the new cluster's data.
 func TestStreamsMeetAnotherCluster(t *testing.T) {
 	t.Parallel()
 	first, longer, shorter := startWithKeys(t, "a b c"), startWithKeys(t, "d e f g h"), startWithKeys(t, "i")
@@ -73,8 +75,8 @@ func TestStreamsMeetAnotherCluster(t *testing.T) {
 	})
 }
 
-// TestConsoleMeetsAnotherCluster replaces the cluster behind the console's address, both while an editor is
-// open and while the list of changes is open.
+// TestConsoleMeetsAnotherCluster replaces the cluster behind the console's address. An open editor must
+// show the new cluster's value, and the list of changes must report the switch.
 func TestConsoleMeetsAnotherCluster(t *testing.T) {
 	t.Parallel()
 	first, second := startWithKeys(t, "k first"), startWithKeys(t, "k second x")
@@ -157,7 +159,8 @@ func startSwitch(t *testing.T, to *Process) *nodeSwitch {
 	return s
 }
 
-// proxyTo returns a proxy that drops the connection if upstream is down. After a 502, an EventSource would give up.
+// proxyTo returns a reverse proxy to the upstream node. If the node is down, the proxy drops the connection
+// instead of responding with a 502, after which a browser's EventSource would stop reconnecting.
 func proxyTo(upstream *atomic.Pointer[Process]) *httputil.ReverseProxy {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {

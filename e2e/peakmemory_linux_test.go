@@ -29,7 +29,8 @@ func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
 // the old and the new state.
 func TestInstallWithinMemory(t *testing.T) {
 	t.Parallel()
-	// The sizes are in MiB. The pages of the executable do not count toward the limit.
+	// The sizes are in MiB. The constant program is an allowance for the pages of the executable, which
+	// count toward the measured peak but not toward GOMEMLIMIT.
 	const data, limit, program = 150, 240, 60
 	c := newProcesses(t, 1)
 	leader, replica := c.nodes[0], c.addReplica("replica")

@@ -71,7 +71,8 @@ include /etc/nginx/mime.types; gzip on; include %[2]s; }`, dir, config)
 	}},
 }
 
-// TestProxies runs each proxy configuration from the manual in front of a cluster.
+// TestProxies runs each proxy configuration from the manual in front of a cluster, and checks that reads,
+// writes, streams and the web pages work through it, also while nodes fail and restart.
 func TestProxies(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")

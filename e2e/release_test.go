@@ -126,10 +126,11 @@ func expectRows(t *testing.T, v tree) {
 	}
 }
 
-// update replaces the nodes of a cluster one by one with another version. Meanwhile the e2e/compose program
-// of the version writer, started with writerFlags, writes and checks the stream. In every mix of versions,
-// and under a leader of either version, the nodes must have equal data. The continuous backup, which both
-// versions have written, must restore all data. The network round trip between nodes takes roundTrip.
+// update tests a rolling upgrade: it replaces the nodes of a cluster one by one with another version.
+// Meanwhile the e2e/compose program writes and checks the stream; the argument writer selects that
+// program's version, and writerFlags are its flags. In every mix of versions, and under a leader of either
+// version, the nodes must have equal data. The continuous backup, which both versions have written, must
+// restore all data. roundTrip is the simulated round-trip time between the nodes.
 func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writerFlags ...string) {
 	backup := t.TempDir() + "/"
 	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
@@ -181,7 +182,8 @@ func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writer
 	t.Log(&report)
 
 	compareNodes(t, nodes)
-	c.WaitReady() // A node that has halted is not ready.
+	// This also checks that no node has halted because its data diverged, since such a node is not ready.
+	c.WaitReady()
 	c.checkNeverRebuilt(t)
 	_, last, err := c.Leader().Set(requestContext(t), "last", "write")
 	if err != nil {

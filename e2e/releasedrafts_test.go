@@ -13,16 +13,17 @@ const (
 	insertDrafted = "INSERT INTO drafted (tx) VALUES (?) RETURNING value"
 )
 
-// draftedTx is an SQL transaction that uses drafts, which are statements that a node answers before they
-// are in the log, on nodes of either version. It sends the HTTP requests itself, because the clients do not
-// reveal whether a statement was a draft.
+// draftedTx is an SQL transaction in a cluster with nodes of two versions. It uses drafts, which are
+// statements that a node answers before they are in the log. It sends the HTTP requests itself, because the
+// client libraries do not reveal whether a statement was a draft.
 type draftedTx struct {
 	cluster  *mixedCluster
 	id, step string
 	values   []string // the values that the statements have returned
 }
 
-// beginDrafted begins a transaction on p, and runs a statement there as a draft.
+// beginDrafted begins a transaction on p, and runs a statement that p answers before writing it to the log
+// (a draft).
 func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
 	t.Helper()
 	header := c.exchangeWith(t, p, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`}).header
@@ -31,8 +32,9 @@ func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
 	return tx
 }
 
-// draft inserts rows until p runs an insert as a draft. A node does so only shortly after a step of the
-// transaction was written to the log.
+// draft inserts rows until p answers an insert before writing it to the log, that is, as a draft. Several
+// attempts can be needed, because a node does that only shortly after an earlier request of the transaction
+// was written to the log.
 func (tx *draftedTx) draft(t *testing.T, p *Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "a draft on "+p.ID, func() error {
@@ -47,15 +49,16 @@ func (tx *draftedTx) draft(t *testing.T, p *Process) {
 	})
 }
 
-// moveTo continues the transaction on p, which does not have the last draft. It writes that draft to the
-// log through p, and then runs a new draft there.
+// moveTo continues the transaction on p. The last statement was a draft, which only the previous node has,
+// so moveTo first sends it to p again to have it written to the log. It then runs a new draft on p.
 func (tx *draftedTx) moveTo(t *testing.T, p *Process) {
 	t.Helper()
 	tx.cluster.exchangeWith(t, p, exchange{request: "POST /v1/sql/redo " + tx.insert(), step: tx.step})
 	tx.draft(t, p)
 }
 
-// commit commits on the node that has the last draft. Every node must then store the values that were returned.
+// commit commits the transaction on p, which must be the node that ran its last statement. It checks that
+// every node then stores the values that the statements have returned.
 func (tx *draftedTx) commit(t *testing.T, p *Process) {
 	t.Helper()
 	tx.cluster.exchangeWith(t, p, exchange{request: fmt.Sprintf(`POST /v1/sql/commit {"transaction":%q}`, tx.id), step: tx.step})

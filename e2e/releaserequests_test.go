@@ -23,7 +23,7 @@ type exchange struct {
 	ruled bool
 
 	step string // the value of the Kiss-Step header
-	// draft allows the node to run the first attempt as an SQL draft.
+	// draft allows the node to answer the first attempt of an SQL statement before it is in the log.
 	draft bool
 }
 
@@ -109,7 +109,8 @@ var sqlExchanges = []exchange{
 	},
 	{request: `POST /v1/sql/commit {"transaction":"TX"}`},
 	{request: `POST /v1/sql/query {"sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1},{"id":2}]}`},
-	// This statement is slow, so it runs in the background, in the SQL lane.
+	// This statement is so slow that the nodes run it in the background, instead of while they apply its
+	// log entry.
 	{
 		request: `POST /v1/sql/exec {"sql":"INSERT INTO NAME (id) SELECT max(value) FROM generate_series(1, 100000)"}`,
 		answer:  `{"last_insert_id":100000}`,
@@ -122,7 +123,8 @@ const mixedKey = "a-key-of-thirty-two-bytes-or-more"
 // mixedCluster is a cluster whose nodes run different versions.
 type mixedCluster struct {
 	*Processes
-	token string // the token for exchanges that have ruled set
+	// token has the access rules ownerRule and senderRule. It is sent if exchange.ruled is true.
+	token string
 
 	sent, rounds int
 	offset       uint64 // the highest offset in any response
@@ -221,8 +223,9 @@ func (c *mixedCluster) fill(t *testing.T) {
 	}
 }
 
-// round sends the requests of all exchanges, and commits a transaction with a draft. In consecutive rounds,
-// each request goes to a different node.
+// round sends every request in the lists of exchanges and checks the responses. It also commits an SQL
+// transaction with a statement that was answered before it was in the log. In consecutive rounds, each
+// request goes to a different node.
 func (c *mixedCluster) round(t *testing.T) {
 	c.rounds++
 	for i, e := range slices.Concat(documentExchanges, strictExchanges, sqlExchanges) {

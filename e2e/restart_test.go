@@ -47,7 +47,8 @@ func TestFullRestart(t *testing.T) {
 	}
 }
 
-// TestOneNode tests a cluster of one node, which runs the same code with a majority of one.
+// TestOneNode checks that a cluster of one node works. It runs the same code as a larger cluster, with a
+// majority of one.
 func TestOneNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1)
@@ -63,7 +64,7 @@ func TestOneNode(t *testing.T) {
 	}
 }
 
-// TestMemoryOnly runs a node without a data directory and without peers.
+// TestMemoryOnly checks that a node without a data directory and without peers can write and read a key.
 func TestMemoryOnly(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, "" }})

@@ -13,8 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// TestKeyRotation replaces the API key of a cluster node by node, as docs/SECURITY.md
-// says, while programs with keys and tokens write, read and follow the stream.
+// TestKeyRotation replaces the API key of a cluster node by node, as docs/SECURITY.md describes. Clients
+// with keys and tokens must be able to write, read and follow the stream throughout. Afterwards the old key
+// and its tokens must be refused.
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	const before, after = "the key before, of thirty-two bytes", "the key after, of thirty-two bytes!"

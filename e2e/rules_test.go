@@ -56,7 +56,8 @@ type ruledUser struct {
 	name, token, word string
 	other             *ruledUser
 
-	// lastID holds the last event id of the user's live view (true) and of the plain stream (false).
+	// lastID holds the id of the last event that the user has received: lastID[true] for the live view, and
+	// lastID[false] for the plain stream.
 	lastID map[bool]string
 	view   map[string]bool // the keys of the user's documents
 }
@@ -142,8 +143,9 @@ func TestRulesAgainstTwins(t *testing.T) {
 			}
 		}
 	}
-	// A node keeps the previous values of changed items for a while, so the streams above may never have
-	// had to do without them. Resume from an early offset until the node has dropped these values.
+	// The streams must also work when a node no longer has the previous values of changed items, which it
+	// keeps only for a while. That might not have happened above. So resume from an early offset
+	// repeatedly, until the streams have delivered a gap and a new snapshot.
 	testenv.WaitFor(t, func() error {
 		for _, live := range []bool{false, true} {
 			users[0].lastID[live] = "3"

@@ -75,7 +75,8 @@ func (u *secondUser) put() bool {
 		u.waits = append(u.waits, time.Since(start))
 	case errors.As(err, &f) && f.Status == http.StatusInsufficientStorage && (wasFull || u.dataFillsANode()):
 		u.refusals++
-		// If the flag was already set, the test may have freed space and cleared it since this put began.
+		// Set u.refused only if it was clear when this put began. Otherwise the test might have freed space
+		// and cleared it in the meantime, and this outdated refusal must not set it again.
 		if !wasFull {
 			u.refused.Store(true)
 		}

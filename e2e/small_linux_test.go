@@ -20,8 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// smallDisk is the mount option that sets the disk size of each node in TestSmallMachines. The free space
-// starts above the threshold at which a node cleans up.
+// smallDisk is the mount option that sets the disk size of each node in TestSmallMachines. It is large
+// enough that an empty node does not consider its disk low on space and start to clean up.
 const smallDisk = "size=420m"
 
 // onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of

@@ -58,8 +58,9 @@ func (tx openTx) want(c *Client, route, sql, want string) {
 
 const listRows = "SELECT group_concat(a) AS l FROM t"
 
-// TestSQLTransactionOutlivesProcesses kills the leader between two statements of a transaction. It also
-// kills all nodes, once while a transaction is open and once just after a rollback.
+// TestSQLTransactionOutlivesProcesses checks that an open SQL transaction can continue and commit after the
+// leader, or even every node, was killed. A transaction that was rolled back just before all nodes were
+// killed must stay rolled back.
 func TestSQLTransactionOutlivesProcesses(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled")

@@ -36,8 +36,9 @@ type storedData struct {
 //     renamed table.
 //   - format-3, of commit bc4af72: an unset through an array, and a member with a dot in its name under
 //     a rule. It also has counters, updates by filter, a checksum, and an open SQL transaction.
-//   - format-4, of commit 20ca275: quick and slow SQL without a schedule. It also has drafts, a temporary
-//     table, and writes that only record format 8 and later refuse.
+//   - format-4, of commit 20ca275: quick and slow SQL requests that the leader has not classified as such
+//     in the log (see record.Schedule). It also has statements that were answered before they were in the
+//     log, a temporary table, and writes that only record format 8 and later refuse.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)

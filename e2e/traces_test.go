@@ -85,7 +85,8 @@ func (c *collector) below(trace, span string) string {
 	return strings.Join(names, ", ")
 }
 
-// TestTraceOfAWrite follows a client's write from a follower to the leader and back.
+// TestTraceOfAWrite checks that the trace of a write to a follower has the expected spans from both the
+// follower and the leader to which it forwards the write.
 func TestTraceOfAWrite(t *testing.T) {
 	t.Parallel()
 	collector := newCollector(t)

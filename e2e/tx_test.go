@@ -86,8 +86,9 @@ func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, do
 	return items[0].account, items[1].account, offset, nil
 }
 
-// move transfers money between two accounts in a transaction. Any error is possible. The transaction fails
-// partway if another client has changed an account first, or if an account is empty.
+// move transfers money between two accounts in a transaction. Callers must tolerate any error. The
+// transaction fails partway, and must then be undone, if another client has changed an account first, or if
+// an account is empty.
 func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
 	state, doc, _, err := b.accounts(ctx, m, "local")
 	if err != nil {

@@ -80,9 +80,10 @@ func (s *resolver) classify(op porcupine.Operation) {
 	s.resolved = append(s.resolved, op)
 }
 
-// fill attributes revision to a write with an unknown outcome that was called no later than end. It prefers
-// a matching compare-and-set, which could not have created any other revision. Otherwise any put will do,
-// because end never decreases as the revision grows.
+// fill attributes revision to a write with an unknown outcome that was called no later than the time in the
+// argument end. It prefers a compare-and-set that expected the previous revision, because that write could
+// not have created any other revision. Otherwise the choice among the puts does not matter: higher
+// revisions never have an earlier deadline, so the remaining puts stay eligible for them.
 func (s *resolver) fill(revision uint64, end int64) {
 	fits := func(kind opKind) int {
 		return slices.IndexFunc(s.open, func(op porcupine.Operation) bool {

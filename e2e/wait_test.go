@@ -32,9 +32,10 @@ func waitTerm(t testing.TB, c *Client) (term uint64) {
 	return term
 }
 
-// inOneTerm repeats do until c's node sees no election during a call, and fails t if that call returns an
-// error. It also fails t if there is an election during every attempt: a busy machine causes an occasional
-// election, but constant elections must be caused by do.
+// inOneTerm runs the callback do, and repeats it if c's node saw an election meanwhile. It fails t if the
+// first run without an election returns an error. It also fails t if there is an election during every
+// attempt: a busy machine causes an occasional election, but constant elections must be caused by the
+// callback.
 func inOneTerm(t testing.TB, c *Client, do func() error) {
 	t.Helper()
 	const attempts = 5

@@ -89,7 +89,8 @@ func benchmarkDiskWrites(b *testing.B, kind string) {
 		report(p99(beside), "p99-beside-ms")
 	}
 	for _, p := range c.Up() {
-		// Killing the nodes skips the slow comparison at the end.
+		// The benchmark's cleanup compares the data of all running nodes, which is slow. Kill the nodes to
+		// skip that.
 		p.Kill()
 	}
 }
@@ -123,7 +124,7 @@ func (w *diskWriter) do(method, path string, body any) {
 	}
 }
 
-// write writes n values with the ids that id returns.
+// write writes n values. The i-th value is stored under id(i).
 func (w *diskWriter) write(n int, id func(i int) int) {
 	const clients = 4
 	tick := time.NewTicker(writesBatch * writesValue * time.Second / writesRate)

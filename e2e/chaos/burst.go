@@ -29,9 +29,10 @@ func (c *coordinator) burst(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// writeAndRead checks that a write can be read back. A combined call does not learn its own offset, so even
-// an acknowledged write is recorded as Unknown, and the checkers verify only that it takes effect at most
-// once.
+// writeAndRead checks that a write can be read back. The Go client might combine the put with other calls
+// into one request, and then does not report the put's own offset. The checkers need that offset for a
+// write with the outcome Done. So even an acknowledged write is recorded as Unknown, for which they verify
+// only that it takes effect at most once.
 func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 	op := check.Op{Client: c.id, Call: c.history.Now(), Outcome: check.Unknown, Writes: []check.Write{w}}
 	restores := c.restores.Load()

@@ -18,13 +18,15 @@ import (
 )
 
 // The catalog is a document collection with smallCatalog or largeCatalog products; see check.Catalog. The
-// first smallCatalog products are "hot": clients put and delete only these. A large catalog is too big to
-// scan while an entry is applied, so the matches of an update are found in advance.
+// first smallCatalog products are "hot": clients put and delete only these. The large size tests a
+// different code path for updates by filter. Such a collection is too big to scan while a log entry is
+// applied, so a node finds the matching documents beforehand.
 const (
 	smallCatalog = 30
 	largeCatalog = 2400
 
-	// hotRank is the lowest rank with which a hot product is put. All other products start far below it.
+	// hotRank is the lowest rank that a put gives to a "hot" product, which is one of the products that
+	// clients keep rewriting. All other products start with a much lower rank.
 	hotRank     = 1000
 	catalogPath = "/v1/doc/" + check.Catalog
 )
@@ -99,8 +101,8 @@ func (m *merchant) trade(ctx context.Context) error {
 	return nil
 }
 
-// hotWord returns a random word for a hot product. The words are too short for a search to tolerate typos
-// in them.
+// hotWord returns a random word for one of the products that clients keep rewriting. The words are so short
+// that a text search matches them only exactly, without tolerance for typos.
 func hotWord(r *rand.Rand) string { return choose(r, "oak", "red", "sun", "tea") }
 
 // product generates the put of a product.
@@ -217,7 +219,8 @@ func (m *merchant) putBatch(ctx context.Context, writes []check.Write, atomic bo
 		if op.Outcome == check.Done && out.Results[i].Status != "ok" {
 			one.Outcome = check.Refused
 		} else if op.Outcome == check.Done {
-			// Step back to the offset of the previous write.
+			// The response carries the offset of the last successful write, and this loop runs backward, so
+			// the preceding write has the next lower offset.
 			op.Offset--
 		}
 		m.history.Add(one)
@@ -285,7 +288,8 @@ func (m *merchant) putAndUpdate(ctx context.Context) (err error) {
 	return m.finish(put, err, "forbidden", "not_found")
 }
 
-// delete deletes hot products by a filter, or drops a small catalog.
+// delete either deletes some of the frequently rewritten ("hot") products by a filter or, if the catalog is
+// small, drops the whole collection.
 func (m *merchant) delete(ctx context.Context) (err error) {
 	f := m.filter()
 	f.MinRank = max(f.MinRank, hotRank/2)
@@ -307,7 +311,7 @@ func (m *merchant) find(ctx context.Context) error {
 	return m.list(ctx, "/find", body, &f)
 }
 
-// search searches for a word, which only hot products have.
+// search sends a text search for one of the words that hotWord returns.
 func (m *merchant) search(ctx context.Context) error {
 	f := m.filter()
 	f.Word = ""

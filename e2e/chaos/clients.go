@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// prepared is the offset at which the table and the vector collection exist.
-	// Earlier events are ignored.
+	// prepared is the stream offset after the setup, which creates the SQL tables and the vector
+	// collection. Clients read at this offset or later, so that they never find these missing.
 	prepared = 2
 
 	people  = "people" // the collection of documents
@@ -28,9 +28,10 @@ const (
 	docName = "doc:" + people + ":"
 )
 
-// tables returns the statements that create the SQL schema: the ledger, the table audit into which clients
-// insert, and the tables bulk and sorted, which a trigger rewrites at every twentieth insert. If bulkRows
-// is 400, the trigger updates, indexes and sorts more than 64 KiB, for which SQLite needs temporary files.
+// tables returns the statements that create the SQL schema: the ledger's tables (see ledgerTables), the
+// table "audit" into which clients insert, and the tables "bulk" and "sorted", which a trigger rewrites at
+// every twentieth insert. If bulkRows is 400, the trigger updates, indexes and sorts more than 64 KiB, for
+// which SQLite needs temporary files.
 func tables(bulkRows int) (all []client.Statement) {
 	for _, sql := range append([]string{
 		"CREATE TABLE audit (t TEXT, r INTEGER DEFAULT (random()), at TEXT DEFAULT (datetime('now','subsec')))",
@@ -119,7 +120,8 @@ func (d *httpClient) node() *e2e.Client {
 // turnTo makes the next request go to p.
 func (d *httpClient) turnTo(p *member) { d.next = slices.Index(d.nodes, p) + len(d.nodes) - 1 }
 
-// lastNodeOffset returns the offset of a local read on the node that got the last request.
+// lastNodeOffset returns the offset up to which the node that got the last request has applied the log. It
+// learns the offset from a local read.
 func (d *httpClient) lastNodeOffset(ctx context.Context) (uint64, error) {
 	return d.nodes[d.next%len(d.nodes)].Do(ctx, http.MethodGet, "/v1/state?prefix=none", nil, nil)
 }

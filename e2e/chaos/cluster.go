@@ -58,14 +58,14 @@ type cluster struct {
 	// history records the operations of all clients.
 	history *check.History
 
-	// faultClients counts the clients that faults have started.
+	// faultClients counts the extra clients that were started as part of an injected fault.
 	faultClients atomic.Int64
 
-	// epochs holds the past epochs, each of which was ended by a restore.
+	// epochs holds the event streams of the cluster before its restores, one for each restore.
 	epochs []epoch
 	// id is the current cluster id, which changes with each restore.
 	id string
-	// origin is the offset after which the current epoch begins.
+	// origin is the offset after which the events since the last restore begin.
 	origin         uint64
 	slowestRestore time.Duration
 
@@ -163,7 +163,7 @@ func (c *cluster) httpClient() *http.Client {
 	}}
 }
 
-// close kills all nodes. With dump, they first write their goroutines' stacks to their logs.
+// close kills all nodes. If dump is set, they first write their goroutines' stacks to their logs.
 func (c *cluster) close(dump bool) error {
 	signal := syscall.SIGKILL
 	if dump {

@@ -17,7 +17,8 @@ import (
 
 const (
 	counters = 2
-	// lease is the TTL of the lock and the timeout of job claims. It is shorter than many faults.
+	// lease is the TTL of the lock and the timeout of job claims. Many injected faults last longer, so
+	// locks and claims do expire during a run.
 	lease = time.Second
 	// coordinationPause is a coordinator's minimum pause between two writes.
 	coordinationPause = 10 * time.Millisecond
@@ -130,8 +131,9 @@ func (c *coordinator) commit(ctx context.Context, tx *client.Tx, key string, val
 		Writes: []check.Write{{Name: key, Value: string(text)}},
 	}
 	if err = c.commits.Commit(ctx, tx); errors.Is(err, client.ErrRevisionMismatch) {
-		// The lock or the claim was lost. A check.Write cannot express that condition, so record Never
-		// instead of Refused.
+		// The transaction was refused because the client has lost its lock or its claim on the job. The
+		// checker verifies the condition of each Refused write, but a check.Write cannot express this
+		// condition. Record the outcome Never, which only says that nothing was written.
 		op.Outcome = check.Never
 		c.history.Add(op)
 		return nil
@@ -139,8 +141,9 @@ func (c *coordinator) commit(ctx context.Context, tx *client.Tx, key string, val
 	return c.record(&op, c.commits.Offset(), err)
 }
 
-// hold takes the lock and writes under it. Like a holder that was paused, it ignores the loss
-// of the lock, and writes once more when the next holder may have begun.
+// hold acquires the lock, writes a few times on condition that it holds the lock, and releases it. It then
+// attempts one more such write, like a holder that was paused and has not noticed the loss of its lock. By
+// then another client might hold the lock.
 func (c *coordinator) hold(ctx context.Context) error {
 	lock, err := c.client.Lock(ctx, "leader", lease)
 	if err != nil {
@@ -171,7 +174,7 @@ func (c *coordinator) produce(ctx context.Context) error {
 
 // consume claims a job and usually acknowledges it.
 func (c *coordinator) consume(ctx context.Context) error {
-	// A very short claim expires, so that both consumers may get the same job.
+	// Sometimes use a claim that expires almost at once, so that both consumers can get the same job.
 	timeout := choose(c.random, lease, lease, time.Millisecond)
 	job, err := c.client.Queue(check.Queue).Claim(ctx, timeout)
 	if err != nil {

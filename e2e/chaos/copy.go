@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// takeCopy restarts p, and copies its data directory to dir while it is down. It then waits until all other
-// nodes have seen p's new boot number, because only then are they guaranteed to recognize the copy as
-// outdated. See docs/decisions/0009-boot-numbers.md.
+// takeCopy restarts p, and copies its data directory to dir while it is down. Each start increments a
+// node's boot number, by which its peers recognize an outdated copy of its data. takeCopy therefore waits
+// until all other nodes have seen p's new boot number. See docs/decisions/0009-boot-numbers.md.
 func takeCopy(c *cluster, p *member, r *rand.Rand, dir string) error {
 	if err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(dir, os.DirFS(p.config.Dir)) }); err != nil {
 		return err

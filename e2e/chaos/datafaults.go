@@ -30,7 +30,8 @@ func oldCopy(c *cluster, p *member, r *rand.Rand) error {
 
 // damage returns a fault that corrupts one file of a node. The node must detect the damage before it gives
 // a wrong response, and recover by itself. If the node becomes ready without having read the corrupt bytes,
-// it is wiped. Otherwise it could lose its data later, at the same time as another node.
+// the fault deletes the node's data. Left in place, the damage could surface later, while another fault is
+// destroying the data of a second node.
 func damage(corrupt func(content []byte, r *rand.Rand) []byte) func(*cluster, *member, *rand.Rand) error {
 	return func(_ *cluster, p *member, r *rand.Rand) error {
 		before := p.rebuilds()
@@ -91,15 +92,17 @@ func amnesia(c *cluster, p *member, r *rand.Rand) error {
 	return loseWrites(c, p, r, p.kill, choose(r, p.wipe, func() error { return replaceDir(p.config.Dir, old) }))
 }
 
-// truncateLog makes p lose acknowledged writes by erasing the end of its log. It stops p gracefully,
-// because a node records the length of its log only at shutdown and every few seconds.
+// truncateLog makes p lose acknowledged writes by erasing the end of its log. To detect the loss, p must
+// have recorded the length of its log, which a node does only at shutdown and every few seconds. So p is
+// stopped gracefully rather than killed.
 func truncateLog(c *cluster, p *member, r *rand.Rand) error {
 	return loseWrites(c, p, r, p.stop, p.tearLog)
 }
 
-// loseWrites lets a bare majority that includes p commit writes. It then calls end to stop p, and forget to
-// make p lose these writes. Finally it starts p together with the nodes that never had the writes. Together
-// they would be a majority, so p must refuse to vote.
+// loseWrites lets a bare majority that includes p commit writes. It then stops p with the callback end, and
+// makes p lose these writes with the callback forget. Finally it starts p together with the nodes that
+// never had the writes. p must refuse to vote, because together they could elect a leader that lacks
+// committed writes.
 func loseWrites(c *cluster, p *member, r *rand.Rand, end, forget func() error) error {
 	others := c.others(p)
 	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -143,8 +146,8 @@ func (p *member) tearLog() error {
 	return os.WriteFile(last, content, 0o600)
 }
 
-// unmountMajority starts a majority with empty directories while the others are down, as if
-// their volumes were not mounted. They must not found a new cluster.
+// unmountMajority starts a majority of the nodes with empty data directories, as if their volumes were not
+// mounted, while the remaining nodes are down. The empty nodes must not form a new cluster.
 func unmountMajority(c *cluster, p *member, r *rand.Rand) error {
 	others := c.others(p)
 	empty, down := append(others[:len(c.nodes)/2:len(c.nodes)/2], p), others[len(c.nodes)/2:]

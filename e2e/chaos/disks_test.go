@@ -58,7 +58,8 @@ func TestKilledBeforeSync(t *testing.T) {
 	if <-p.done; err != nil {
 		t.Fatal(err)
 	}
-	// Without its peer, the node appends no further entry.
+	// Restart only p, so that it appends no further entry. The fsync of another entry would also make the
+	// first entry durable, and the test would prove nothing.
 	answers := func(ctx context.Context) error {
 		_, err := p.Cluster(ctx)
 		return err
@@ -85,8 +86,8 @@ func TestFailedSync(t *testing.T) {
 	p := c.nodes[0]
 	d := c.disks[p.config.ID]
 	put := func(key string) error {
-		// The value spans several pages, because a later write to part of a page would flush that whole
-		// page.
+		// Use a value that spans several pages. If the entry shared its only page with the next entry,
+		// syncing the next entry would write both to disk and hide the failed fsync.
 		value := map[string]any{"value": strings.Repeat(key, 5000)}
 		_, err := p.Do(context.Background(), http.MethodPut, "/v1/state/"+key, value, nil)
 		return err

@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// journal sends the requests of an SQL transaction as the client libraries do. It lets a node run
-// statements as drafts, which are answered before they are in the log, and resends the drafts if the
-// transaction continues on a node that lacks them.
+// journal sends the requests of an SQL transaction as the client libraries do. It allows "drafts", which
+// are statements that a node executes and answers before they are in the Raft log. It remembers these
+// statements, and sends them again if the transaction continues on a node that lacks them.
 type journal struct {
 	w *worker
 	// node is the node that got the last request. It is nil before the first request.
@@ -32,10 +32,12 @@ type draft struct {
 	position string
 }
 
-// errRedone is a transient error that causes a request to be retried after the drafts were resent.
+// errRedone means that journal.redo has resent the earlier statements that a node lacked. It counts as a
+// transient error, so the request that the node had refused is retried.
 var errRedone = &e2e.Failure{Status: http.StatusServiceUnavailable, Message: "the drafts are sent again"}
 
-// send is like worker.send for a route under /v1/sql, but keeps track of drafts.
+// send is like worker.send for a route under /v1/sql. It also remembers which statements were answered but
+// are not in the log yet (drafts), so that they can be sent again.
 func (j *journal) send(ctx context.Context, route string, body object, out any) (uint64, check.Outcome, error) {
 	header, first := j.w.keyHeader(out), true
 	if j.position != "" {
@@ -73,7 +75,8 @@ func (j *journal) send(ctx context.Context, route string, body object, out any) 
 	return offset, outcome, err
 }
 
-// redo resends the drafts through c. It returns errRedone if the caller should retry its request.
+// redo sends the statements that were answered but are not in the log yet (drafts) again, through c. It
+// returns errRedone if the caller should retry its request.
 func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 	if len(j.drafts) == 0 {
 		return wronglyAccepted("a statement that the log has lost")
@@ -91,8 +94,8 @@ func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 	return errRedone
 }
 
-// forked reports whether err says that a transaction was ended because the log contradicts the responses
-// that its client received.
+// forked reports whether err says that an SQL transaction was rolled back because its statements in the log
+// differ from those for which the client received responses.
 func forked(err error) bool {
 	failure, ok := errors.AsType[*e2e.Failure](err)
 	return ok && strings.Contains(failure.Message, "Kiss-Step")
@@ -101,8 +104,9 @@ func forked(err error) bool {
 // errAnswerLost simulates the loss of a response.
 var errAnswerLost = errors.New("the response is lost")
 
-// interruptDrafts runs an SQL transaction with drafts, usually on p, and injects a fault at one of its
-// requests. Either p is killed before, during or after that request, or only the response is lost.
+// interruptDrafts runs an SQL transaction, usually on p, whose statements can be answered before they are
+// in the log (drafts). It injects a fault at one of the requests: either p is killed before, during or
+// after that request, or only the response is lost.
 func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()

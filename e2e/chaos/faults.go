@@ -17,8 +17,9 @@ import (
 // fault is a kind of fault. Its inject function starts the fault, lets it last for some time, and heals it.
 type fault struct {
 	name string
-	// An exclusive fault takes away data or votes, so it starts and ends with a healthy cluster. A benign
-	// fault only causes delays. Only benign faults may overlap with an exclusive fault.
+	// exclusive marks a fault that takes away a node's data or its vote. The cluster must be healthy before
+	// such a fault starts, and again before the run continues. benign marks a fault that only causes
+	// delays. Only benign faults are allowed to overlap with an exclusive fault.
 	exclusive, benign bool
 	// alone is set if no other fault, not even a benign fault, may overlap with this fault.
 	alone bool
@@ -98,7 +99,8 @@ var faults = []fault{
 // static reports whether the cluster is not elastic, so that only an operator changes its members.
 func static(_ int, elastic bool) bool { return !elastic }
 
-// scaledUp reports whether the cluster is elastic and has more nodes than its founders.
+// scaledUp reports whether the cluster is elastic, meaning that nodes join and leave as they start and
+// stop, and whether it has more nodes than its permanent founders.
 func scaledUp(nodes int, elastic bool) bool { return elastic && nodes > founders }
 
 func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -129,7 +131,8 @@ func linger(r *rand.Rand) {
 	time.Sleep(time.Duration(r.IntN(longest)) * time.Millisecond)
 }
 
-// restartAfter calls end to take p down, waits for a random time, calls whileDown, and starts p again.
+// restartAfter takes p down with the callback end, waits for a random time, calls whileDown, and starts p
+// again.
 func restartAfter(p *member, r *rand.Rand, end, whileDown func() error) error {
 	if err := end(); err != nil {
 		return err
@@ -227,7 +230,8 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 		return err
 	}
 	return eventually(recoveryTimeout, "a read on full disks", func(ctx context.Context) (err error) {
-		// One successful read is enough, because a node that was far behind has no space to catch up.
+		// Require a successful read from only one node. A node that was far behind has no disk space to
+		// catch up, and so cannot serve a linearizable read.
 		for _, one := range c.nodes {
 			_, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil)
 			if err == nil {
@@ -245,8 +249,9 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 		return restartAfter(p, r, p.kill, nothing)
 	}
 	defer c.skewed.Unlock()
-	// The other nodes may still remember the previous wrong clock. Together with a second wrong clock, it
-	// would form a majority.
+	// The store's time currently follows the majority of the nodes' clocks, and the nodes might still
+	// remember the wrong clock of another node. A second wrong clock would form a majority with it, so only
+	// restart p.
 	if c.trustsClocks() && c.lastSkewed != nil && c.lastSkewed != p {
 		return restartAfter(p, r, p.kill, nothing)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// sites is the number of places among which the nodes of a simulation are distributed.
+// sites is the number of simulated data centers among which the nodes are distributed.
 const sites = 3
 
 // geography describes the permanent latency and bandwidth between the nodes of a simulation. The faults in
@@ -103,7 +103,8 @@ func (w *wire) carry(to, from net.Conn) {
 		defer to.Close()
 		for p := range flight {
 			time.Sleep(time.Until(p.arrival))
-			// If the connection is closed, the wire in the opposite direction notices.
+			// The error is ignored. If the connection is closed, the goroutine that reads from it for the
+			// opposite direction notices.
 			_, _ = to.Write(p.data)
 		}
 	}()
@@ -118,7 +119,7 @@ func (w *wire) carry(to, from net.Conn) {
 	}
 }
 
-// dialFrom returns the dial function of the node with the given id. The map names translates peer addresses
+// dialFrom returns the dial function of the node with the given id. The argument names maps peer addresses
 // to node ids.
 func (s *simulator) dialFrom(id string, names map[string]string) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -23,7 +23,7 @@ type invariants struct {
 	committed map[uint64]entry
 	// applied holds the last applied index of each node.
 	applied map[string]uint64
-	// votes holds the candidate that received each vote.
+	// votes records the candidate for which each node has voted in each term.
 	votes map[ballot]string
 	// candidates holds the votes that running nodes have cast for themselves.
 	candidates map[ballot]bool

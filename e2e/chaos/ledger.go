@@ -16,9 +16,10 @@ import (
 // attemptTimeout is how long a worker waits for a response before it retries on the next node.
 const attemptTimeout = 3 * time.Second
 
-// ledgerTables creates the ledger: the SQL accounts and postings that package check models. A posting whose
-// base is not NULL sets the balance to base plus amount, like a client that computes the balance from what
-// it has read.
+// ledgerTables holds the statements that create the ledger: a table of accounts, and a table of postings,
+// each of which adds an amount to an account. Package check has a model of both. If a posting's column
+// "base" is not NULL, the new balance is base plus the amount. This imitates a client that computes the
+// balance from a value that it has read.
 var ledgerTables = []string{
 	fmt.Sprintf("CREATE TABLE accounts AS SELECT value AS id, 0 AS balance, '' AS list, 0 AS drawn"+
 		" FROM generate_series(0, %d)",
@@ -59,9 +60,10 @@ func post(p check.Posting, base *int) object {
 	return object{"sql": sql, "params": []any{p.ID, p.Account, p.Amount, base}}
 }
 
-// slowStatements returns statements that have no lasting effect, and that count as too slow to run while a
-// log entry is applied. Most are schema changes, which count as slow but take almost no time. The rest do
-// an amount of work close to the limit, so that the nodes disagree on whether they are slow.
+// slowStatements returns SQL statements that have no lasting effect, but that a node classifies as slow,
+// and therefore runs in the background instead of while it applies their log entry. Usually they are schema
+// changes, which are classified as slow although they take almost no time. Occasionally the result is an
+// UPDATE whose work is close to the threshold, so that the nodes disagree on whether it is slow.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
 		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
@@ -73,7 +75,8 @@ func (w *worker) slowStatements() []object {
 	return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": "DROP TABLE scratch"}}
 }
 
-// singleTransfer makes a transfer in one request, which may be slow, and may also write a key.
+// singleTransfer moves an amount between two SQL accounts in one request. Sometimes the request also
+// includes slow statements or writes a key.
 func (w *worker) singleTransfer(ctx context.Context) error {
 	postings := w.transfer()
 	op := check.Op{Client: w.id, Call: w.history.Now(), Transaction: &check.Transaction{Postings: postings}}
@@ -135,7 +138,7 @@ func (w *worker) nextNode() *e2e.Client {
 	return &c
 }
 
-// send calls request with the method POST.
+// send sends a POST request, with the same retries as worker.request.
 func (w *worker) send(ctx context.Context, path string, body object, out any) (uint64, check.Outcome, error) {
 	return w.request(ctx, http.MethodPost, path, body, out)
 }
@@ -188,18 +191,19 @@ func retry(
 		switch {
 		case err == nil:
 			return offset, check.Done, nil
-		// The abort is stored under the idempotency key, so no attempt can have taken effect.
+		// An operator has aborted the statement. That result is stored under the idempotency key, which all
+		// attempts share, so no attempt can have taken effect.
 		case wasAborted(err):
 			return 0, check.Never, err
-		// A timeout in the queue is not stored under the idempotency key, so it says nothing about earlier
-		// attempts.
+		// If a statement times out while it is queued, the error is not stored under the idempotency key.
+		// An earlier attempt might still have taken effect, so keep the outcome of the earlier attempts.
 		case timedOut(err):
 			return 0, outcome, err
 		case !transient(err):
 			return offset, check.Refused, err
 		case !errors.As(err, &failure) || failure.Status == http.StatusGatewayTimeout:
-			// This holds even for a refused connection, because net/http itself retries requests that have
-			// an idempotency key.
+			// The outcome is unknown even if the connection was refused. net/http itself retries a request
+			// that has an idempotency key, so it might have sent the request before on another connection.
 			outcome = check.Unknown
 		}
 	}

@@ -22,7 +22,7 @@ type link struct {
 	Delay time.Duration
 	// Rate is the bandwidth in bytes per second. Zero means no limit.
 	Rate int
-	// Late is the maximum extra delay, which one message in lateOdds suffers.
+	// Late is the maximum extra delay of a late message. Each message is late with probability 1/lateOdds.
 	Late time.Duration
 	// Duplicate makes each dial open a second connection, which stays silent.
 	Duplicate bool
@@ -171,7 +171,8 @@ func (r *relay) copy(to, from net.Conn) {
 		if !ok || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		// A connection from an older generation is half-open and drops its data.
+		// If the link's Generation has changed since the connection was opened, the connection is
+		// half-open, and its data is dropped.
 		if state.Generation == r.generation {
 			time.Sleep(state.transit(n))
 			if _, failed := to.Write(buf[:n]); !errors.Is(failed, net.ErrClosed) {
@@ -188,8 +189,8 @@ func (r *relay) copy(to, from net.Conn) {
 	}
 }
 
-// halfOpen waits for the link's next generation. Then it closes one end at once, and the other
-// after keepAlive.
+// halfOpen simulates a half-open connection once a fault increments the link's Generation. It closes one
+// end of the connection at once, and the other end only after keepAlive.
 func (r *relay) halfOpen(one, other net.Conn) {
 	if _, ok := r.links.await(r.address, r.closed, func(l link) bool { return l.Generation != r.generation }); !ok {
 		return

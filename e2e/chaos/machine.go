@@ -50,8 +50,9 @@ type pageCache struct {
 	onDisk map[string][]byte
 }
 
-// observe records writes and syncs. If an append to the log completes while a file has unsynced writes, it
-// returns the path of that file.
+// observe records the writes and syncs that the failpoint p reports. An append to the Raft log must be
+// durable when it completes. If a file still has unsynced writes at that point, observe returns its path,
+// and otherwise "".
 func (c *pageCache) observe(p failpoint.Point) (unsynced string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,8 +93,8 @@ func (c *pageCache) dirtyFiles() map[string][]byte {
 	return files
 }
 
-// stillDirty returns the path of a file that has been neither changed nor synced since dirtyFiles returned
-// the map before. It returns "" if there is no such file.
+// stillDirty takes an earlier result of dirtyFiles, and returns the path of a file in it that has been
+// neither changed nor synced since. It returns "" if there is no such file.
 func (c *pageCache) stillDirty(before map[string][]byte) string {
 	if len(before) == 0 {
 		return ""
@@ -159,7 +160,7 @@ func copyDir(to, from string) error {
 	return err
 }
 
-// replaceDir deletes dir and moves the other directory into its place.
+// replaceDir deletes dir, and renames the directory given as the second argument to dir.
 func replaceDir(dir, from string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err

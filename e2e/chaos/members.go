@@ -76,7 +76,8 @@ func joinAndLeave(c *cluster, p *member, r *rand.Rand) error {
 		ID: "guest", Dir: filepath.Join(c.dir, "guest"), Address: addresses[0], Listen: addresses[1],
 		Join: []string{p.config.Address}, NonVoter: r.IntN(4) == 0, Tuning: c.tuning,
 	}
-	// Add the guest explicitly, because an earlier guest with the same id may have been removed.
+	// Add the node "guest" explicitly. An earlier run of this fault might have removed a node with the same
+	// id, and a removed node stays out until it is added again.
 	if err := p.addMember(config, false); err != nil {
 		return err
 	}

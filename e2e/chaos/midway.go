@@ -37,9 +37,10 @@ func restartMidway(c *cluster, p *member, r *rand.Rand) error {
 	return errors.Join(err, m.failed)
 }
 
-// outdate commits a transfer, which makes the snapshot of t stale. It then restarts the node and lets t
-// read there. During the restart it holds the SQL write lock, because a further commit would make t stale
-// again.
+// outdate commits a transfer in another transaction, so that the data that t has read is out of date. It
+// then restarts m.node and runs a query of t there. During the restart it holds the SQL write lock to keep
+// other clients from committing. The node must thus know from its restored state, and not from a later
+// commit, that t is out of date.
 func (m *midwayClient) outdate(t *sqlTransaction) error {
 	if err := inOrder(func() error { return m.singleTransfer(t.ctx) }, m.turnToNode); err != nil {
 		return err
@@ -50,8 +51,8 @@ func (m *midwayClient) outdate(t *sqlTransaction) error {
 	return cmp.Or(err, queryErr)
 }
 
-// turnToNode directs the next request to m.node. When the node responds, it has applied all earlier
-// requests.
+// turnToNode directs the worker's next request to m.node. A response to that request shows that m.node has
+// applied all earlier requests.
 func (m *midwayClient) turnToNode() error {
 	m.ledger.turnTo(m.node)
 	return nil

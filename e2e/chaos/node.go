@@ -97,8 +97,8 @@ type tuning struct {
 	Uncompressed bool
 }
 
-// processTuning holds the settings for runs with real processes. Its log limit amounts to a few seconds of
-// writes.
+// processTuning holds the settings for runs with real processes. LogBytes is so low that the Raft log holds
+// only a few seconds of writes.
 var processTuning = tuning{
 	SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, BackupInterval: 30 * time.Second,
 	SnapshotEntries: 100, LogBytes: 1 << 20, SegmentBytes: 256 << 10, Ring: 512, ManyKeys: 1, TLS: true,
@@ -152,7 +152,8 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		Wall: func() time.Time { return time.Now().Add(c.Skew) },
 	}
 	cfg.SQL.Open = true
-	// Scale the measured cost of SQL by a random factor from 0.5 to 2.
+	// Multiply the step count of each SQL request by a random factor from 0.5 to 2, so that the nodes
+	// disagree on which requests exceed the step limit.
 	cfg.SQL.MeterScale = func() float64 { return math.Exp2(2*rand.Float64() - 1) }
 	if !c.RealDisk {
 		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(), nil }
@@ -213,7 +214,8 @@ func (s *server) serve(ctx, abort context.Context) error {
 	case <-ctx.Done():
 		resigning, cancel := context.WithTimeout(abort, 20*time.Second)
 		defer cancel()
-		// Resigning fails if the other members still need this node's vote.
+		// The error is ignored, because a node cannot give up its vote while the other members need it for
+		// a majority.
 		_ = n.Members.Resign(resigning)
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
@@ -223,7 +225,7 @@ func (s *server) serve(ctx, abort context.Context) error {
 	}
 	shutdown, cancel := context.WithTimeout(abort, 4*time.Second)
 	defer cancel()
-	// Stepping down fails if there is no successor.
+	// The error is ignored, because there might be no other node that can take over as the leader.
 	_ = n.Members.StepDown(shutdown)
 	_ = server.Shutdown(shutdown)
 	return errors.Join(err, n.Close(shutdown))

@@ -28,8 +28,8 @@ func (s *simulator) progressFaults() []fault {
 	}
 }
 
-// load returns a number of bytes that keeps the slowest link busy for longer than any fixed message
-// timeout, but not for longer than the request timeout.
+// load returns a data size in bytes for testing slow links. Sending that much over the slowest link takes
+// longer than any fixed timeout for messages between nodes, but not longer than the request timeout.
 func (g geography) load() int {
 	if bytes := 6 * slices.Min(g.Mbit[:]) * 1e6 / 8; 0 < bytes && bytes < largestWrite {
 		return bytes
@@ -52,8 +52,9 @@ func (s *simulator) limit(bytes, roundTrips int) time.Duration {
 	return 5*time.Second + 3*s.delays.Snapshot + s.geography.needs(bytes*3/2, roundTrips)
 }
 
-// writeRefused writes a value of the given size with a condition that fails when the entry is applied. The
-// value is thus replicated once, but stays out of the history and the snapshots.
+// writeRefused sends a put of the given size whose if_revision condition fails when the entry is applied.
+// The value is replicated in the Raft log like any other, but is never stored, so it appears in neither the
+// checked history nor the snapshots.
 func writeRefused(p *member, bytes int, timeout time.Duration) error {
 	body := map[string]any{"value": strings.Repeat("x", bytes), "if_revision": 1}
 	return eventually(timeout, fmt.Sprintf("a write of %d bytes", bytes), func(ctx context.Context) error {

@@ -28,9 +28,9 @@ type reader struct {
 	mu   sync.Mutex
 	text strings.Builder
 	last uint64
-	// begin is the offset after which the reader's current epoch begins.
+	// begin is the offset after which the events since the last restore begin, as far as the reader knows.
 	begin uint64
-	// past holds the text read in earlier epochs, keyed by their begin offsets.
+	// past holds the text that was read before each restore, keyed by the value that begin had at the time.
 	past map[uint64]string
 }
 
@@ -79,7 +79,9 @@ func (r *run) readers() ([]*reader, error) {
 				if err != nil {
 					return err
 				}
-				// A client that has missed a whole epoch cannot tell that the clusters are related.
+				// Both reasons indicate a restore. A client that was disconnected across two restores gets
+				// "other_cluster", because it cannot tell that the new cluster descends from the cluster
+				// that it knew.
 				if e.Type == client.Gap && (e.Reason == "restored" || e.Reason == "other_cluster") {
 					to.restart(e.Offset)
 					continue
@@ -112,7 +114,8 @@ func (r *reader) take(offset uint64, text string) error {
 	return nil
 }
 
-// restart starts a new epoch, whose first event follows the offset begin.
+// restart is called when the reader learns of a restore. It sets the text read so far aside, and continues
+// with the events after the given offset.
 func (r *reader) restart(begin uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,9 +148,9 @@ func (r *reader) seen(stream string) string {
 	return data.String()
 }
 
-// check waits until the reader has seen all of stream, and compares the bytes. For earlier epochs it
-// compares only the common prefix, because the reader may have missed the end, or seen events that a
-// restore has undone.
+// check waits until the reader has received all of stream, which holds the events since the last restore,
+// and compares the bytes. For the streams before earlier restores it compares only the common prefix,
+// because the reader might have missed the end, or seen events that a restore has undone.
 func (r *reader) check(before []epoch, stream string) error {
 	stream = r.seen(stream)
 	err := eventually(recoveryTimeout, r.name+" to see all", func(context.Context) error {

@@ -115,9 +115,10 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	return errors.New("the leader reports no backup offset")
 }
 
-// restore creates a new cluster from the backup source or, if source is empty, from the data directory of
-// first. All nodes must be down, and restore starts them. The source must reach minOffset. At least one
-// data directory must reach as far as the source, because the old cluster's stream is read from it.
+// restore creates a new cluster from the backup at source or, if source is empty, from the data directory
+// of the member passed as first. All nodes must be down, and restore starts them. The source must contain
+// all events up to minOffset. At least one data directory must contain all events of the source, because
+// the old cluster's stream is read from that directory.
 //
 // The work is done in a scratch directory, because this process serves the nodes' simulated disks and would
 // hang if it memory-mapped a file on them.
@@ -139,8 +140,9 @@ func (c *cluster) restore(first *member, source archive.Target, minOffset uint64
 			return err
 		}
 	}
-	// Select the current cluster in the backup. An earlier cluster that lost its majority may have backed
-	// up more than its survivor had.
+	// Name the cluster explicitly, because the backup also holds the clusters from before earlier restores.
+	// If such a cluster was restored from a surviving node, its backup can extend beyond the point from
+	// which the current cluster continued.
 	point := offline.RestorePoint{Cluster: c.id}
 	if source.Name == "" {
 		source.Name, point = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
@@ -182,7 +184,8 @@ func (c *cluster) restore(first *member, source archive.Target, minOffset uint64
 	return nil
 }
 
-// readFolder returns the stream up to the offset last from dir, the data directory of a stopped node.
+// readFolder reads the event stream from dir, the data directory of a stopped node, up to and including the
+// given offset.
 func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err error) {
 	work, err := os.MkdirTemp(filepath.Dir(dir), "replay-")
 	if err != nil {
@@ -217,8 +220,8 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 	return text.String(), nil
 }
 
-// joined returns the clients' operations and the events of all epochs, renumbered as if there had been no
-// restore. The argument is the stream of the current epoch.
+// joined returns the clients' operations and all events from before and after the restores, with offsets
+// renumbered as if there had been no restore. The argument is the stream since the last restore.
 func (r *run) joined(stream string) ([]check.Op, []check.Event, error) {
 	var epochs []check.Epoch
 	current := epoch{r.cluster.origin, stream}

@@ -235,8 +235,8 @@ func (r *run) injectFaults(stop func()) {
 	}
 }
 
-// nextRound picks a set of faults to inject concurrently. Only a benign fault may hit the same node as
-// another fault.
+// nextRound picks a set of faults to inject concurrently. Two of them can hit the same node only if one is
+// benign, meaning that it only causes delays.
 func (r *run) nextRound() []fault {
 	round := []fault{choose(r.random, r.Faults...)}
 	if round[0].alone {

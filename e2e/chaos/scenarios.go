@@ -13,8 +13,9 @@ import (
 // The scenarios in this file use the nodes' failpoints to time several faults precisely. Independent random
 // faults would coincide in these ways too rarely.
 
-// compactDuringStall makes the leader compact its log while a follower's response to a large batch
-// is overdue. The leader then sends a snapshot of entries that the follower has.
+// compactDuringStall stalls a follower after it has stored a large batch of entries, so that its response
+// times out, and makes the leader compact its log meanwhile. The leader then sends the follower a snapshot
+// that covers entries that the follower already has.
 func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) error {
 	leader := c.leader()
 	// Run only one such fault at a time, because nothing would commit with two stalled followers.
@@ -31,8 +32,9 @@ func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) erro
 	defer follower.add(failpoint.BeforeApply, delay(200*time.Millisecond))()
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	// Make the leader take a snapshot that starts before the batch is sent and ends afterwards. The trap
-	// also delays any following snapshot.
+	// Make the leader take a snapshot, and delay its completion, so that it starts before the large batch
+	// is sent to the follower and ends afterwards. The delay also applies to any snapshot that directly
+	// follows.
 	snapshot.Go(func() {
 		time.Sleep(lag / 2)
 		defer s.machine(leader.config.ID).traps.add(failpoint.BeforePersist, block(2*lag+lag/4))()
@@ -44,8 +46,8 @@ func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) erro
 	return nil
 }
 
-// deposeLeader isolates the leader while it has uncommitted entries, and slows the others down
-// while they prepare their first messages.
+// deposeLeader isolates the leader while it has uncommitted entries. It also slows down the other nodes
+// while they prepare their first messages as the new leader.
 func (s *simulator) deposeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
 	if leader == nil {
@@ -57,8 +59,9 @@ func (s *simulator) deposeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	return s.isolateAt(c, leader, failpoint.BeforeAppend, r, nothing)
 }
 
-// supersedeLeader isolates the leader just before it proposes an entry, and blocks the proposal until the
-// node has stored a later term. The new leader's messages reach the node with a delay.
+// supersedeLeader makes a node propose an entry after it has lost its leadership. It isolates the leader
+// just before a proposal, and blocks the proposal until the node has stored the term of a new leader. The
+// new leader's messages reach the old leader with a delay.
 func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
 	if leader == nil {
@@ -81,8 +84,9 @@ func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 }
 
 // orphanEntry deposes the leader while it has an entry that no other node has. The old leader rejects all
-// messages until the new leader, whose disk is slow, has stored its first entry. The new leader therefore
-// backs off, and commits its first entry while it is preparing a message that lacks that entry.
+// messages until the new leader, whose disk is slow, has stored the first entry of its term. The rejections
+// make the new leader pause before it retries. As a result, it commits that first entry while it is
+// preparing a message to the old leader that does not contain the entry.
 func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
 	// Run only one such fault at a time, because a second would make the node reject messages for longer.
@@ -91,7 +95,8 @@ func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	}
 	defer s.orphaning.Unlock()
 	traps := &s.machine(leader.config.ID).traps
-	// A longer delay would make the new leader transfer its leadership.
+	// This delay simulates the slow disk of the new leader. If it were longer, that node would hand its
+	// leadership to another node.
 	slow := block(between(r, c.tuning.Heartbeat, c.tuning.Heartbeat*3/2))
 	defer c.isolate(leader, false)
 	defer traps.add(failpoint.BeforeReceive, func(*simNode) error { return syscall.ECONNRESET })()
@@ -130,8 +135,9 @@ func (s *simulator) longOutage(c *cluster, p *member, r *rand.Rand) error {
 		}
 	}
 	defer cutAll(false)
-	// Wait for a few appends. If the outage began before the first records of a term were applied, the
-	// store's clock would be allowed to fall behind. See docs/decisions/0008-store-time.md.
+	// Begin the outage only after a few appends in the same term. If it began before the first records of a
+	// term were applied, the store's clock could legitimately fall behind, and the check of the clock would
+	// fail. See docs/decisions/0008-store-time.md.
 	const settled = 5
 	traps := &s.machine(p.config.ID).traps
 	var newTerm, cut atomic.Bool
@@ -149,8 +155,9 @@ func (s *simulator) longOutage(c *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// replaceFounder restores the cluster on p, and then wipes p. While p rejoins, it is isolated at the moment
-// when it has only a snapshot, which may still name p as the only voter.
+// replaceFounder restores the cluster from p's data, which makes p the new cluster's first voter, and then
+// wipes p. While p rejoins, it is isolated just after it has installed a snapshot. That snapshot might
+// still list p as the only voter, but p must not elect itself.
 func (s *simulator) replaceFounder(c *cluster, p *member, r *rand.Rand) error {
 	if err := inOrder(func() error { return loseMajority(c, p, r) }, c.waitReady, p.kill, p.wipe); err != nil {
 		return err
@@ -160,7 +167,8 @@ func (s *simulator) replaceFounder(c *cluster, p *member, r *rand.Rand) error {
 	return s.isolateAt(c, p, failpoint.AfterRestore, r, p.start)
 }
 
-// isolateAt calls begin, and cuts all links of p for a while when p reaches the failpoint step.
+// isolateAt runs the callback begin, and cuts all links of p for a while when p reaches the given
+// failpoint.
 func (s *simulator) isolateAt(c *cluster, p *member, step failpoint.Name, r *rand.Rand, begin func() error) error {
 	defer c.isolate(p, false)
 	wait := s.machine(p.config.ID).traps.after(0, step, func(*simNode) error { c.isolate(p, true); return nil })

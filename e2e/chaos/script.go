@@ -17,7 +17,7 @@ type flaw struct {
 
 const orphanPosting = "INSERT INTO postings (account, amount) VALUES (99, 1)"
 
-// flaws returns the flaws that consist of a single statement.
+// flaws returns single SQL statements that a node must refuse.
 func flaws() []flaw {
 	return []flaw{
 		{sql: orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
@@ -31,7 +31,8 @@ func flaws() []flaw {
 	}
 }
 
-// scriptFlaws returns the flaws that are detected only at the end of a script.
+// scriptFlaws returns pieces of SQL that make a script fail, but whose errors are detected only at the end
+// of the script.
 func scriptFlaws() []flaw {
 	return []flaw{
 		{sql: "PRAGMA defer_foreign_keys=ON; " + orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
@@ -49,8 +50,8 @@ const cascade = `CREATE TABLE parents (id INTEGER PRIMARY KEY);
 	INSERT INTO children SELECT NULL, count(*) FROM children;
 	DROP TABLE children; DROP TABLE parents`
 
-// scriptTransfer makes a transfer with an SQL script. If the script contains a flaw, it must be refused and
-// have no effect.
+// scriptTransfer moves an amount between two accounts with an SQL script. Sometimes the script includes SQL
+// that must fail (see flaw), in which case it must be refused and have no effect.
 func (w *worker) scriptTransfer(ctx context.Context) error {
 	postings := w.transfer()
 	var parts []string

@@ -112,7 +112,8 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
 	hooks.Listen = func(network, address string) (net.Listener, error) {
 		if !c.Foreign {
-			// This is early enough, because a node opens its peer port before Raft restores a snapshot.
+			// Tell the invariant checker that the node is starting. That must happen before Raft restores a
+			// snapshot, and a node opens its peer port before then.
 			s.invariants.opening(c.ID)
 		}
 		l, err := n.host.Listen(network, address)
@@ -214,7 +215,8 @@ func (n *simNode) exit(err error) {
 	}
 }
 
-// failpoint is the node's failpoint hook. It checks the invariants and runs the traps that are set for p.
+// failpoint is called whenever the node passes a failpoint. It checks Raft's invariants, and runs the
+// actions that faults have registered for the failpoint p.
 func (n *simNode) failpoint(p failpoint.Point) (err error) {
 	if n.running() {
 		n.simulator.invariants.observe(n.config.ID, p)

@@ -8,8 +8,10 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// churnTables creates and drops tables until ctx ends, so that the nodes move pages and shrink their files during the
-// faults. The statements report no changed rows, so the history needs no record of them; the checksums cover them.
+// churnTables creates and drops tables until ctx ends, so that the nodes move database pages and shrink
+// their SQL files while faults are injected. The statements are not recorded in the history, because their
+// events list no changed rows for the checkers to explain. Their effect is verified when the nodes'
+// checksums are compared.
 func (w *worker) churnTables(ctx context.Context) error {
 	const create = "CREATE TABLE IF NOT EXISTS %s AS SELECT value, randomblob(20000) FROM generate_series(1, 70)"
 	for n := 0; ; n++ {

@@ -13,8 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// A step is a failpoint that a node passes. A fault may delay the node at blockingSteps, inject an error at
-// fallibleSteps, and crash the node at allSteps.
+// A step is a failpoint that a node passes. blockingSteps lists the steps at which a fault can delay the
+// node, fallibleSteps those at which it can inject an error, and allSteps those at which it can crash the
+// node.
 var (
 	blockingSteps = []failpoint.Name{
 		failpoint.BeforePropose, failpoint.BeforeReceive,
@@ -31,7 +32,7 @@ var (
 	})
 )
 
-// trap runs an action whenever a node reaches the failpoint step.
+// A trap is an action that runs whenever a node reaches a certain failpoint.
 type trap struct {
 	step   failpoint.Name
 	action func(*simNode) error
@@ -43,7 +44,8 @@ type traps struct {
 	set []*trap // copied on write
 }
 
-// add sets a trap until remove is called.
+// add makes action run whenever the node reaches the given failpoint, until the returned function is
+// called.
 func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,17 +58,17 @@ func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove fu
 	}
 }
 
-// once sets a trap that fires once, at a random one of the next few times that the node reaches step. See
-// after for the result.
+// once makes action run once, at a randomly chosen one of the node's next few visits to the given
+// failpoint. The returned function waits for the action, as described for traps.after.
 func (t *traps) once(
 	step failpoint.Name, r *rand.Rand, action func(*simNode) error,
 ) (wait func(timeout time.Duration)) {
 	return t.after(r.IntN(1<<r.IntN(3)), step, action)
 }
 
-// after sets a trap that ignores the first skip times that the node reaches step, and then fires once. The
-// returned function waits for the action to finish and removes the trap. It gives up if the action has not
-// begun within timeout.
+// after makes action run once when the node reaches the given failpoint. The argument skip is the number of
+// visits to ignore first. The returned function waits for the action to finish and unregisters it. It gives
+// up if the action has not begun within timeout.
 func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error) (wait func(timeout time.Duration)) {
 	var mu sync.Mutex
 	sprung := make(chan struct{})
@@ -97,8 +99,8 @@ func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error
 	}
 }
 
-// spring runs the traps that are set for step. If the step may block, it also adds a random delay, which
-// varies the interleaving of goroutines.
+// spring runs the actions that are registered for the given failpoint. At a failpoint where the node is
+// allowed to block, it also adds a random delay, which varies the interleaving of goroutines.
 func (t *traps) spring(n *simNode, step failpoint.Name) (err error) {
 	t.mu.Lock()
 	set := t.set
@@ -124,7 +126,8 @@ func (s *simulator) faults() []fault {
 			return s.crashAtStep(p, r, choose(r, allSteps...), nothing)
 		}},
 		{name: "power", inject: s.cutPower},
-		// A vacuum memory-maps files, which would hang on the FUSE disks that real processes use.
+		// The vacuum fault is limited to simulations. It memory-maps files, which would hang on the FUSE
+		// disks of nodes that run as real processes.
 		{name: "vacuum", inject: vacuumOffline},
 		{name: "io-error", inject: s.failStep},
 		{name: "no-links", benign: true, inject: s.failLinks},

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// sqlTransaction is an open SQL transaction on the ledger tables. Unless it has a journal, its requests go
-// to the nodes round-robin.
+// sqlTransaction is an open SQL transaction on the tables of accounts and postings. If the field journal is
+// nil, its requests go to the nodes round-robin; otherwise the journal chooses the node.
 type sqlTransaction struct {
 	check.Transaction
 	w      *worker
@@ -21,7 +21,8 @@ type sqlTransaction struct {
 	id     string
 	mode   string
 	locked bool // whether the transaction holds the write lock
-	// journal is nil unless the transaction uses drafts.
+	// journal is nil unless the transaction lets nodes answer statements before they are in the log
+	// (drafts).
 	journal *journal
 }
 
@@ -216,7 +217,8 @@ func (t *sqlTransaction) send(route string, body object, out any) (uint64, check
 	body["transaction"] = t.id
 	offset, outcome, err := t.request(route, body, out)
 	if err == nil && len(t.Queries) > 0 && t.Last == 0 {
-		// The transaction's snapshot is no newer than its first query.
+		// The transaction has already run a query, which fixed its snapshot. The offset of this response is
+		// therefore an upper bound for the snapshot's offset.
 		t.Last = offset
 	}
 	return offset, outcome, err

@@ -13,7 +13,7 @@ const viewChanges = 1000
 
 // view maintains a live view of one group of documents until ctx is done. It records each state of the view
 // as a read at the view's offset, so that the checkers detect wrong contents and partial transactions. If
-// first is not 0, the view is sorted by value and limited to that many documents.
+// the argument first is not 0, the view is sorted by value and limited to that many documents.
 func (r *run) view(ctx context.Context, id, group, first int) error {
 	want := client.Events{Collection: people, Filter: client.Filter{"g": group}}
 	if first > 0 {

@@ -55,7 +55,7 @@ func (c *cluster) checkWriter(p *member) error {
 	return nil
 }
 
-// splitTime is how long nodes are given to form a second cluster.
+// splitTime is how long a fault watches the nodes to make sure that they do not form a second cluster.
 const splitTime = 15 * time.Second
 
 // loseFounders restarts all founders of an elastic cluster on empty volumes. Later they get their old

@@ -61,8 +61,8 @@ type worker struct {
 	revisions map[string]uint64 // the revision at which each key was last read
 }
 
-// firstFaultClient is where the ids of the clients that faults start begin. All other clients have lower
-// ids.
+// firstFaultClient is the lower bound for the ids of the extra clients that are started as part of a fault.
+// The regular clients have lower ids.
 const firstFaultClient = 1000
 
 // newWorker returns a worker whose api field is not set yet.
@@ -198,7 +198,8 @@ func (w *worker) write(ctx context.Context) error {
 	if err := w.record(&op, offset, err); err != nil || op.Outcome != check.Done {
 		return err
 	}
-	// A node that responds promptly has applied the write, so a local read there sees it.
+	// Check that a node applies a write before it acknowledges it: a local read on that node must be at or
+	// after the write's offset. This is checked only if the response came promptly.
 	if c, ok := w.api.(*httpClient); ok && w.history.Now()-op.Call < time.Second && w.random.IntN(4) == 0 {
 		if at, err := c.lastNodeOffset(ctx); err == nil && at < offset {
 			return fmt.Errorf("%v: the node responded before it applied the write, and is at offset %d", &op, at)
@@ -272,7 +273,8 @@ func (w *worker) read(ctx context.Context) error {
 	op := check.Op{Client: w.id, Call: w.history.Now(), Outcome: check.Done, Read: r}
 	offset, err := w.api.read(ctx, r)
 	if err != nil {
-		// A failed read proves nothing, but its error must be an allowed one.
+		// A failed read is not recorded, because it says nothing about the data. But its error must be one
+		// that a correct store can return during a fault.
 		if what, unexpected := w.api.outcome(err); unexpected != nil || what == check.Refused {
 			return fmt.Errorf("%+v: %w", *r, err)
 		}

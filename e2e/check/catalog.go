@@ -29,12 +29,14 @@ type Product struct {
 }
 
 func parseProduct(value string) (p Product) {
-	// A malformed value is reported by atMostOnce, because no client wrote it.
+	// The error is ignored. No client writes a malformed value, so the checker atMostOnce reports it as a
+	// write without a request.
 	_ = json.Unmarshal([]byte(value), &p)
 	return p
 }
 
-// updated reports whether value was produced by an Update, in which case it appears in no Write.
+// updated reports whether value was produced by an Update. The store computes such a value, so no Write in
+// the history contains it.
 func updated(value string) bool { return strings.Contains(value, `"mark":`) }
 
 // Filter selects products. A field with the zero value imposes no restriction.
@@ -106,7 +108,7 @@ func (u *Update) apply(p Product) Product {
 	return p
 }
 
-// refusedBy reports whether the update must be refused when the state is store.
+// refusedBy reports whether the update must be refused when it runs against the given store.
 func (u *Update) refusedBy(store Store) bool {
 	names, _ := u.run(store)
 	return u.Expect != nil && *u.Expect != len(names)
@@ -141,7 +143,7 @@ type effect struct {
 	changes []Change
 }
 
-// effects returns the effects in the stream, by the mark of their update.
+// effects finds the events in the stream that updates have caused, and groups them by Update.Mark.
 func effects(stream []Event) map[string][]effect {
 	all, previous := map[string][]effect{}, ""
 	for i := range stream {
@@ -163,8 +165,9 @@ func effects(stream []Event) map[string][]effect {
 	return all
 }
 
-// updatesByFilter checks that each update has changed exactly the first matches at its position in
-// the stream, at most once, and as its response says.
+// updatesByFilter checks that each update by filter took effect at most once, and as its response says. It
+// must have changed exactly the documents that its filter, sort order and limit select in the state just
+// before its events.
 func updatesByFilter(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "updates by a filter change the first matches, once"}
 	type placed struct {
@@ -223,7 +226,8 @@ func replay(stream []Event, visit func(offset uint64, store Store)) {
 	}
 }
 
-// forbiddenBy reports whether the client's access rule forbids w when the state is store.
+// forbiddenBy reports whether the client's access rule forbids w, because in the given store the item
+// belongs to another owner.
 func (w *Write) forbiddenBy(store Store) bool {
 	item, exists := store[w.Name]
 	return w.Owner != "" && exists && parseProduct(item.Value).Owner != w.Owner
@@ -234,7 +238,8 @@ func (w *Write) forbiddenBy(store Store) bool {
 func rulesHold(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "writes under a rule replace only what it matches"}
 	at := written(stream)
-	// happened holds each restricted write under the offset just before its event.
+	// happened holds the writes of clients whose token is restricted to one owner, keyed by the offset just
+	// before the write's event.
 	happened := map[uint64]*Write{}
 	for i := range ops {
 		for j, w := range ops[i].Writes {

@@ -17,8 +17,8 @@ const (
 	first, second = CatalogPrefix + "a", CatalogPrefix + "b"
 )
 
-// catalogHistory returns a valid history: two puts, an update, and a put under a rule, each
-// followed by requests that change nothing.
+// catalogHistory returns a valid history: two puts, an update, and a put by a token with an access rule.
+// Each of them is followed by requests that change nothing.
 func catalogHistory(t *testing.T) ([]Op, []Event) {
 	var lines []string
 	for i, put := range [][2]string{{first, anns}, {second, bobs}, {second, marked}, {first, annsNew}} {

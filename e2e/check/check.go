@@ -45,7 +45,7 @@ type Read struct {
 	Name string
 	// Prefix selects all items whose names start with it. It applies if neither Name nor Filter is set.
 	Prefix string
-	// Contains restricts a read by Prefix to the values that contain this text.
+	// Contains restricts a read that selects by Prefix to the items whose value contains this text.
 	Contains string
 	// Filter selects products of the catalog.
 	Filter *Filter
@@ -63,8 +63,8 @@ type Read struct {
 	Count *int
 }
 
-// Clear is a bulk delete of all items whose name begins with Prefix and whose value contains
-// Contains, or of the products that Filter selects.
+// Clear is a bulk delete. It deletes either the products that Filter selects, or all items whose name
+// begins with Prefix and whose value includes the text in the field Contains.
 type Clear struct {
 	Prefix   string
 	Contains string
@@ -72,7 +72,8 @@ type Clear struct {
 	Deleted  int // the number of deleted items, according to the response
 }
 
-// Op is a request that received a response, or a write that did not.
+// Op is one request in the history. Reads are recorded only if they received a response; writes are
+// recorded even if they did not.
 type Op struct {
 	Client int
 	// Call and End are when the operation started and ended, relative to the start of the history.

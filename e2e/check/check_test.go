@@ -78,7 +78,8 @@ func TestGoodHistory(t *testing.T) {
 	}
 }
 
-// TestBadHistories alters responses so that no correct store could have sent them.
+// TestBadHistories alters the responses in a valid history so that no correct store could have sent them,
+// and checks that each alteration is reported.
 func TestBadHistories(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(ops []Op)
@@ -117,7 +118,8 @@ func TestBadHistories(t *testing.T) {
 	}
 }
 
-// TestBadStreams alters the stream so that it violates an invariant.
+// TestBadStreams alters a valid stream so that it violates an invariant, and checks that each violation is
+// reported.
 func TestBadStreams(t *testing.T) {
 	for name, tt := range map[string]struct{ old, new, want string }{
 		"a hole":                       {`"offset":2`, `"offset":3`, "is due"},

@@ -10,7 +10,8 @@ import (
 const (
 	// CounterPrefix is the prefix of the counter keys, which only additions change.
 	CounterPrefix = "count"
-	// Fenced is the key to which holders of the lock write a Fence, on condition that they hold it.
+	// Fenced is the key to which clients write a Fence value. Each such write is conditional on the client
+	// still holding the lock.
 	Fenced = "fenced"
 	// Queue is the collection of jobs.
 	Queue = "jobs"
@@ -50,8 +51,8 @@ type Receipt struct {
 	Write   string `json:"write"`   // an id that makes the value unique
 }
 
-// Coordination checks the counters, the lock and the queue. It relies on Check, which ties
-// each Fence and Receipt in the stream to the response that its client got.
+// Coordination checks the counters, the lock and the queue. It must be used together with Check, which
+// verifies that each Fence and Receipt value in the stream agrees with the response that its client got.
 func Coordination(ops []Op, stream []Event) []*Result {
 	return []*Result{counted(ops, stream), fenced(stream), settled(stream)}
 }
@@ -102,8 +103,9 @@ func counted(ops []Op, stream []Event) *Result {
 // fenced checks that the writes of two lock holders never interleave: the fencing tokens never decrease,
 // and each token belongs to one holder.
 //
-// A restore may undo a release, so that several holders from before the restore are valid again. Their
-// order is not checked, but all of them must precede the holders that have queued since.
+// A restore can undo the release of the lock, so that several holders from before the restore can write
+// again. The order among these holders is not checked, but their writes must precede the writes of all
+// holders that requested the lock after the restore.
 func fenced(stream []Event) *Result {
 	v := &Result{Name: "the fencing tokens of accepted writes never fall"}
 	var highest uint64

@@ -98,8 +98,9 @@ func TestUnknownCommitHappensTwice(t *testing.T) {
 	}
 }
 
-// TestJoinLedger checks that a restore to offset 1 makes the checker disregard exactly the reads of later
-// snapshots.
+// TestJoinLedger checks a history in which a restore has rolled the ledger back to offset 1. Reads of the
+// undone commits must be tolerated if they happened before the restore, and reported if they happened after
+// it.
 func TestJoinLedger(t *testing.T) {
 	epochs := []Epoch{{Events: events(t, ledgerStream)[:1]}, {Begin: 1000}}
 	later := Op{Outcome: Never, Transaction: &Transaction{First: 1000, Last: 1000, Queries: []Query{{Saw: afterFirst}}}}

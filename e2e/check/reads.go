@@ -147,8 +147,8 @@ func (r *Read) diff(store Store) string {
 	for name, item := range want {
 		saw, exists := r.Saw[name]
 		if !exists && item.Expires != 0 {
-			// The item may have expired without being deleted yet. wellFormed checks the time of the
-			// delete.
+			// Accept a missing item that has a TTL. Reads hide an expired item even before its deletion
+			// appears in the stream. wellFormed checks that the deletion is not early.
 			continue
 		}
 		if strings.HasPrefix(name, vectorPrefix) {

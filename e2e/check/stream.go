@@ -61,9 +61,10 @@ const vectorPrefix = "vector:"
 
 // Item is an entry of a Store.
 type Item struct {
-	Value    string // the JSON value, or the metadata of a vector
-	Revision uint64 // Vectors have revision 0.
-	Expires  int64  // the expiry time in Unix milliseconds, or 0 for none
+	Value string // the JSON value, or the metadata of a vector
+	// Revision is the item's revision. It is always 0 for a vector.
+	Revision uint64
+	Expires  int64 // the expiry time in Unix milliseconds, or 0 for none
 }
 
 // Store is a model of the cluster's state, built by replaying the stream.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxSkew is the tolerated difference between the store's time and the clients' clock. It must hold however
-// wrong the clocks of a minority of the nodes are.
+// maxSkew is the tolerated difference between the store's time and the clients' clock. The store must stay
+// within it even if a minority of the nodes have arbitrarily wrong clocks.
 const maxSkew = 10 * time.Second
 
 // nameValue identifies a write, because values are unique within a history.
@@ -72,8 +72,8 @@ func (w *Write) matches(e *Event) bool {
 	return exists && item.Value == w.Value && (w.Revision == 0 || w.Revision == item.Revision)
 }
 
-// atMostOnce checks that no write took effect despite a refusal, more than once, partially, or
-// without a request.
+// atMostOnce checks that no refused write took effect, that no write took effect partially or more than
+// once, and that the stream has no write that no client requested.
 func atMostOnce(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "refused writes never happened, unknown ones at most once and whole"}
 	at := written(stream)

@@ -26,7 +26,8 @@ import (
 // casesKey is the API key of the cluster.
 const casesKey = "0123456789abcdef0123456789abcdef"
 
-// A driver runs the calls of the cases with one client; see api/client/testdata/README.md.
+// A driver is a program that executes the calls in cases.json with the client library of one language; see
+// api/client/testdata/README.md.
 type driver struct {
 	name string
 	// command starts the driver's process. It is nil for the Go client, which runs in this process.
@@ -70,7 +71,8 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// A step is one call, fault or raw request of a case.
+// A step is one action of a test case in cases.json: a client call, an injected fault, or a raw HTTP
+// request.
 type step struct {
 	Call      string
 	Args      map[string]any
@@ -89,7 +91,7 @@ type step struct {
 	Fill                 string
 }
 
-// A suite runs the cases with one client.
+// A suite runs the test cases in cases.json with one client library.
 type suite struct {
 	t       *testing.T
 	nodes   *gateways
@@ -260,7 +262,8 @@ func (s *suite) arguments(step *step) (args map[string]any, err error) {
 	return args, err
 }
 
-// call makes a call and compares the result.
+// call makes the client call that step describes, and returns an error if the result is not the expected
+// one.
 func (s *suite) call(step *step) error {
 	args, err := s.arguments(step)
 	if err != nil {

@@ -22,10 +22,11 @@ func (c *crowd) add(call string, args, reply object) {
 	c.replies = append(c.replies, reply)
 }
 
-// crowdSize is the number of items of each model in a crowd.
+// crowdSize is the number of keys, and also of documents, that one set of concurrent calls reads or writes.
 const crowdSize = 12
 
-// items returns a crowd that gets or puts crowdSize keys and as many documents, all named after name.
+// items returns a set of concurrent calls that get or put crowdSize keys and as many documents. Their keys
+// and ids are derived from name.
 func items(verb, name string) *crowd {
 	c := &crowd{}
 	for i := range crowdSize {
@@ -51,8 +52,8 @@ func items(verb, name string) *crowd {
 	return c
 }
 
-// A sharing intercepts the requests of concurrent calls. It delays requests with a single call until a
-// request with combined calls arrives.
+// A sharing is an interceptor that makes a client combine concurrent calls into one request. It holds back
+// the requests that carry a single call until a request with several calls arrives.
 type sharing struct {
 	t *testing.T
 	// first handles the first combined request. If it is nil, the request is forwarded.
@@ -159,7 +160,8 @@ var combinedCases = map[string]func(*testing.T, *suite){
 	"a node without batch_get is asked for each key": func(t *testing.T, s *suite) {
 		s.together(t, items("put", "old"), nil)
 		s.together(t, items("get", "old"), func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
-			// A node of version 0.3 treats "batch_get" in the path as the name of a key.
+			// Imitate a node of version 0.3, which lacks the batch_get route and treats "batch_get" in the
+			// path as the name of a key.
 			r.URL.Path = "/v1/state/key"
 			gateway.ServeHTTP(w, r)
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A goDriver runs the calls of the cases with the Go client.
+// A goDriver executes the calls in cases.json with the Go client.
 type goDriver struct {
 	ctx    context.Context
 	client *client.Client
@@ -99,7 +99,7 @@ func (c *goDriver) credential(tokenFile string) string {
 	return string(token)
 }
 
-// failure returns an error in the form that the cases use.
+// failure converts err to the JSON reply format that cases.json expects for errors.
 func failure(err error) map[string]any {
 	reply := map[string]any{"error": "unreachable", "message": err.Error()}
 	reply["unknown"] = errors.Is(err, client.ErrUnknownOutcome)

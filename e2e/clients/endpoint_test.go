@@ -115,8 +115,9 @@ func TestEndpoints(t *testing.T) {
 func TestSlowNodeIsAwaited(t *testing.T) {
 	t.Parallel()
 	slowNode := func(id string) *fakeNode {
-		// The first probe comes from discovery, and the next two from the client's watchdog. The watchdog
-		// probes a second time only if its first probe did not cause a failover.
+		// The node responds only after its third /readyz probe. The client sends the first probe when it
+		// discovers the node, and the next two while it waits for the response. The third probe thus shows
+		// that the client kept waiting after the second instead of failing over.
 		var probes atomic.Int64
 		probed := make(chan struct{})
 		healthy := func(r *http.Request) bool {
@@ -164,7 +165,8 @@ func TestMisconfiguredEndpointsFailFast(t *testing.T) {
 	}
 }
 
-// TestWaitForNodes starts a node after the first attempts of a call have failed.
+// TestWaitForNodes checks that, with WaitForNodes, a call succeeds even if the node refuses the first five
+// connections.
 func TestWaitForNodes(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, "n1", nil, ok)
@@ -228,7 +230,8 @@ func TestRetriedErrors(t *testing.T) {
 	}
 }
 
-// TestFinalErrors checks the errors that are not retried.
+// TestFinalErrors checks that errors such as invalid_argument and not_found are returned to the caller
+// without a retry.
 func TestFinalErrors(t *testing.T) {
 	t.Parallel()
 	for status, code := range map[int]client.Code{

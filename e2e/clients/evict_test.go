@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 )
 
-// TestGroupOutlastsLargeResults repeats a transaction of puts after large results have filled the idempotency table.
+// TestGroupOutlastsLargeResults checks that a transaction of puts can still be retried under its
+// idempotency key after large SQL results have filled the table in which a node stores responses.
 func TestGroupOutlastsLargeResults(t *testing.T) {
 	t.Parallel()
 	node, stop, err := clienttest.Serve()

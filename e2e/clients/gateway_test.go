@@ -39,11 +39,14 @@ type gateways struct {
 	discovered bool
 	// opened is when the current client was opened.
 	opened time.Time
-	// version is "old" or "updating" while the gateways imitate a cluster with old nodes.
+	// version makes the gateways refuse requests that use newer features. With "old" they respond like an
+	// old node, and with "updating" like a new node whose cluster still has an old member. It is normally
+	// empty.
 	version string
-	// cut breaks the next stream after an event of a transaction.
+	// cut makes the gateway break the next stream just after it has forwarded one event of a transaction.
 	cut bool
-	// more is the number of upcoming deletes by filter whose responses claim that more items match.
+	// more is the number of upcoming responses to a delete by filter that the gateway alters to claim that
+	// further matching items remain.
 	more int
 	// expire ends the last stream as if its token had expired.
 	expire    func()
@@ -160,8 +163,8 @@ func (f *gateway) open(t *testing.T) {
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
 }
 
-// refuseAsOld refuses a request with keep_ttl, or with include_vector at the top level, as
-// a cluster with a node of version 0.2 does, and reports whether it did.
+// refuseAsOld imitates a cluster that has a node of version 0.2. It refuses a request that uses keep_ttl,
+// or that has include_vector at the top level of its body. It reports whether it has refused the request.
 func (f *gateway) refuseAsOld(w http.ResponseWriter, r *http.Request) bool {
 	f.mu.Lock()
 	version := f.version
@@ -252,8 +255,9 @@ func (f *gateway) observe(res *http.Response) error {
 	return nil
 }
 
-// reportMore makes the response to a delete that removed something claim that more items
-// match, as a node does after 10,000. f.mu must be held.
+// reportMore alters the response to a delete by filter that removed something, so that it claims that
+// further matching items remain. A node responds that way when it stops after deleting 10,000 items. f.mu
+// must be held.
 func (f *gateway) reportMore(res *http.Response) error {
 	body, err := io.ReadAll(res.Body)
 	res.Body.Close()

@@ -112,13 +112,14 @@ func violationOf(c generatedCall, r generatedReply, written []string, seen int) 
 	return ""
 }
 
-// runGenerated generates calls from seed, runs them while a saboteur injects failures, and checks the
-// replies.
+// runGenerated generates calls from seed, runs them while failures are injected into their requests, and
+// checks the replies.
 func (s *suite) runGenerated(t *testing.T, seed uint64, combine bool) {
 	network := newSaboteur(t, seed)
 	s.nodes.locked(func() { s.nodes.intercept = nil })
 	must(t, s.call(&step{Call: "open", Args: object{"combine": combine, "token_file": network.tokenFile}}))
-	// A client retries only after it has reached a node.
+	// Make one call before failures are injected, because a client retries failed requests only once it has
+	// reached a node.
 	must(t, s.call(&step{Call: "get", Args: object{"key": "gen"}, Error: "not_found"}))
 	s.nodes.locked(func() { s.nodes.intercept = network.intercept })
 
@@ -146,8 +147,9 @@ func (s *suite) runGenerated(t *testing.T, seed uint64, combine bool) {
 	}
 }
 
-// TestGeneratedCalls checks that every client keeps the same guarantees with and without combining, while calls
-// are cancelled or time out, requests are refused, responses are lost and tokens expire.
+// TestGeneratedCalls checks that every client keeps the same guarantees whether or not it combines
+// concurrent calls into one request. During the test, calls are canceled or time out, requests are refused,
+// responses are lost and tokens expire.
 func TestGeneratedCalls(t *testing.T) {
 	t.Parallel()
 	for _, d := range drivers {

@@ -21,7 +21,8 @@ func TestConsoleScript(t *testing.T) {
 	}
 }
 
-// TestJavaScriptLatency checks which nodes the client chooses.
+// TestJavaScriptLatency runs js/latency.test.js, which checks how the JavaScript client chooses among
+// nearby and distant nodes.
 func TestJavaScriptLatency(t *testing.T) {
 	t.Parallel()
 	needNode(t)
@@ -30,7 +31,8 @@ func TestJavaScriptLatency(t *testing.T) {
 	}
 }
 
-// TestJavaScriptPatience checks the headers and the retries of long statements.
+// TestJavaScriptPatience runs js/patience.test.js, which checks the headers that the JavaScript client
+// sends with long-running SQL statements, and how it retries them.
 func TestJavaScriptPatience(t *testing.T) {
 	t.Parallel()
 	needNode(t)

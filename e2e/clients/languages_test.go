@@ -2,7 +2,8 @@ package clients_test
 
 import "testing"
 
-// TestAcrossLanguages has the clients of all languages share one queue and one lock.
+// TestAcrossLanguages checks that the Go, JavaScript and Python clients can hand one lock to each other,
+// and can process each other's jobs in one queue.
 func TestAcrossLanguages(t *testing.T) {
 	t.Parallel()
 	const hour = 3_600_000

@@ -19,7 +19,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// waiters waits until a lock has n documents, and returns them.
+// waiters waits until exactly n clients hold or wait for the named lock. Each of them has a document in the
+// collection "locks", and waiters returns these documents.
 func waiters(t *testing.T, c *client.Client, name string, n int) (docs []client.Document) {
 	t.Helper()
 	clienttest.WaitFor(t, "the waiters", func() error {
@@ -43,7 +44,8 @@ func mustBe(t *testing.T, err, want error) {
 	}
 }
 
-// signToken returns a token of casesKey with claims in JSON, valid for an hour.
+// signToken returns a token with the claims in the JSON text. It is signed with casesKey and valid for an
+// hour.
 func signToken(t *testing.T, text string) string {
 	t.Helper()
 	var claims access.Claims
@@ -109,7 +111,8 @@ func testLockExcludes(t *testing.T, clients ...*client.Client) {
 	running.Wait()
 }
 
-// testLockOrder queues four waiters. The first gives up, and the second loses its place.
+// testLockOrder checks that a lock is granted in the order of the requests. Of four waiting clients, the
+// first cancels its request and the second has its document deleted, so the third must get the lock next.
 func testLockOrder(t *testing.T, c, other *client.Client) {
 	ctx := testContext(t)
 	holder, err := c.Lock(ctx, "order", time.Hour)

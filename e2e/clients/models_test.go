@@ -162,8 +162,8 @@ func TestSQL(t *testing.T) {
 	}
 }
 
-// TestSQLRows streams more rows than a buffered response may hold, and uses named
-// parameters.
+// TestSQLRows checks that QueryRows streams a result with more rows than a non-streaming response is
+// allowed to have, and that named parameters work.
 func TestSQLRows(t *testing.T) {
 	t.Parallel()
 	cluster, ctx := clienttest.Start(t, 1, clienttest.Options{Node: withSQL}), testContext(t)

@@ -22,7 +22,8 @@ func TestQueue(t *testing.T) {
 	t.Run("effects once", func(t *testing.T) { testAckInTransaction(t, c) })
 }
 
-// testWorkers pushes jobs to workers. Every tenth job fails and becomes a dead letter.
+// testWorkers checks that concurrent workers handle each job exactly once. Every tenth job fails, and must
+// remain in the queue's collection, marked as failed.
 func testWorkers(t *testing.T, clients ...*client.Client) {
 	const jobs = 60
 	ctx, stop := context.WithCancel(testContext(t))

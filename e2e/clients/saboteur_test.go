@@ -48,8 +48,9 @@ type saboteur struct {
 	seed      uint64
 	tokenFile string // the file with the current token
 
-	mu    sync.Mutex
-	plans map[string][]mishap // the remaining mishaps of each request
+	mu sync.Mutex
+	// plans holds, for each request, the failures to inject into its next attempts.
+	plans map[string][]mishap
 	// expired holds the pairs of token and idempotency key for which the token is treated as expired.
 	expired map[[2]string]bool
 	// tokenLife grows with each new token, so that all tokens differ.
@@ -82,7 +83,8 @@ func (s *saboteur) renewToken() {
 	s.err = errors.Join(s.err, os.WriteFile(next, []byte(token), 0o600), os.Rename(next, s.tokenFile))
 }
 
-// nextMishap returns the mishap of an attempt. It depends on the seed and on the calls in the request.
+// nextMishap returns the failure to inject into the next attempt of a request. It is determined by the seed
+// and by the calls in the request.
 func (s *saboteur) nextMishap(calls string, shared bool) mishap {
 	plan, ok := s.plans[calls]
 	if !ok {
@@ -96,8 +98,8 @@ func (s *saboteur) nextMishap(calls string, shared bool) mishap {
 	return plan[0]
 }
 
-// planMishaps returns the mishaps of the first attempts of a request. Combined requests are rare, so they
-// are made to fail more often.
+// planMishaps returns the failures to inject into the first attempts of a request. Requests that combine
+// several calls (shared) are rare, so they are made to fail more often.
 func planMishaps(rng *rand.Rand, shared bool) (plan []mishap) {
 	if !shared && rng.IntN(3) > 0 {
 		return nil
@@ -132,8 +134,9 @@ func (s *saboteur) intercept(w http.ResponseWriter, r *http.Request, gateway htt
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.ContainsFunc(names, s.isOvertaken) && s.isAbandoned(r) {
-		// Drop an abandoned request that arrives late. It would reorder the writes, but no client can
-		// prevent that.
+		// The client has given up on this request, and has since written a newer value to the same key.
+		// Drop the request. Forwarding it would reorder the writes and fail the test, although no client
+		// can prevent such a late arrival.
 		return
 	}
 	if isShared(r) {
@@ -197,8 +200,8 @@ func (s *saboteur) forward(r *http.Request, gateway http.Handler, names []string
 	return res
 }
 
-// refuseOverRate responds like a node whose rate limit is exceeded, but does not ask the client to wait for
-// a second.
+// refuseOverRate responds like a node whose rate limit is exceeded. Unlike a real node, it does not ask the
+// client to wait for a second before retrying.
 func refuseOverRate(w http.ResponseWriter, gateway http.Handler) {
 	health := httptest.NewRecorder()
 	gateway.ServeHTTP(health, httptest.NewRequest(http.MethodGet, "/v1/health", nil))

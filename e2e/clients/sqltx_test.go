@@ -18,7 +18,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// patient has a long timeout, so that transactions do not expire on a busy machine.
+// patient holds transaction options with a long timeout, so that transactions do not expire on a busy
+// machine.
 var patient = client.SQLTxOptions{Timeout: time.Minute}
 
 // roundTripFunc implements http.RoundTripper.
@@ -26,8 +27,8 @@ type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// openSQL starts a node with a table t, and returns a client for it. If after is not nil, it is called
-// after each request, and an error that it returns replaces the response.
+// openSQL starts a node with a table named "t", and returns a client for it. If the callback after is not
+// nil, it runs at the end of each request, and an error that it returns replaces the response.
 func openSQL(t *testing.T, after func(*http.Request) error) (*client.Client, context.Context) {
 	t.Parallel()
 	node, stop, err := clienttest.Serve()
@@ -138,7 +139,8 @@ func TestTransactRollsBack(t *testing.T) {
 	wantRows(t, c, "[2]")
 }
 
-// TestSQLTxRunsOnce loses the first response to each request.
+// TestSQLTxRunsOnce drops the first response to each request of a transaction, and checks that each retried
+// statement takes effect only once.
 func TestSQLTxRunsOnce(t *testing.T) {
 	var requests atomic.Int64
 	c, ctx := openSQL(t, func(r *http.Request) error {
@@ -188,7 +190,8 @@ func TestSQLTxAfterUnknownOutcome(t *testing.T) {
 }
 
 // TestKeepAlive checks that transactions with KeepAlive outlast an idle transaction with the same timeout.
-// The keep-alive requests must not fix the snapshot of a deferred transaction.
+// The keep-alive requests must not count as the first read of a deferred transaction, which would pin the
+// snapshot that it sees.
 func TestKeepAlive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a timeout")
@@ -229,8 +232,9 @@ func TestExpectRows(t *testing.T) {
 	wantRows(t, c, "[1]")
 }
 
-// TestExpectRowsIsNeverIgnored checks that an old node refuses ExpectRows instead of ignoring it. A node of
-// commit 1e10f4e refuses unknown JSON fields only at the top level of a body.
+// TestExpectRowsIsNeverIgnored checks that the client sends ExpectRows in a form that an old node refuses
+// rather than silently ignores. The fake node imitates commit 1e10f4e, which refuses unknown JSON fields
+// only at the top level of a body.
 func TestExpectRowsIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	known := map[string][]string{"/v1/tx": {"operations"}, "/v1/sql/exec": {"sql", "params", "statements", "script", "rows", "big_integers"}}
@@ -289,12 +293,12 @@ func TestRowKeys(t *testing.T) {
 	}
 }
 
-// TestDraftsOutliveTheirNode checks that a transaction survives when a node is killed after it has answered
-// statements as drafts, but before they are in the log.
+// TestDraftsOutliveTheirNode checks that an SQL transaction survives if its node is killed after it has
+// answered statements, but before it has written them to the log. Such statements are called drafts.
 func TestDraftsOutliveTheirNode(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	// drafter holds the id of the node that last answered a statement as a draft.
+	// drafter holds the id of the node that last answered a statement before writing it to the log.
 	var drafter atomic.Value
 	c := open(t, client.Config{HTTP: &http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 		res, err := http.DefaultTransport.RoundTrip(r)

@@ -20,7 +20,8 @@ func TestVectorBatches(t *testing.T) {
 	type object = map[string]any
 	items, want := make([]any, 300), make([]any, 300)
 	for i := range items {
-		// The later points are larger, so the limit on bytes is reached after some requests.
+		// The points grow, so the first requests of a batch fit within MaxBodyBytes, and later requests
+		// with as many points exceed it.
 		items[i] = object{"id": fmt.Sprint(i), "vector": []int{i}, "meta": strings.Repeat("é", i)}
 	}
 	items[270], want[270] = object{"id": "bad", "vector": []int{1, 2}}, "dim_mismatch"

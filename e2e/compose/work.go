@@ -127,8 +127,8 @@ func compare(ctx context.Context, node *client.Client, events []client.Event, ro
 	return err
 }
 
-// spill updates, indexes and sorts more data than the SQL engine keeps in memory, and checks
-// the result on each node. It writes last, when an upgrade of the cluster is complete.
+// spill updates, indexes and sorts more data than the SQL engine keeps in memory, and checks the result on
+// each node. It runs at the end of the test, when any rolling upgrade of the cluster is complete.
 func spill(ctx context.Context, c *client.Client, urls []string) error {
 	for _, sql := range []string{
 		"CREATE TABLE texts (x TEXT)",

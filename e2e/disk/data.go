@@ -25,8 +25,9 @@ type unsynced struct {
 	// old holds the synced content of each dirty page. A nil value stands for a page of zeros, or a page
 	// past the end of the file.
 	old map[int64][]byte
-	// lost holds the synced content of the pages whose writeback failed and that were not dirtied again.
-	// They count as clean, so no sync writes them.
+	// lost holds the last synced content of the pages whose writeback failed and that were not modified
+	// again. As on Linux, these pages count as clean, so no later sync writes them, and a power cut reverts
+	// them.
 	lost map[int64][]byte
 }
 
@@ -87,7 +88,8 @@ func (u *unsynced) synced() (err error) {
 	return err
 }
 
-// failed records a failed sync: all dirty pages become lost pages.
+// failed records a failed sync. It moves all dirty pages to u.lost, so that later syncs do not make them
+// durable.
 func (u *unsynced) failed() {
 	u.commitTruncation()
 	maps.Copy(u.lost, u.old)
@@ -141,7 +143,8 @@ func (u *unsynced) cut(r *rand.Rand) error {
 	return u.file.Truncate(end)
 }
 
-// restore rolls page p back to content, except for its first kept bytes.
+// restore overwrites page p with content, but leaves the beginning of the page unchanged. The argument kept
+// is the length of that beginning in bytes.
 func (u *unsynced) restore(p int64, content []byte, kept int64) error {
 	page := make([]byte, pageBytes)
 	copy(page, content)

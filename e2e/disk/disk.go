@@ -149,8 +149,8 @@ func (d *Disk) unmount() error {
 	}
 	d.SlowSync(0) // release the delayed syncs
 	err := d.server.Unmount()
-	// Retry, because inspecting an exited process briefly keeps its files open. Each attempt takes about
-	// 0.2 s.
+	// Retry while the mount is busy. The files of an exited process stay open briefly if another program is
+	// inspecting that process. Each attempt takes about 0.2 s.
 	for range 50 {
 		if !errors.Is(err, syscall.EBUSY) {
 			break

@@ -78,7 +78,8 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-// outcomes repeatedly runs do and cuts the power, and counts the states that inspect reports.
+// outcomes repeatedly runs the callback do and then cuts the power. It returns how often the callback
+// inspect reported each state afterwards.
 func outcomes(t *testing.T, do func(dir string), inspect func(dir string) string) map[string]int {
 	t.Helper()
 	d := open(t)
@@ -406,15 +407,16 @@ func TestKilled(t *testing.T) {
 	if line != "<nil>\n" || !mounted(t, dir) {
 		t.Errorf("not mounted: %s", line)
 	}
-	// Not an os.File: the runtime's poller would consume the notifications, which are
-	// delivered only once.
+	// Use a raw file descriptor. With an os.File, the Go runtime's poller would consume the kernel's
+	// notifications of mount changes, which are delivered only once.
 	mounts, err := unix.Open("/proc/self/mounts", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	must(t, err)
 	defer unix.Close(mounts)
 	must(t, cmd.Process.Kill())
 	_ = cmd.Wait() // it was killed
 	for mounted(t, dir) {
-		// The kernel reports every change since the file was opened.
+		// Wait for the mount table to change. No change can be missed, because the kernel also reports
+		// those that happened between opening the file and this call.
 		_, err := unix.Poll([]unix.PollFd{{Fd: int32(mounts), Events: unix.POLLPRI}}, -1)
 		if !errors.Is(err, unix.EINTR) {
 			must(t, err)

@@ -22,8 +22,8 @@ type stall struct {
 	drop bool
 }
 
-// Stall blocks every sync until end is called. With drop, the blocked syncs have no effect, as
-// if their process had been killed just before the system call.
+// Stall blocks every sync until the returned function is called. If that function's argument drop is true,
+// the blocked syncs have no effect, as if their process had been killed just before the system call.
 func (d *Disk) Stall() (end func(drop bool)) {
 	s := &stall{ended: make(chan struct{})}
 	d.mu.Lock()
@@ -86,8 +86,8 @@ func (d *Disk) allocate(n int64) (int64, error) {
 	return n, err
 }
 
-// sync implements fsync with the injected faults. It calls commit if the sync succeeds and
-// fail if it fails.
+// sync implements fsync with the injected faults. It runs the callback commit if the sync succeeds, and the
+// callback fail otherwise.
 func (d *Disk) sync(commit, fail func() error) syscall.Errno {
 	d.mu.Lock()
 	if s := d.faults.stall; s != nil {
@@ -103,7 +103,8 @@ func (d *Disk) sync(commit, fail func() error) syscall.Errno {
 		_ = fail() // the result is EIO either way
 		return syscall.EIO
 	}
-	// Commit before the delay: writes during a slow sync are not covered by it.
+	// Make the data durable before the delay rather than after it, so that data written during a slow sync
+	// stays unsynced.
 	err, slow, wake := commit(), d.faults.slow, d.wake
 	d.mu.Unlock()
 	if slow > 0 {

@@ -114,7 +114,8 @@ func (op *dirOp) close() (err error) {
 	return err
 }
 
-// dependsOn reports whether op can be durable only if earlier is.
+// dependsOn reports whether op builds on the earlier operation, so that op cannot become durable without
+// it.
 func (op *dirOp) dependsOn(earlier *dirOp) bool {
 	return slices.ContainsFunc(op.entries, func(p entry) bool {
 		return p.ino == earlier.created || slices.ContainsFunc(earlier.entries, p.same)

@@ -44,8 +44,8 @@ func (n *node) retryByPath(do func() syscall.Errno) syscall.Errno {
 	return status
 }
 
-// change calls do to modify the entry name of this directory, and journals the operation if it
-// succeeds.
+// change runs the callback do, which modifies the named entry of this directory, and records the operation
+// in the journal if it succeeds.
 func (n *node) change(name string, do func(op *dirOp) error) syscall.Errno {
 	at, err := openEntry(n.path(), name)
 	if err != nil {
@@ -204,7 +204,8 @@ func (n *node) Rename(
 			if op.trash, err = n.disk.journal.newTrashEntry(); err != nil {
 				return err
 			}
-			// Link instead of moving, so that the target name exists at all times.
+			// Save the file that is about to be replaced by hard-linking it into the trash directory.
+			// Moving it there would leave a moment in which the target name does not exist.
 			if err := unix.Linkat(to.fd, to.name, op.trash.fd, op.trash.name, 0); err != nil {
 				return err
 			}

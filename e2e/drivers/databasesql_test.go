@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 )
 
-// withDatabaseSQL runs a test twice with a pool of package sqldriver. In the first run, all
-// requests go to a follower, and failOver does nothing. In the second, the pool knows only the
-// URL of a follower, and failOver kills the leader.
+// withDatabaseSQL runs test twice, each time with an sql.DB that uses package sqldriver. In the first run,
+// all requests go to a follower, and the callback failOver does nothing. In the second run, the sql.DB is
+// opened with only a follower's URL, and failOver kills the leader.
 func withDatabaseSQL(t *testing.T, test func(t *testing.T, db *sql.DB, failOver func())) {
 	t.Run("follower", func(t *testing.T) {
 		c := startCluster(t, "--sqlite-enabled")

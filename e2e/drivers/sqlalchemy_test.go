@@ -40,8 +40,9 @@ func copyDir(t *testing.T, source string) string {
 	return dir
 }
 
-// run runs a Python program and returns its standard output. If the callback each is not nil, it is called
-// with every line of output. Whenever it returns true, run sends an empty line to the program.
+// run runs a Python program and returns its standard output. The optional callback is called with every
+// line of output. Whenever the callback returns true, run writes an empty line to the program's standard
+// input.
 func (p python) run(t *testing.T, dir string, each func(line string) bool, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), debianPython, append([]string{"-u"}, args...)...)

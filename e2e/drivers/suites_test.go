@@ -49,7 +49,8 @@ func output(t *testing.T, dir string, args ...string) []byte {
 	return out
 }
 
-// buildSuite builds the tests of a package with our driver in the place of all others.
+// buildSuite builds the tests of a third-party package, with its imports of SQL drivers replaced by
+// KissVDB's driver.
 func buildSuite(t *testing.T, module, pkg string) suite {
 	if !*suites {
 		t.Skip("needs -suites")

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// everything enables each optional part of the chart.
+// everything holds Helm values that enable each optional part of the chart.
 const everything = `
 image: {repository: registry.example/kissvdb, pullSecrets: [registry]}
 replicaCount: 5
@@ -59,8 +59,9 @@ func TestDefaults(t *testing.T) {
 	expect(t, "pod management", set.Spec.PodManagementPolicy, apps.ParallelPodManagement)
 }
 
-// TestSpread checks that preferred topologies are not rendered as spread constraints. The scheduler
-// disregards all spread constraints of a pod on a machine that lacks any of their topology keys.
+// TestSpread checks that a mere preference to spread pods over hosts or zones is rendered as pod
+// anti-affinity, and not as a topology spread constraint. The scheduler disregards all spread constraints
+// of a pod on a machine that lacks any of their topology keys.
 func TestSpread(t *testing.T) {
 	const host, zone = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
 	for values, want := range map[string]struct{ preferred, required []string }{
@@ -85,8 +86,9 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// TestPauseBetweenVoters checks that the pause between restarts of voters is a readiness delay, the only
-// kind of pause that all Kubernetes versions honor. A pod on which no majority depends has no delay.
+// TestPauseBetweenVoters checks that the chart implements the pause between restarts of voters as an
+// initial delay of the readiness probe, the only kind of pause that all Kubernetes versions honor. Read
+// replicas and the pod of a single-node cluster must have no delay.
 func TestPauseBetweenVoters(t *testing.T) {
 	for _, test := range []struct {
 		values, set string
@@ -186,7 +188,8 @@ func TestSelectors(t *testing.T) {
 // TestScalingRestartsNothing checks that scaling changes neither the pod template nor the Secrets.
 func TestScalingRestartsNothing(t *testing.T) {
 	before := release{}.upgrade(t)
-	// An upgrade from 0.3 with --reuse-values has no value for job.
+	// "job: null" imitates an upgrade from chart 0.3 with --reuse-values, in which the value "job" is
+	// missing.
 	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1, job: null}")
 	expect(t, "template", find[*apps.StatefulSet](t, after, "kissvdb").Spec.Template, find[*apps.StatefulSet](t, before, "kissvdb").Spec.Template)
 	for _, secret := range all[*core.Secret](before) {

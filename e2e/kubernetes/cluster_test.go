@@ -99,8 +99,9 @@ func (c *cluster) publish(host string, address netip.Addr) {
 	for host, address := range c.names {
 		hosts = fmt.Appendln(hosts, address, host)
 	}
-	// Rewrite the file in place, because it is mounted into the containers. Do not truncate it, or a reader
-	// might find it empty. The content never gets shorter, because later addresses are higher.
+	// Rewrite the hosts file in place, because it is mounted into the containers. Do not truncate it, or a
+	// reader might find it empty. No old text remains at the end, because addresses are assigned in
+	// ascending order and the content therefore never gets shorter.
 	f, err := os.OpenFile(c.hostsFile(), os.O_WRONLY|os.O_CREATE, 0o644)
 	must(c.t, err)
 	defer f.Close()

@@ -20,7 +20,8 @@ import (
 // pods cache host names.
 const values = "{drainSeconds: 0, minReadySeconds: 5, backup: {to: /backup, claim: backups}}"
 
-// TestScaleAndUpdate installs the chart, and changes its values while a client writes.
+// TestScaleAndUpdate scales a release up and down and changes its settings while a client writes. It checks
+// that the cluster has the expected members after each step, and that no write fails or is lost.
 func TestScaleAndUpdate(t *testing.T) {
 	c := newCluster(t)
 	c.upgrade(values, "replicaCount: 3")
@@ -30,8 +31,8 @@ func TestScaleAndUpdate(t *testing.T) {
 	c.upgrade(values, "{replicaCount: 5, readReplicas: 1}")
 	c.expectMembers("0 1 2 3 4 read-0(no vote)")
 
-	// Scale down to three while one of these pods is down. The two running pods are not a majority of five,
-	// so they become ready only if the cluster has shrunk.
+	// Scale down from five pods to three while one of these three is down. The two running pods are not a
+	// majority of five, so they become ready only if the cluster has removed the other two members.
 	c.down = "kissvdb-1"
 	c.remove(c.pods[c.down])
 	c.upgrade(values, "replicaCount: 3")
@@ -63,8 +64,9 @@ func TestBackup(t *testing.T) {
 	expect(t, "restored rows", c.query(books), "Ficciones")
 }
 
-// undoDrop finds the point in the backup just before part was dropped, and restores part from there. Both
-// commands run as the chart's Job.
+// undoDrop restores the table or collection named by the argument part, from the point in the backup just
+// before it was dropped. It runs the commands that find this point and that restore the data as the chart's
+// Job.
 func (c *cluster) undoDrop(part string) {
 	c.t.Helper()
 	var moment []string

@@ -112,7 +112,7 @@ func (s *set) batch(count int) []client.Point {
 
 const batchRows = 128
 
-// load writes vectors from s until their number reaches rows.
+// load writes vectors from s until s has generated the given number of rows.
 func (p *plan) load(ctx context.Context, to client.Vectors, s *set, rows int) (string, error) {
 	loaders, ctx := errgroup.WithContext(ctx)
 	loaders.SetLimit(p.loaders)

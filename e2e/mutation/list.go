@@ -201,7 +201,8 @@ var mutations = []mutation{
 		name:   "old-log-stays",
 		breaks: "a log is emptied when a snapshot takes its place",
 		file:   "replication/storage/logstore.go",
-		// Both Installed and Raft itself empty the log, so the mutation has to disable both.
+		// After a snapshot is installed, the log is emptied both by Log.Installed and by the Raft library,
+		// so the mutation has to disable both.
 		old: "func (s *Log) Installed(index uint64) error {\n",
 		new: "func (s *Log) IsMonotonic() bool { return false }\n\nfunc (s *Log) Installed(index uint64) error {\n	if index > 0 {\n		return nil\n	}\n",
 		by:  test("replication/storage", "TestLogAfterInstalledSnapshot"), says: "after a snapshot of",

@@ -48,8 +48,8 @@ type cluster struct {
 	// connection.
 	conns int
 
-	// bindFlag, with an address appended, makes a node listen for its peers there. It overrides
-	// earlier flags, and leaves the advertised address as it is.
+	// bindFlag is the flag that, with an address appended, sets where a node listens for its peers. It
+	// overrides earlier flags, and does not change the address that the node advertises.
 	bindFlag string
 }
 

@@ -25,7 +25,7 @@ const (
 	catchUpLimit = 30 * time.Second
 )
 
-// A product is a function that creates a cluster, such as newKissVDB.
+// A product is a function that creates a cluster of one of the compared databases, such as newKissVDB.
 type product func(dir string, addresses []string) *cluster
 
 // A trial is a measurement on a new cluster whose links have the delay and bandwidth in shape. Its measure
@@ -158,7 +158,8 @@ func (m mixedLoad) measure(ctx context.Context, to *cluster) (time.Duration, flo
 // window is the time interval during which a load is measured.
 type window struct{ start, end time.Time }
 
-// putEverySecond returns the latencies of the small puts that it sends in the window.
+// putEverySecond sends one small put per second, and returns the latencies of those that fall within the
+// measured interval w.
 func (w window) putEverySecond(ctx context.Context, c client, key string, first time.Time) ([]time.Duration, error) {
 	var latencies []time.Duration
 	for due := first; due.Before(w.end) && time.Now().Before(w.end) && ctx.Err() == nil; due = due.Add(time.Second) {
@@ -174,9 +175,9 @@ func (w window) putEverySecond(ctx context.Context, c client, key string, first 
 	return latencies, nil
 }
 
-// putLarge sends one large put after another, and returns the throughput in bytes per second. It fully
-// counts every put that overlaps the window, so that the result does not depend on where the window cuts a
-// batch.
+// putLarge sends one large put after another, and returns the throughput in bytes per second. Every put
+// that overlaps the measured interval w counts in full. Puts complete in batches, and the result would
+// otherwise depend on whether a batch ends just inside or just outside the interval.
 func (w window) putLarge(ctx context.Context, c client, key string) (float64, error) {
 	since, bytes := time.Now(), 0
 	for time.Now().Before(w.end) && ctx.Err() == nil {

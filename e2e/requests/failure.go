@@ -11,7 +11,8 @@ import (
 
 // failure is an error that reveals a bug in KissVDB. Any other error is a problem of this tool.
 type failure struct {
-	// Kind classifies the failure. Shrinking a counterexample must preserve it.
+	// Kind classifies the failure. When the failing steps are minimized, a shorter sequence is accepted
+	// only if it fails with the same Kind.
 	Kind   string
 	Detail string
 }

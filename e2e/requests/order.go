@@ -17,8 +17,8 @@ const maxSorted = 500
 
 var (
 	sortedRoute = regexp.MustCompile(`^(/v1/doc/[^/]+)/(find|update)(\?|$)`)
-	// unpredictable matches text that the sort oracle cannot handle: features whose result depends on more
-	// than the stored documents, and numbers that are too large for big.Rat.
+	// unpredictable matches text for which sortOracle cannot predict the order: features whose result
+	// depends on more than the stored documents, and numbers that are too large for big.Rat.
 	unpredictable = regexp.MustCompile(`\$now|\$score|"after"|"upsert"|\de\d{4}`)
 )
 

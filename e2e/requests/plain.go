@@ -35,8 +35,8 @@ var (
 	departures = regexp.MustCompile(`(?i)random|'now'|CURRENT_|localtime|changes\(|exp\(|pow\(|` + lastRowid + `|` +
 		`SELECT rowid,f,|PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
 		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
-	// ownRefusals matches errors that plain SQLite need not share: exceeded limits, and statements that
-	// were sent to the wrong route.
+	// ownRefusals matches the errors with which a node can refuse SQL that plain SQLite accepts: exceeded
+	// limits, and statements that were sent to the wrong route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
 		`nested too deep|only reads|there is no statement|there is more behind|parameters`)
 )
@@ -79,8 +79,9 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}, nil
 }
 
-// execPlain runs sql in a transaction on db. If mustFail is set, it also sets a timeout, because the node
-// may have refused a very slow script without running any of it.
+// execPlain runs sql in a transaction on db. mustFail means that the node has refused the script. In that
+// case execPlain sets a timeout, because the node might have refused it without running any of it, so it
+// could be arbitrarily slow.
 func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
 	defer func() {
 		if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
@@ -151,14 +152,16 @@ func copyDatabase(path string) (*sqlite3.Conn, error) {
 }
 
 // registerModules registers the FTS5 and R*Tree modules, and then reloads the schema. Registration loads
-// the schema too early for shadow tables to be recognized. The reload must be forced, because SQLite checks
-// the name of a new table before it would reload by itself.
+// the schema before the modules are known, so SQLite does not recognize their internal ("shadow") tables. A
+// query forces the reload at once, because a CREATE TABLE would check its table name before it triggered
+// the reload.
 func registerModules(db *sqlite3.Conn) error {
 	const reload = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"
 	return errors.Join(fts5.Register(db), rtree.Register(db), db.Exec(reload))
 }
 
-// hasLastRowid reports whether SQLite may choose random rowids in a dumped database.
+// hasLastRowid reports whether the dumped rows of a database contain the largest possible rowid, after
+// which SQLite chooses new rowids at random.
 func hasLastRowid(rows []string) bool {
 	return slices.ContainsFunc(rows, func(row string) bool { return strings.Contains(row, lastRowid) })
 }

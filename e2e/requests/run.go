@@ -90,7 +90,7 @@ func (r *runner) open(dir string) (err error) {
 	if err := r.twin.open(); err != nil {
 		return err
 	}
-	// The first checksum waits for the election and starts the store's clock.
+	// Computing a checksum serves here to wait for the node's election, and to start the store's clock.
 	return r.checksum()
 }
 
@@ -174,7 +174,8 @@ func (r *runner) request(req *grammar.Request) error {
 
 func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err error) {
 	if len(r.waiting) > 0 {
-		// The oracles cannot predict anything, because a waiting request may take effect at any time.
+		// Skip the predictions while an earlier request waits for the SQL write lock, because that request
+		// can change the data at any time.
 		return nil, nil
 	}
 	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle} {
@@ -215,20 +216,23 @@ func (r *runner) send(req *grammar.Request) (*response, error) {
 		case err := <-r.primary.node.Fatal(): // the request may never be answered
 			return nil, cmp.Or(r.settle(), failWith("the node stops", err))
 		case <-tick.C:
-			// The request is blocked if the queue has grown. A retry of a queued request does not grow the
-			// queue, so it is recognized by the time that it takes.
+			// Stop waiting if the request is blocked on the SQL write lock. Normally the lock's queue has
+			// then grown. A retry of a request that is already queued does not grow the queue, so it counts
+			// as blocked after 100 ticks.
 			if queued() > before || before > 0 && ticks > 100 {
 				return nil, r.settle()
 			}
 			if ticks > 100 {
-				// Poll less often, or the watchdog would mistake the polling for work.
+				// Poll less often. The watchdog detects a deadlock by the lack of CPU use, and would
+				// mistake frequent polling for work.
 				tick.Reset(100 * time.Millisecond)
 			}
 		}
 	}
 }
 
-// settle lets the twin catch up, and checks the responses that have arrived.
+// settle applies the node's new log entries to the second state machine (the twin), and checks the
+// responses that have arrived.
 func (r *runner) settle() error {
 	var waiting, ended []*call
 	for _, c := range r.waiting {
@@ -270,7 +274,8 @@ func (r *runner) checkResponse(c *call) error {
 	return nil
 }
 
-// checksum compares all data of the node and the twin.
+// checksum checks that the node and the second state machine (the twin) have the same checksum over all
+// their data.
 func (r *runner) checksum() error {
 	sum, err := r.primary.node.Checksum(r.ctx)
 	if err := r.settle(); err != nil {

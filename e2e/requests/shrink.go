@@ -102,8 +102,9 @@ var (
 	header = regexp.MustCompile(`^ @\S+`)
 )
 
-// reductions returns shorter versions of rest, the part of a step that follows the text in before. Each
-// version lowers a count, drops a header, or drops an element of a list.
+// reductions proposes ways to shorten a step at one position. The step's text is before+rest, and each
+// result is a shorter replacement for rest that lowers a count, drops a header, or drops an element of a
+// list.
 func reductions(before, rest string) []string {
 	var shorter []string
 	switch {

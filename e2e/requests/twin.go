@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// maxExamined is the number of items that applying one record may test against filters, not counting the
-// items that it changes. It is package plan's work budget for an entry, divided by the minimum cost of an
-// item.
+// maxExamined is the maximum number of items that a state machine is allowed to test against filters while
+// it applies one record, not counting the items that it changes. It is the work budget for one log entry,
+// as defined in the package named plan, divided by the minimum cost of testing an item.
 const maxExamined = 32_000_000 / 60
 
 // twin is a second state machine that applies the primary's log. Between entries it is snapshotted,
@@ -30,9 +30,10 @@ type twin struct {
 	progress func()  // called for each entry
 }
 
-// meterScale returns a random factor by which the twin scales the measured cost of an SQL request. It is
-// usually between 0.5 and 2. Few requests come near the step limit, so the factor is sometimes so large
-// that almost any request exceeds the limit.
+// meterScale returns a random factor by which the second state machine multiplies the step count of an SQL
+// request, so that it disagrees with the node on which requests exceed the step limit. The factor is
+// usually between 0.5 and 2. Few requests come near the limit, so it is sometimes so large that almost any
+// request exceeds the limit.
 func meterScale() float64 {
 	if rand.IntN(8) == 0 {
 		return 1e6
@@ -122,8 +123,8 @@ func (t *twin) compare(ctx context.Context, want fsm.Checksum) error {
 	return nil
 }
 
-// takeSnapshot takes a new snapshot and discards the log. The snapshot can be restored in an empty
-// directory only if whole is set.
+// takeSnapshot takes a new snapshot and discards the log. If the argument whole is true, the snapshot is
+// self-contained, and can be restored in an empty directory. Otherwise it depends on the files in t.dir.
 func (t *twin) takeSnapshot(whole bool) error {
 	persist, release, err := t.store.Snapshot(whole)
 	if err != nil {

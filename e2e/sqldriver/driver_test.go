@@ -285,7 +285,8 @@ func TestForeignKeys(t *testing.T) {
 	c.fails("FOREIGN KEY", "INSERT INTO c VALUES (4)")
 }
 
-// TestPoolReadsItsWrites reads on a connection that has not written, while a follower lags.
+// TestPoolReadsItsWrites checks that a write on one connection of a pool is visible to local reads on
+// another connection, even while a partitioned follower lacks the write.
 func TestPoolReadsItsWrites(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})

@@ -56,8 +56,9 @@ type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestAbandonedBegin cancels the context of BeginTx after the node has granted the lock, but before the
-// response arrives.
+// TestAbandonedBegin cancels the context of BeginTx after the node has granted the write lock, but before
+// the response arrives. The driver must roll the transaction back, rather than leave the lock held until it
+// times out.
 func TestAbandonedBegin(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -100,8 +100,8 @@ func tryStatement(t *testing.T, c *sql.Conn, text string, args []any) (string, e
 	return outcome, rows.Err()
 }
 
-// TestTwin runs random statements through this driver and through a plain SQLite driver, and compares the
-// results.
+// TestTwin checks that random statements give the same results through this driver as through a plain
+// SQLite driver.
 func TestTwin(t *testing.T) {
 	plain, err := sql.Open("sqlite3", ":memory:")
 	must(t, err)

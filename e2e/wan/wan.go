@@ -55,7 +55,8 @@ func (n *Network) currentShape() Shape {
 	return n.shape
 }
 
-// Add starts the proxy of the node id. It listens on advertised, and forwards to bound.
+// Add starts a proxy for the node with the given id. The proxy listens on the node's advertised address,
+// and forwards to the address to which the node is bound.
 func (n *Network) Add(id, advertised, bound string) error {
 	listener, err := net.Listen("tcp", advertised)
 	if err != nil {
@@ -86,8 +87,8 @@ func (n *Network) Close() {
 	n.running.Wait()
 }
 
-// serve forwards a connection to the node id until one side closes it. The side that dials must
-// speak first.
+// serve forwards a connection to the node with the given id until one side closes it. The dialing side must
+// send data first, because its first bytes identify it.
 func (n *Network) serve(caller net.Conn, id, bound string) {
 	defer n.adopt(caller)()
 	in := bufio.NewReader(caller)

@@ -8,14 +8,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
-// APIKey is the API key of the nodes under test. Requests whose bearer is named "key" send it.
+// APIKey is the API key of the nodes under test. Each generated request names a "bearer", the user who
+// sends it, and the bearer named "key" authenticates with APIKey.
 const APIKey = "key-of-the-nodes-that-get-generated-requests"
 
-// Owners maps the name of each bearer with a write rule to a JSON path. The rule matches the items that
-// have the bearer's name at that path.
+// Owners lists the users whose tokens have an access rule for writes, and maps each user's name to a JSON
+// path. The rule lets the user write only the items that have the user's name at that path.
 var Owners = map[string]string{"ann": "owner", "bob": "from.id"}
 
-// Unruled is the collection that all bearers may write without a rule.
+// Unruled is the collection in which the users' writes are not restricted by an access rule.
 const Unruled = "w"
 
 // Token returns the credential of the named bearer. The bearer "key" gets APIKey. The bearers in Owners may

@@ -33,8 +33,9 @@ import (
 	"strings"
 )
 
-// maxDepth limits the nesting of rules, and maxRules the number of rules expanded in one scene. Beyond
-// either limit, the generator always picks the first alternative and omits optional parts.
+// maxDepth limits the nesting of grammar rules, and maxRules limits the number of rules expanded for one
+// scene (a short sequence of related requests). Beyond either limit, the generator always picks the first
+// alternative and omits optional parts.
 const maxDepth, maxRules = 14, 1000
 
 // maxReused is the maximum length of an expansion that is remembered for reuse.

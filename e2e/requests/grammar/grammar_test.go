@@ -18,7 +18,8 @@ func TestRequest(t *testing.T) {
 	}
 }
 
-// TestEveryRouteIsGenerated fails when the API gains a route for data that the grammar lacks.
+// TestEveryRouteIsGenerated checks that the grammar generates requests for every route in openapi.yaml that
+// reads or writes data.
 func TestEveryRouteIsGenerated(t *testing.T) {
 	description, err := os.ReadFile("../../../api/openapi.yaml")
 	if err != nil {
