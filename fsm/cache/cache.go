@@ -31,8 +31,8 @@ const (
 // Cache accounts for the entries of any number of Maps. It is safe for concurrent use.
 type Cache struct {
 	start time.Time
-	// builds is a semaphore that limits the number of concurrent builds, and with it the memory that they
-	// have allocated but not yet reported.
+	// builds is a semaphore that limits the number of concurrent calls of Entry.Build. A build reports its
+	// memory only after each step, so this also limits the memory that is allocated but not yet counted.
 	builds chan struct{}
 
 	// mu guards the fields below. It must be locked before table.mu.
@@ -90,7 +90,8 @@ func (c *Cache) MaxStep() int64 {
 	if c == nil {
 		return math.MaxInt64
 	}
-	// makeRoom keeps an eighth of the limit free for running steps.
+	// The memory of a step is counted only when the step ends. Until then it must fit in the eighth of the
+	// limit that makeRoom keeps free.
 	return max(StepBytes, c.Stats().Limit/8)
 }
 
@@ -104,8 +105,8 @@ func (c *Cache) SetLimit(bytes int64) {
 	c.setLimit(bytes)
 }
 
-// Yield lowers the limit until the next SetLimit, to make room for the given number of bytes, which the
-// caller is about to allocate.
+// Yield makes room for the given number of bytes, which the caller is about to allocate outside the cache.
+// It lowers the cache's limit, which stays lowered until the next call of SetLimit.
 func (c *Cache) Yield(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +160,8 @@ func (c *Cache) charge(a *account, bytes int64) {
 	}
 }
 
-// admit reports whether an entry may grow.
+// admit reports whether the entry a is allowed to grow, that is, whether it is still cached and the cache
+// has room.
 func (c *Cache) admit(a *account) bool {
 	c.touch(a)
 	c.mu.Lock()

@@ -23,7 +23,8 @@ func use(m *Map[bool], c *Cache, key int) (hit, built bool) {
 }
 
 // TestLargeWorkingSet cycles through three times as many entries as fit, a pattern on which plain LRU never
-// hits. It then switches to another working set.
+// hits. The entries that fit must stay cached, and must give way to a new working set once they have been
+// idle for MinIdle.
 func TestLargeWorkingSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, m := New(), &Map[bool]{}
@@ -67,7 +68,7 @@ func TestSetLimit(t *testing.T) {
 		}
 		c.SetLimit(4*unit + unit/2)
 		c.Yield(2 * unit)
-		c.Yield(2 * unit) // Repeated calls do not add up.
+		c.Yield(2 * unit) // A second Yield of the same size must not lower the limit any further.
 		c.SetLimit(100 * unit)
 		for i, want := range []bool{true, false, false, true} {
 			if got := maps[i].Bytes() > 0; got != want {
