@@ -237,7 +237,7 @@ func BenchmarkRestore(b *testing.B) {
 	})
 }
 
-// BenchmarkKey reads docidx:people:city:city77.
+// BenchmarkKey reads the key "docidx:people:city:city77", which lists the ids of the people in one city.
 func BenchmarkKey(b *testing.B) {
 	_, index, change := people(b, 100_000)
 	read := func() {

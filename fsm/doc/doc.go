@@ -43,7 +43,9 @@ type Index struct {
 	cache       *cache.Cache
 	store       *state.Store
 
-	minSorted, minFiltered int // minSortedDocuments and minFilteredDocuments, except in tests
+	// minSorted and minFiltered are the collection sizes from which finds use an ordered index. They equal
+	// minSortedDocuments and minFilteredDocuments, unless a test has lowered them.
+	minSorted, minFiltered int
 }
 
 // New returns the index of the documents in s. The indexes that searches build are charged to the cache c.

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// A collection gets an ordered index for a sorted find once it has minSortedDocuments, and for an
-	// unsorted find with equality conditions once it has minFilteredDocuments. The second threshold is
-	// higher because the per-field indexes already serve equality conditions well, and do not slow down
-	// writes.
+	// These are the collection sizes from which a find builds an ordered index. minSortedDocuments applies
+	// to a sorted find, and minFilteredDocuments to an unsorted find with equality conditions.
+	// minFilteredDocuments is higher because the per-field indexes already serve equality conditions well
+	// and, unlike ordered indexes, do not slow down writes.
 	minSortedDocuments   = 1024
 	minFilteredDocuments = 64 * segmentRows
 
@@ -83,7 +83,9 @@ type finder struct {
 	filter *filter.Filter
 	page   page
 
-	key, id string // the order key and the id up to which the ordered index was read
+	// key and id identify the last entry that was read from the ordered index. key is its encoded sort
+	// fields.
+	key, id string
 }
 
 // seek moves to the start of the page.
@@ -129,7 +131,9 @@ func (f *finder) run(ctx context.Context) error {
 		matches[i] = f.matches((*buffers)[i][0][:], f.filter, i)
 		count += matches[i].Count()
 	}
-	// With matches spread evenly, a walk takes limit * documents / count steps.
+	// If the matches are spread evenly over the ordered index, filling the page from the index reads limit
+	// * documents / count entries. Do so if that is less than count, the number of documents that would
+	// otherwise have to be sorted.
 	if f.order != nil && count*count > f.page.limit*f.documents && f.walk(ctx, count) {
 		return ctx.Err()
 	}
@@ -144,7 +148,8 @@ func (f *finder) run(ctx context.Context) error {
 // complete.
 func (f *finder) walk(ctx context.Context, steps int) (complete bool) {
 	for key, item := range f.order.After(f.key, f.id) {
-		// If two truncated order keys are equal, this document may still sort before the previous document.
+		// Index keys are truncated to filter.MaxOrderKey bytes, so documents with equal truncated keys are
+		// not necessarily in sort order. Read all of them, even if the page is already full.
 		tied := key == f.key && len(key) >= filter.MaxOrderKey
 		if f.order.span.Beyond(key) || len(f.page.entries) >= f.page.limit && !tied {
 			break
@@ -160,7 +165,8 @@ func (f *finder) walk(ctx context.Context, steps int) (complete bool) {
 	return true
 }
 
-// collect offers the live rows in matches, which belong to the given segment, to the page.
+// collect passes each live row in matches to the page, which keeps the documents that sort first. matches
+// holds row numbers of the given segment.
 func (f *finder) collect(segment int, matches filter.Bitmap) {
 	rows := f.rows(segment)
 	for i := range matches.All {

@@ -20,21 +20,21 @@ const (
 	// docidx:{collection}:{field}:{value} is {"ids":[...]}, the ids of the documents whose top-level field
 	// equals that string value. The list is computed when the key is read.
 	KeyPrefix = "docidx:"
-	// maxKeyLen is the maximum length of a docidx: key, as in RustKissVDB. Documents with longer values can
-	// still be found with a filter.
+	// maxKeyLen is the maximum length of a "docidx:" key, as in RustKissVDB. A field value that is too long
+	// has no such key, but its documents can still be found with a filter.
 	maxKeyLen = filter.MaxTermLen
 )
 
-// Keys is a view of a range of docidx: keys at one offset.
+// Keys is a point-in-time view of a range of the read-only keys that begin with "docidx:"; see KeyPrefix.
 type Keys struct {
 	prefix, after string
 	readers       []*Reader // one reader for each collection in the range, in key order
 	more          bool      // whether the range has more collections than readers covers
 }
 
-// Keys returns the docidx: keys that start with prefix and are greater than after, for the first
-// maxCollections collections. It considers only collections whose keys lie in the spans of within, and
-// returns nil if there is no such collection.
+// Keys returns a view of the "docidx:" keys that start with prefix and sort after the key given as after.
+// The view covers at most maxCollections collections. The parameter within lists the permitted key ranges,
+// and collections whose keys lie outside them are skipped. Keys returns nil if no collection remains.
 func (x *Index) Keys(prefix, after string, maxCollections int, offset uint64, now int64, within []state.Span) *Keys {
 	if !strings.HasPrefix(prefix, KeyPrefix) && !strings.HasPrefix(KeyPrefix, prefix) {
 		return nil
@@ -82,7 +82,8 @@ func (k *Keys) Within(scope *filter.Scope) *Keys {
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
 // List returns up to limit keys in byte order. ok is false if the list may be incomplete because k does not
-// cover all collections in the range. List fails if ctx ends or the values do not fit in room.
+// cover all collections in the range. List fails if ctx ends or if the values exceed the memory budget in
+// room.
 func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.Item, ok bool, err error) {
 	for _, r := range k.readers {
 		base := KeyPrefix + r.name
@@ -105,8 +106,8 @@ func (k *Keys) List(ctx context.Context, limit int, room *Room) (items []*state.
 	return items, !k.more, nil
 }
 
-// Lookup returns a map with an item for each of the given docidx: keys that exists in the collection. It
-// fails if ctx ends or the values do not fit in room.
+// Lookup returns a map with an item for each of the given "docidx:" keys that exists in the collection. It
+// fails if ctx ends or if the values exceed the memory budget in room.
 func (r *Reader) Lookup(ctx context.Context, keys []string, room *Room) (map[string]*state.Item, error) {
 	var terms []string
 	for _, key := range keys {
@@ -140,7 +141,7 @@ func (r *Reader) Lookup(ctx context.Context, keys []string, room *Room) (map[str
 	return items, nil
 }
 
-// Room limits the memory that one request takes for the values of index keys. A nil Room has no limit.
+// Room is the memory budget of one request for the values of "docidx:" keys. A nil Room has no limit.
 type Room struct {
 	Bytes    int64
 	used     int64
@@ -180,8 +181,9 @@ func (r *Room) err() error {
 		"that the node can spare: read fewer keys at a time, or use find", KeyPrefix, r.Bytes>>20)
 }
 
-// terms returns the docidx: items of the first limit terms that start with prefix, are greater than after,
-// and occur in a document. A term has the form {field}:{value}.
+// terms returns the items of up to limit "docidx:" keys, one for each term that occurs in a document. A
+// term is a string of the form "{field}:{value}". The result has the lowest terms that start with prefix
+// and are greater than the parameter after.
 func (r *Reader) terms(ctx context.Context, prefix, after string, limit int, room *Room) ([]*state.Item, error) {
 	page := termPage{limit: limit, room: room}
 	longest, idStart := maxKeyLen-len(KeyPrefix)-len(r.name), len(record.DocumentPrefix)+len(r.name)

@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// FuzzKeys lists the docidx: keys with an arbitrary prefix and start position, and compares the result with
-// the matching part of the full list.
+// FuzzKeys lists the "docidx:" keys with an arbitrary prefix and start position, and checks that the result
+// equals the corresponding part of the full list.
 func FuzzKeys(f *testing.F) {
 	store := state.New()
 	var change record.Change

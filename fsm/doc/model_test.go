@@ -19,7 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// world is a state with its index, changed by random records.
+// world is the test fixture: a key-value store and its document index, to which random records are applied.
 type world struct {
 	cache  *cache.Cache
 	t      *testing.T
@@ -49,7 +49,7 @@ func (w *world) key() []byte {
 	return []byte(record.DocumentKey(w.collection(), id))
 }
 
-// long is a string so long that its order key is truncated.
+// long is a string so long that an ordered index stores only a truncated form of it.
 var long = strings.Repeat("l", filter.MaxOrderKey)
 
 func (w *world) value() []byte {
@@ -120,7 +120,7 @@ func (w *world) reader(collection string, scope *filter.Scope, q *doc.Query) *do
 		if built == nil || w.rng.IntN(10) == 0 {
 			return r
 		}
-		w.stage(1) // This change goes into the backlog of the index that is being built.
+		w.stage(1) // Make a change during the build, which the index must catch up with before it is used.
 		<-built
 	}
 }
@@ -232,7 +232,7 @@ func (l *probe) check(t *testing.T) {
 	}
 }
 
-// collections compares the number of documents in each collection.
+// collections checks that the index reports the expected number of documents for each collection.
 func (w *world) collections(all []document) {
 	w.t.Helper()
 	want, got := map[string]int{}, map[string]int{}
@@ -254,7 +254,7 @@ func (w *world) collections(all []document) {
 	}
 }
 
-// keys computes the expected docidx: keys, with their ids, directly from the documents.
+// keys computes the expected "docidx:" keys, with their ids, directly from the documents.
 func keys(t *testing.T, all []document) map[string][]string {
 	t.Helper()
 	want := map[string][]string{}
@@ -276,7 +276,7 @@ func keys(t *testing.T, all []document) map[string][]string {
 	return want
 }
 
-// span is a range of docidx: keys with its expected content.
+// span is a range of "docidx:" keys, together with the result expected from listing it.
 type span struct {
 	keys  *doc.Keys
 	limit int
@@ -408,7 +408,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// indexKey returns the item of one index key, or nil.
+// indexKey returns the item of the given "docidx:" key, or nil if the key does not exist.
 func indexKey(ctx context.Context, r *doc.Reader, key string) (*state.Item, error) {
 	items, err := r.Lookup(ctx, []string{key}, nil)
 	return items[key], err

@@ -67,8 +67,9 @@ func TestOrderedIndexIsAnEntryOfTheCache(t *testing.T) {
 	}
 }
 
-// TestLogAdoptsTheIndexOfAFind checks that index records have the same effect whether or not a find has
-// already built the index locally.
+// TestLogAdoptsTheIndexOfAFind applies record.DocIndex records for an index that a find has already built
+// in this node's cache. Updates must not see the index until a record declares it, and the declared index
+// must then take over the cached index and its memory.
 func TestLogAdoptsTheIndexOfAFind(t *testing.T) {
 	t.Parallel()
 	store, _, change := people(t, 2000)

@@ -78,7 +78,8 @@ func TestConcurrentReaders(t *testing.T) {
 	wg.Wait()
 }
 
-// findVersion checks that both a find and the docidx: key return all documents with the given version.
+// findVersion checks that both a find and a lookup of the "docidx:" key return all documents with the given
+// version.
 func findVersion(t *testing.T, reader *doc.Reader, q *doc.Query, version string) {
 	documents := q.Limit
 	found, more, err := reader.Find(t.Context(), q)

@@ -106,9 +106,9 @@ func (r *Reader) first(
 	return hits, ctx.Err()
 }
 
-// addBounded adds matches to p for which only an upper bound of the score is known. Exact scores are slow
-// to compute, so it sorts the matches by their best possible position, and stops at the first match that
-// cannot reach the page.
+// addBounded adds matches to the page p. Only an upper bound on each match's score is known, and exact
+// scores are slow to compute. It therefore sorts the matches as if each had reached its bound, computes
+// exact scores in that order, and stops at the first match that would miss the page even with its bound.
 func (r *Reader) addBounded(ctx context.Context, p *page, matches []search.Hit, scores *search.Scores) {
 	atBest := page{by: p.by, limit: len(matches) + 1, cutoff: p.cutoff}
 	byItem := make(map[*state.Item]search.Hit, len(matches))

@@ -22,7 +22,7 @@ import (
 // sorting them.
 func TestSortedSearch(t *testing.T) {
 	t.Parallel()
-	const size = 3000 // more documents than the number of top hits that get a score bonus
+	const size = 3000 // This is more than the number of matches for which a search computes a word order bonus.
 	store, change, random := state.New(), record.Change{}, rand.New(rand.NewPCG(1, 2))
 	for i := range size {
 		text := ""

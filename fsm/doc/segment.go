@@ -113,8 +113,9 @@ func (c *collection) newSegment() *segment {
 // remove marks the row of an item as dead.
 func (c *collection) remove(offset uint64, item *state.Item) {
 	s := c.slots[item.Row/segmentRows]
-	// Older readers may still have an earlier copy of this row, from before an append or a rebuild moved
-	// it. The row is alive at their offset, so that copy need not be marked.
+	// Existing readers may hold an older copy of this row, made before an append or a rebuild moved it.
+	// That copy need not be marked: those readers were created before this deletion, so they must still see
+	// the row as alive.
 	atomic.StoreUint64(&s.rows[item.Row%segmentRows].deletedAt, offset)
 	s.setMortal(item)
 	s.dead++
@@ -143,7 +144,8 @@ func (c *collection) rebuildSegment(s *segment) {
 // size returns the size of an item.
 func size(item *state.Item) int { return len(item.Key()) + len(item.Value()) }
 
-// idOf returns the id of a document. The name of its collection has no colon.
+// idOf returns the id in a document's key, "doc:{collection}:{id}". A collection name cannot contain a
+// colon, so the id is everything after the second colon.
 func idOf(item *state.Item) string {
 	_, id, _ := strings.Cut(item.Key()[len(record.DocumentPrefix):], ":")
 	return id
