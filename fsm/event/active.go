@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// activeSegment is the open file that events are appended to. Only the applying goroutine
-// uses it. In memory mode it stays the zero value.
+// activeSegment is the open file that events are appended to. Only the goroutine that applies Raft entries
+// uses it. If the log keeps no files (memory mode), it stays the zero value.
 type activeSegment struct {
 	number uint64 // the highest segment number so far
 	file   *os.File

@@ -23,7 +23,8 @@ func (l *Log) Append(events []record.Event) error {
 		}
 		size += frameHeader + fixedSize + payload(&events[i])
 	}
-	// All events of this call are encoded into one buffer, which the events in the ring then share.
+	// Encode all events into one buffer. The copies of the events that are kept in memory point into this
+	// buffer.
 	buf := make([]byte, 0, size)
 	skipped := l.ring.overflow(events)
 	batch := make([]Event, len(events)-skipped)
@@ -64,7 +65,9 @@ func (l *Log) Append(events []record.Event) error {
 // fixedSize estimates the size of an encoded event without its payload. Few events need more.
 const fixedSize = 48
 
-// earlyDivisor makes the active segment rotate early after Shrink, at Config.SegmentBytes / earlyDivisor.
+// earlyDivisor lowers the size limit of the active segment to Config.SegmentBytes / earlyDivisor after a
+// call of Shrink. Shrink cannot remove the active segment, so closing it sooner lets a later call free its
+// space.
 const earlyDivisor = 8
 
 // write adds the frames of events to the active segment. It first starts a new segment if the frames would
@@ -105,7 +108,8 @@ func (l *Log) flushAndPublish() error {
 	return nil
 }
 
-// rotate closes the active segment after head and starts the next one.
+// rotate closes the active segment and starts a new segment, whose first event will have the offset
+// l.head+1.
 func (l *Log) rotate() error {
 	if err := l.flush(); err != nil {
 		return err
@@ -142,8 +146,9 @@ func (l *Log) Publish() {
 	clear(l.pending)
 	l.pending = l.pending[:0]
 	if l.cfg.Dir != "" && l.ring.low > l.active.written().last+1 {
-		// The ring has evicted events that are not in the file yet, so readers need them flushed. If the
-		// flush fails, the next Append returns the error.
+		// Some events have been evicted from the in-memory ring but are still in the write buffer. Flush
+		// them, so that readers can find them in the file. If the flush fails, the next Append returns the
+		// error.
 		_ = l.flush()
 	}
 	l.catalog.publish(l.head, l.chain, l.ring)

@@ -2,9 +2,10 @@ package event
 
 import "github.com/kissvdb/kissvdb/fsm/record"
 
-// In memory mode, the ring holds the whole history. It keeps Config.BufferSize events. Within the following
-// limits, it also keeps older events that a subscription has not read, so that a few large transactions do
-// not make the subscription miss events.
+// If the log keeps no files (memory mode), the in-memory ring holds the whole history, normally
+// Config.BufferSize events. The ring also keeps older events that a subscription has not read yet, so that
+// a few large transactions do not make the subscription miss events. These constants limit the extra
+// events.
 const (
 	maxUnread   = 4 * record.MaxDocDelete // how many unread events are kept beyond Config.BufferSize
 	maxUnreadMS = 5000                    // how long unread events are kept, in the store's time
@@ -24,7 +25,9 @@ func (l *Log) trimBuffer() {
 		if last <= l.readByAll || r.get(r.high).Time-oldest.Time > maxUnreadMS {
 			return false
 		}
-		if !asked { // Call horizon at most once, because it visits every subscription.
+		// Compute the position of the slowest subscription at most once, because that visits every
+		// subscription.
+		if !asked {
 			l.readByAll, asked = l.readers.dispatcher.horizon(l.head, func(*inbox) bool { return true }), true
 		}
 		return last > l.readByAll

@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// view is the log as cursors see it. It is immutable, and the catalog replaces it.
+// view is an immutable description of the log, from which cursors read. When the log changes, the catalog
+// publishes a new view.
 type view struct {
 	head   uint64 // the newest visible offset
 	chain  uint64 // the hash chain after the event at head
@@ -161,7 +162,8 @@ func (c *catalog) dropOldest(bytes int64, offset uint64) (dropped int) {
 	return dropped
 }
 
-// discard moves segments that are no longer in the view to the trash.
+// discard schedules the files of segs for deletion by emptyTrash. The segments must no longer be in the
+// current view.
 func (c *catalog) discard(segs []*segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,8 +193,8 @@ func (c *catalog) unpin(segs []*segment) {
 	}
 }
 
-// emptyTrash deletes the unpinned files in the trash. What remains after an error or a crash
-// is deleted by the next Open.
+// emptyTrash deletes the files that are scheduled for deletion, except files that a snapshot still needs.
+// Files that are left behind by an error or a crash are deleted by the next Open.
 func (c *catalog) emptyTrash() {
 	var unpinned []string
 	c.mu.Lock()

@@ -60,7 +60,8 @@ func (s *segment) check(throttle func() error) error {
 	return err
 }
 
-// checkEnds verifies the header, and the index if there is one.
+// checkEnds verifies the header at the start of the segment file and, if the segment is sealed, the block
+// index at its end.
 func (s *segment) checkEnds(file *os.File) error {
 	header := make([]byte, headerSize)
 	if _, err := file.ReadAt(header, 0); err != nil {

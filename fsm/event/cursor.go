@@ -12,8 +12,9 @@ import (
 const (
 	defaultBatch = 512
 	batchBytes   = 256 << 10 // approximate size limit of a batch, which may be exceeded to complete a transaction
-	// splitBytes is the size at which a batch that is read from a file may end inside a transaction. It
-	// bounds memory use, because readers of files do not share their events.
+	// splitBytes is the size from which a batch that is read from a file is allowed to end inside a
+	// transaction. Each reader of a file decodes its own copy of the events, so without this limit a large
+	// transaction would be held in memory once per reader.
 	splitBytes = 2 * batchBytes
 
 	// maxReplays is how many cursors may read files at once. This limits open files,
@@ -30,7 +31,7 @@ type readers struct {
 	previous   *previousValues // the values that recent events have replaced
 	closed     <-chan struct{}
 	replays    chan struct{} // a semaphore that admits maxReplays readers of files
-	epoch      atomic.Uint64 // see Log.SetEpoch
+	epoch      atomic.Uint64 // the offset at which the log resumed after a backup was restored
 
 	fromRing, fromFiles atomic.Uint64 // the numbers of events delivered from memory and from files
 }
@@ -42,8 +43,8 @@ func newReaders(current func() *view, dir *directory, previous *previousValues, 
 	}
 	r.dispatcher = newDispatcher(r)
 	previous.horizon = func() uint64 {
-		// Read the head before looking at the subscriptions, because a subscription that joins in between
-		// needs the previous values from this head on.
+		// Read the head first. A subscription that joins too late to be seen by horizon needs the previous
+		// values only of events after this head, so the result is safe for it too.
 		head := current().head
 		return r.dispatcher.horizon(head, func(in *inbox) bool { return in.needsPrevious })
 	}
@@ -61,10 +62,11 @@ func (r *readers) notify() {
 // and no open file. It must not be used concurrently.
 type Cursor struct {
 	shared *readers
-	pos    uint64        // the last offset that was delivered or skipped by a gap
+	pos    uint64        // the last offset that was delivered or reported as missing
 	files  segmentReader // the position of the last read from a segment file
 	splits bool          // whether a batch may end inside a transaction
-	// urgent marks the dispatcher's cursor, which is exempt from maxReplays and is not counted in Stats.
+	// urgent is set for the dispatcher's own cursor. That cursor does not wait for one of the maxReplays
+	// slots before it reads a file, and its reads are not counted in Stats.
 	urgent bool
 }
 
@@ -132,8 +134,8 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 		return c.deliver(events, &c.shared.fromRing), nil
 	}
 	if len(v.segs) == 0 {
-		// In memory mode, this means that the event was evicted after v was published. The next view will
-		// show the gap.
+		// The event is not in the ring, and the log has no files to fall back on. It must have been evicted
+		// after v was published, so the next view will report it as a gap.
 		return Batch{}, nil
 	}
 	events, err := c.readFiles(ctx, v, limit)
@@ -201,7 +203,8 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	from := c.pos + 1
 	seg, last := v.find(from)
 	if last < from {
-		// The event has left the ring, but only the next view will show it in the file.
+		// The event has been evicted from the in-memory ring, but v was published before the event reached
+		// the file. The caller must retry with a newer view.
 		return nil, nil
 	}
 	if !seg.extends(c.files.seg) || c.files.next != from {
@@ -225,7 +228,8 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 		return nil, nil
 	}
 	// The read may have failed because the file was truncated concurrently. The writer replaces the segment
-	// in the view before truncating, so a replaced segment calls for a retry and is not damage.
+	// in the view before it truncates the file. If the segment has been replaced, the error therefore does
+	// not indicate damage, and the caller retries.
 	if other, _ := now.find(from); !other.extends(seg) {
 		return nil, nil
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSlowCursorGapsOnlyBehindRetention lets a cursor lag step by step: it gets the next event
-// as long as its segment is retained, and the exact gap afterwards.
+// TestSlowCursorGapsOnlyBehindRetention lets a cursor fall further and further behind. The cursor must get
+// its next event as long as that event's segment is retained, and afterwards a Gap that covers exactly the
+// deleted events.
 func TestSlowCursorGapsOnlyBehindRetention(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 300}
@@ -57,8 +58,8 @@ func TestMemoryModeKeepsBufferSize(t *testing.T) {
 	}
 }
 
-// TestMemoryModeDropsWholeTransactions checks that transactions are evicted as a whole. A transaction that
-// is larger than the ring becomes a gap.
+// TestMemoryModeDropsWholeTransactions checks that a log without files evicts each transaction as a whole.
+// A transaction that does not fit in memory must be reported to readers as a Gap.
 func TestMemoryModeDropsWholeTransactions(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig("")
@@ -130,8 +131,8 @@ func TestResumeInsideTransaction(t *testing.T) {
 	}
 }
 
-// TestRingAndFilesAgree reads the same events from memory and, after a
-// reopening, from the files.
+// TestRingAndFilesAgree checks that events are the same whether they are read from memory or, after the log
+// is reopened, from the segment files.
 func TestRingAndFilesAgree(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 100}
@@ -170,7 +171,8 @@ func TestRingIsBoundedByBytes(t *testing.T) {
 	}
 }
 
-// TestReplayLimit checks the limit on files read at once.
+// TestReplayLimit checks that a cursor waits while maxReplays other cursors are reading files, and
+// continues when one of them has finished.
 func TestReplayLimit(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 100}
@@ -193,8 +195,9 @@ func TestReplayLimit(t *testing.T) {
 	}
 }
 
-// TestFileEndsInsideTransaction reads a file whose last block ends inside a transaction, while the ring
-// holds the whole transaction.
+// TestFileEndsInsideTransaction checks that a cursor does not split a transaction of which only the
+// beginning has been written to the file. The first batch must end before the transaction, and the second
+// must contain all of it.
 func TestFileEndsInsideTransaction(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 2, Ring: 2})

@@ -53,8 +53,8 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestZeroedTail opens a segment that ends with zeros, as after a crash between extending the file and
-// writing its data.
+// TestZeroedTail checks that no event is lost when a segment ends with zeros, as it does after a crash
+// between extending the file and writing its data.
 func TestZeroedTail(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 20}
@@ -144,7 +144,8 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 			case seg.sealed:
 				end -= trailerSize + indexEntry*int64(len(seg.blocks))
 			case i == len(segs)-1:
-				end = seg.blocks[len(seg.blocks)-1].pos // The last event is served from the ring.
+				// The last event is read from memory, so damage to its block goes unnoticed.
+				end = seg.blocks[len(seg.blocks)-1].pos
 			}
 			if err == nil && int64(at) >= headerSize && int64(at) < end {
 				t.Fatalf("segment %d, byte %d: not found", i, at)
@@ -250,7 +251,9 @@ func TestDamageDoesNotSpread(t *testing.T) {
 		damaged := bytes.Clone(content)
 		damaged[100] ^= 4
 		writeFileRaw(t, seg.path, damaged)
-		if i > 0 { // A snapshot does not verify a segment twice, so Check has to find the damage.
+		// Snapshots skip the verification of segments that an earlier snapshot has verified, so run Check
+		// to detect the new damage.
+		if i > 0 {
 			if err := l.Check(func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}

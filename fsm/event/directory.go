@@ -19,7 +19,7 @@ import (
 // directory creates, reads and removes segment files. It does not track which of them
 // belong to the log, and is safe for concurrent use.
 type directory struct {
-	path string // empty in memory mode, where only snapshots have segments
+	path string // the directory's path, or "" if the log keeps no files
 	enc  *zstd.Encoder
 	dec  *zstd.Decoder
 

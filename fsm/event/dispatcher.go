@@ -34,23 +34,24 @@ type inbox struct {
 	needsPrevious bool
 	// woken signals the subscription that new events are due. It has capacity 1.
 	woken chan struct{}
-	// sends is set if the subscription's last batch had events to send.
+	// sends is set if the subscription's last batch had events to send. The dispatcher uses it to estimate
+	// how much CPU time waking the subscription costs.
 	sends atomic.Bool
-	// reading is the offset after which the subscription is reading, or idle if it has nothing left to read
-	// outside due.
+	// reading is the offset after which the subscription is currently reading. It holds the constant idle
+	// once the subscription has read all events that it has taken from the inbox.
 	reading atomic.Uint64
 
-	// due covers the dispatched events that the subscription may select and has not taken yet. It is
-	// guarded by dispatcher.mu.
+	// due is the range of offsets that the subscription has yet to take from the inbox. It covers every
+	// dispatched event that might match the subscription's filter. It is guarded by dispatcher.mu.
 	due span
 }
 
 // idle is the value of inbox.reading while the subscription waits for more events.
 const idle = ^uint64(0)
 
-// dispatcher wakes only the subscriptions that may select a new event, so that unaffected subscriptions use
-// no CPU time. It runs on its own goroutine. It never evaluates a filter; each subscription does that
-// itself.
+// dispatcher wakes only the subscriptions whose filters might match a new event, so that unaffected
+// subscriptions use no CPU time. It runs on its own goroutine. It never evaluates a filter; each
+// subscription does that itself.
 type dispatcher struct {
 	readers *readers
 	active  atomic.Bool   // whether any subscription has a filter
@@ -128,7 +129,8 @@ func (d *dispatcher) join(f *Filter, in *inbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.inboxes) == 0 {
-		// Set active before reading the head, so that no later event is missed.
+		// raise ignores new events while d.active is false. Set it before reading the head, so that no
+		// event after the head is missed.
 		d.active.Store(true)
 		d.pos = d.readers.view().head
 		d.cursor.pos = d.pos
@@ -178,8 +180,9 @@ func (d *dispatcher) dispatch(ctx context.Context) (cost time.Duration, more boo
 	return cost, d.pos < head
 }
 
-// classify assigns the events up to head to their topics. After about maxRound, it stops at the next
-// transaction boundary. It returns the offsets that it has skipped because it could not read them.
+// classify reads the events up to head and records which topics (classes of events that have subscribers)
+// they belong to. After running for about maxRound, it stops at the next transaction boundary. It returns
+// the offsets that it has skipped because it could not read them.
 func (d *dispatcher) classify(ctx context.Context, head uint64) (unread span) {
 	const maxRound = 5 * time.Millisecond
 	defer d.previous.release()

@@ -42,10 +42,12 @@ var ErrCorrupt = errors.New("event: corrupt")
 type Event struct {
 	record.Event
 
-	chain     uint64 // the hash chain after this event; set only for events in the ring
-	frame     atomic.Pointer[[]byte]
-	deletion  atomic.Pointer[Event] // the cached result of the unmatched method
-	undecided bool                  // whether the event was made by the placeholder method
+	chain    uint64 // the hash chain after this event; set only for events in the ring
+	frame    atomic.Pointer[[]byte]
+	deletion atomic.Pointer[Event] // the cached deletion event that Event.unmatched returns
+	// undecided is set if this event stands in for an event that the reader might not be allowed to see;
+	// see Event.placeholder.
+	undecided bool
 }
 
 // changeSize is the approximate memory use of one changed SQL row in an event.
@@ -97,9 +99,10 @@ func (e *Event) ref() (_ record.Ref, ok bool) {
 // asString returns a string that shares the bytes of an event, which never change.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// placeholder returns a substitute for e, for use when it is unknown whether the reader was allowed to see
-// the item before e. The substitute has the event type that the stream would show, but reveals nothing
-// about the item. placeholder returns nil if e has certainly created the item.
+// placeholder returns a substitute for e. It is used when the item's previous value is no longer available,
+// so that it is unknown whether the reader was allowed to see the item before e. The substitute has the
+// event type that the stream would show, but reveals nothing about the item. placeholder returns nil if e
+// is known to have created the item, because the reader cannot have seen it before.
 func (e *Event) placeholder() *Event {
 	if e.Type == record.VectorAdded || e.Type == record.StateUpdated && e.Revision == 1 {
 		return nil
@@ -146,9 +149,9 @@ type Batch struct {
 	Partial bool
 }
 
-// undecided returns the offset of the first placeholder in b, that is, of an event that the reader may or
-// may not be allowed to see. If the event is in a transaction, it returns the transaction's first offset. A
-// Subscription replaces such events with a gap.
+// undecided returns the offset of the first event in b for which the filter could not tell whether the
+// reader is allowed to see it. If that event is in a transaction, it returns the transaction's first
+// offset. A Subscription reports a Gap in place of such events.
 func (b *Batch) undecided() (offset uint64, ok bool) {
 	for _, e := range b.Events {
 		if e.undecided {

@@ -114,7 +114,7 @@ func (f *Filter) setTypes(lists []string) error {
 	return nil
 }
 
-// selectsAll reports whether the filter shows every event as it is.
+// selectsAll reports whether the filter passes every event through unchanged.
 func (f *Filter) selectsAll() bool {
 	return !f.byType && !f.byKey && f.collection == nil && f.tables == nil && f.scope == nil
 }
@@ -160,9 +160,12 @@ func (f *Filter) key() (path string, values []string, ok bool) {
 	return path, values, ok
 }
 
-// Select returns the event that a stream shows for e: e itself, a deletion if the item no longer matches,
-// or nil. If it is unknown whether the item matched before e, Select returns the deletion. If it is unknown
-// whether the item was in the reader's scope, Select returns a placeholder; see Batch.undecided.
+// Select returns the event that a stream shows for e. The result is e itself, a deletion event if e makes
+// the item stop matching the filter, or nil if the stream shows nothing.
+//
+// Without the item's previous value, Select assumes that the item matched before e. If it then cannot tell
+// whether the reader was allowed to see the item, it returns an event that reveals nothing about the item;
+// see Event.placeholder.
 func (f *Filter) Select(e *Event) *Event {
 	shown, _ := f.SelectPaced(context.Background(), e, Unpaced{}) // Unpaced never returns an error.
 	return shown
@@ -225,7 +228,8 @@ func (f *Filter) inCollection(e *Event) bool {
 		// f.collection is never empty, so an event without a collection does not match.
 		return bytes.Equal(e.Collection, f.collection)
 	}
-	// A collection name contains no colon, so comparing the prefix agrees with Event.Document.
+	// Checking the prefix "doc:{collection}:" is enough. Collection names contain no colon, so no other
+	// collection's keys can have this prefix.
 	return len(e.Key) > len(f.document) && bytes.HasPrefix(e.Key, f.document)
 }
 

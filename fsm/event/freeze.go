@@ -11,11 +11,12 @@ import (
 
 // Frozen is the log as it was at Freeze.
 type Frozen struct {
-	log    *Log
-	head   uint64
-	chain  uint64
-	segs   []*segment
-	err    error    // the error of the flush in Freeze, after which events are missing from segs
+	log   *Log
+	head  uint64
+	chain uint64
+	segs  []*segment
+	// err is set if Freeze could not flush the buffered events, which are then missing from segs.
+	err    error
 	events []*Event // the retained events, in memory mode only
 	base   uint64   // the hash chain before events[0], in memory mode only
 
@@ -94,7 +95,8 @@ func (f *Frozen) Persist(w io.Writer, attach func(f *os.File, size int64) error)
 	return nil
 }
 
-// copySealed writes the segment to w as it will be when it is sealed.
+// copySealed writes the unsealed segment to w, followed by the index and the trailer that sealing would
+// add.
 func (s *segment) copySealed(w io.Writer) error {
 	file, err := durable.Open(s.path)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// rawSeed returns a raw segment's bytes.
+// rawSeed returns a segment with the events up to head, in the uncompressed format of earlier versions.
 func rawSeed(head uint64) []byte {
 	m, b := generator{value: 30, vectors: true}, appendHeader(nil, rawMagic, 1, 0)
 	for offset := uint64(1); offset <= head; offset++ {
@@ -32,16 +32,16 @@ func fuzzLog(f *testing.F) *Log {
 	return l
 }
 
-// fixChecksum writes the checksum of the bytes before at, so that the fuzzer gets past
-// its verification.
+// fixChecksum stores the checksum of b[from:at] at b[at:], so that fuzzed input passes the checksum test
+// and reaches the code behind it.
 func fixChecksum(b []byte, from, at int) {
 	if from >= 0 && at >= from && at+4 <= len(b) {
 		binary.LittleEndian.PutUint32(b[at:], crc32.Checksum(b[from:at], castagnoli))
 	}
 }
 
-// FuzzRawSegment opens a directory whose raw segment has arbitrary content. The log must contain a gapless
-// prefix of valid records and accept new events.
+// FuzzRawSegment opens a directory in which a segment file of the old, uncompressed format has arbitrary
+// content. The log must contain a gapless prefix of valid records and accept new events.
 func FuzzRawSegment(f *testing.F) {
 	whole := rawSeed(5)
 	f.Add(whole)

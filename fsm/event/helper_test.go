@@ -120,7 +120,8 @@ func open(t testing.TB, cfg Config) *Log {
 	return l
 }
 
-// fill appends and publishes events, about per at a time, until the head reaches the offset to.
+// fill appends and publishes events until l.Head() >= to. The parameter per is the approximate number of
+// events in each call of Append.
 func fill(t testing.TB, l *Log, m generator, to uint64, per uint64) {
 	t.Helper()
 	for l.Head() < to {

@@ -6,7 +6,7 @@ import (
 )
 
 // topic is a class of events that can be recognized without evaluating a filter, such as the events of one
-// collection. It lists the subscriptions that may select these events.
+// collection. It lists the subscriptions whose filters might match these events.
 type topic struct {
 	subscribers map[*inbox]struct{}
 	touched     span // the offsets of the topic's events in the dispatcher's current round
@@ -30,8 +30,9 @@ type interests struct {
 type collectionInterest struct {
 	// all is the topic of all events of the collection.
 	all *topic
-	// unknown is the topic of the events whose previous value is unknown. Every subscriber of a topic in
-	// values also subscribes to it.
+	// unknown is the topic of the events for which the item's previous value is not available. Such an
+	// event might concern any topic in the field values, so all subscribers of those topics also subscribe
+	// to this topic.
 	unknown *topic
 	// values has a topic for each subscribed pair of JSON path and value. An event belongs to the topic if
 	// its item has that value at that path, before or after the event.
@@ -46,7 +47,7 @@ func newInterests() interests {
 	}
 }
 
-// add subscribes the inbox to topics that together cover every event that f may select.
+// add subscribes the inbox to topics that together cover every event that f can match.
 func (x *interests) add(f *Filter, in *inbox) {
 	x.change(f, func(t *topic) *topic {
 		if t == nil {
@@ -81,7 +82,9 @@ func (x *interests) change(f *Filter, edit edit) {
 	case f.byKey:
 		x.changePrefix(string(f.prefix), edit)
 	case f.tables != nil:
-	case f.byType && !f.comparesItems(): // A filter on content may change an event's type to a deletion.
+	// Subscribing by event type is not enough for a filter on content, which turns an update into a
+	// deletion when the item stops matching.
+	case f.byType && !f.comparesItems():
 		for _, name := range record.EventTypes() {
 			if t, _ := record.ParseEventType(name); f.HasType(t) {
 				changeEntry(x.types, t, edit)
@@ -160,7 +163,7 @@ func (x *interests) each(e *Event, previous *previousReader, visit func(*topic))
 		return
 	}
 	old := previous.lookUp(e)
-	if !old.Known { // The item may have matched any subscribed value before this event.
+	if !old.Known { // The previous value is unknown, so notify every subscription that selects items by value.
 		visit(c.unknown)
 		return
 	}

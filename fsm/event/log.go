@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// ringBytes is the default and maximum memory limit of the ring, for a log that also stores its events in
-// files.
+// ringBytes is the default and maximum memory limit of the ring buffer that caches the newest events. It
+// applies only to a log that also stores its events in files.
 const ringBytes = 64 << 20
 
 // Config holds the settings of a log. The number of retained events may differ between nodes, but the
@@ -183,9 +183,10 @@ func (l *Log) Stats() Stats {
 func (l *Log) Saved() uint64 { return l.saved.Load() }
 
 // Shrink frees about the given number of bytes by removing the oldest segments, and returns how many it has
-// removed. It is called when the disk is nearly full. It keeps all events from Saved on, and the active
-// segment, which will be rotated early so that the next call can remove more. A file that a snapshot shares
-// takes up space until the snapshot is deleted.
+// removed. It is called when the disk is nearly full. It never removes the active segment, or events at or
+// after the offset that Saved returns. It makes the active segment close early, so that a later call can
+// remove that segment too. A file that is shared with a snapshot takes up space until the snapshot is
+// deleted.
 func (l *Log) Shrink(bytes int64) (dropped int) {
 	if l.cfg.Dir == "" {
 		return 0

@@ -160,8 +160,9 @@ func TestSealedInPlace(t *testing.T) {
 	}
 }
 
-// TestCrashWhileSealing opens directories in the states that a crash leaves while a segment is being
-// sealed, or while a raw segment is being converted.
+// TestCrashWhileSealing recreates the files that a crash leaves while a segment's index is being appended,
+// or while a segment of the old, uncompressed format is being converted. The reopened log must have all
+// events.
 func TestCrashWhileSealing(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 300}

@@ -249,7 +249,8 @@ func (m *model) truncate() {
 	}
 }
 
-// thaw releases the pending Frozen, which is not required to survive a Truncate.
+// thaw releases m.frozen, the snapshot that an earlier step has begun, if there is one. Such a snapshot
+// cannot be expected to persist after a Truncate.
 func (m *model) thaw() {
 	if m.frozen != nil {
 		m.frozen.Release()
@@ -272,7 +273,8 @@ func (m *model) reset() {
 	m.chains = append(m.chains[:offset-1:offset-1], m.chain(offset)+1)
 }
 
-// freeze calls Freeze or, if an earlier step has done so, persists the pending Frozen.
+// freeze takes a snapshot in two steps of the test: the first call freezes the log, and the next call
+// persists the frozen state.
 func (m *model) freeze() {
 	if m.frozen == nil {
 		m.frozen, m.frozenT = m.log.Freeze(), m.cut(m.head())

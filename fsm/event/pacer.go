@@ -19,7 +19,8 @@ type Pacer interface {
 
 // Common estimates for Pacer.Work.
 const (
-	// QuickWork is how long a filter is tried before it counts as slow.
+	// QuickWork is the time budget for a first attempt to evaluate a filter. A filter that needs longer is
+	// evaluated again, with its worst-case duration as the estimate.
 	QuickWork = 5 * time.Millisecond
 	// UnknownWork is the estimate for work that may take arbitrarily long.
 	UnknownWork time.Duration = math.MaxInt64 / 2
@@ -42,8 +43,8 @@ type matcher struct {
 	err   error
 }
 
-// match reports whether f matches item, after waiting for the pacer. Unlike a request, a stream has no
-// limit on a filter's work, because it could never get past an item that exceeds the limit.
+// match reports whether f matches item, after waiting for the pacer. Requests refuse a filter that is too
+// expensive for an item, but streams do not: a stream would fail at the same event after every reconnect.
 func (m *matcher) match(f *filter.Filter, id, item string) bool {
 	if f == nil {
 		return true

@@ -19,9 +19,10 @@ const (
 	// maxPreviousInMemory is how many bytes of previous values stay in memory. Any excess is dropped or
 	// spilled to a file.
 	maxPreviousInMemory = 2 << 20
-	// maxPreviousGrowth is how many bytes of new values may be written while maxPreviousInMemory is
-	// exceeded, before the writer has to wait for the spill. Deleted values do not count, because they were
-	// already in memory.
+	// maxPreviousGrowth limits how far the writer can run ahead of the goroutine that moves previous values
+	// to disk. Once maxPreviousInMemory is exceeded, the writer can append this many bytes of new events
+	// before it has to wait. The previous values themselves do not count, because the store already held
+	// them in memory.
 	maxPreviousGrowth = 16 << 20
 	// settleInterval is how often previous values that no subscription needs are dropped, even if nothing
 	// is written.
@@ -84,8 +85,8 @@ func (p *previousValues) add(events []record.Event) {
 	}
 }
 
-// outgrown reports whether the background goroutine has fallen so far behind that the writer must call
-// settle itself.
+// outgrown reports whether the background goroutine has fallen so far behind in moving values to disk that
+// the writer must do that work itself, by calling settle.
 func (p *previousValues) outgrown() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,7 +172,7 @@ func (p *previousValues) nextToSpill() (groups []*valueGroup) {
 }
 
 // spill moves g, the oldest group in memory, to the file. If the write fails, g and all older groups are
-// dropped, and subscriptions that need them may get a gap. The caller holds settling.
+// dropped, and subscriptions that need them might report a Gap. The caller holds p.settling.
 func (p *previousValues) spill(g *valueGroup) {
 	at, err := p.file.write(g.values)
 	if err != nil {
@@ -186,8 +187,8 @@ func (p *previousValues) spill(g *valueGroup) {
 	p.dropWhile(func(g *valueGroup) bool { return g.values == nil && p.file.overwritten(g.spilled) })
 }
 
-// dropWhile drops the oldest groups for as long as obsolete returns true. It removes the spill file if no
-// spilled group remains. The caller holds settling.
+// dropWhile drops the oldest groups for as long as the callback obsolete returns true. It removes the spill
+// file if no spilled group remains. The caller holds p.settling.
 func (p *previousValues) dropWhile(obsolete func(*valueGroup) bool) {
 	p.mu.Lock()
 	n := 0

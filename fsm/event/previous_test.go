@@ -86,8 +86,9 @@ func spilled(l *Log) bool {
 	return previous.file.file != nil
 }
 
-// TestRulesOutlastTheRing checks that subscriptions with access rules get exactly their events from a
-// transaction that is larger than the ring, although the previous values were spilled to disk.
+// TestRulesOutlastTheRing publishes a transaction that is too large to stay in memory, so that the previous
+// values of its documents are moved to disk. A subscription with an access rule must still get exactly the
+// events that the rule allows.
 func TestRulesOutlastTheRing(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 8, Ring: 64})
@@ -134,7 +135,8 @@ func TestSpillIsBounded(t *testing.T) {
 	}
 }
 
-// stingyPacer allows the number of Work calls in steps, and then fails as if the context had ended.
+// stingyPacer is a Pacer that allows a limited number of Work calls, given by the field steps, and then
+// fails as if the context had ended.
 type stingyPacer struct {
 	Unpaced
 	steps int

@@ -224,8 +224,9 @@ func appendChange(dst []byte, row *record.SQLChange) []byte {
 	return append(appendMember(append(dst, ','), "table", row.Table), '}')
 }
 
-// appendKey appends a primary key. Its values have the form of a statement's parameters, except
-// that infinity becomes null: many JSON parsers refuse 9e999.
+// appendKey appends the primary key of an SQL row as a JSON object. Column values are encoded like the
+// parameters of an SQL request, except that infinity is written as null instead of 9e999, which many JSON
+// parsers refuse.
 func appendKey(dst []byte, key record.SQLKey) []byte {
 	separator := byte('{')
 	for column, v := range key.Columns() {

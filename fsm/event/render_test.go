@@ -189,7 +189,8 @@ func FuzzVectorSSE(f *testing.F) {
 	})
 }
 
-// FuzzSSE checks that no key breaks the frame or its JSON.
+// FuzzSSE checks that an event is rendered as a well-formed server-sent event with valid JSON, whatever its
+// key contains.
 func FuzzSSE(f *testing.F) {
 	f.Add("job:1", uint64(1))
 	f.Add("doc:c:\n\r\"\\", uint64(2))

@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestFreezeOutlivesTheLog calls Persist long after Freeze, when retention, sealing and new events have
-// changed every file.
+// TestFreezeOutlivesTheLog calls Persist long after Freeze, when the log has already dropped all the frozen
+// segments. The snapshot must still restore the history as it was at Freeze.
 func TestFreezeOutlivesTheLog(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}
@@ -48,8 +48,8 @@ func TestFreezeOutlivesTheLog(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderCursors restores a snapshot into logs with open cursors. The logs are behind, level with
-// or ahead of the snapshot, or have a different history.
+// TestRestoreUnderCursors restores a snapshot into logs that are behind, level with or ahead of the
+// snapshot. Cursors that were open during the restore must continue with their next event, without a gap.
 func TestRestoreUnderCursors(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}

@@ -11,8 +11,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// The index of a sealed segment lets a reader start at the block that contains its offset, and
-// verifies how the file ends.
+// A sealed segment ends with an index and a trailer. The index lets a reader start at the block that
+// contains a given offset, and the trailer shows that the file is complete.
 //
 //	index:   per block: first offset u64, position u64, length u32, raw length u32, xxhash64 of its bytes u64
 //	trailer: last offset u64, chain after it u64, number of blocks u32, magic u32,

@@ -179,7 +179,8 @@ type exactReader struct {
 	left int64
 }
 
-// Link implements durable.Linker.
+// Link implements durable.Linker. It forwards the call to the underlying reader if exactly size bytes
+// remain.
 func (x *exactReader) Link(path string, size int64) bool {
 	return x.left == size && durable.Link(x.r, path, size)
 }

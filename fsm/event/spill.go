@@ -14,11 +14,12 @@ import (
 // minSpillBytes is the minimum capacity of a spillFile, however little history the log retains.
 const minSpillBytes = 32 << 20
 
-// spillFile is a circular file for the previous values that do not fit in memory. It exists only while it is
-// needed, and is unlinked at once, so it does not outlast the process. A spillFile must not be used
-// concurrently, but its extents may be read at any time.
+// spillFile is a circular file for the previous values that do not fit in memory. It is created on demand
+// and unlinked at once, so it does not outlast the process. Its methods must not be called concurrently,
+// but extent.read is safe to call at any time.
 //
-// Each value is stored as a uvarint (oldUnknown, oldAbsent, or oldFound plus the length) followed by its JSON.
+// Each value is stored as a uvarint (oldUnknown, oldAbsent, or oldFound plus the length) followed by its
+// JSON.
 type spillFile struct {
 	dir      string
 	capacity int64

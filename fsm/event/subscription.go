@@ -57,8 +57,8 @@ func (s *Subscription) moveTo(pos uint64, partial bool) {
 // Close releases the subscription.
 func (s *Subscription) Close() { s.cursor.shared.dispatcher.leave(&s.filter, s.inbox) }
 
-// Position returns the offset up to which all selected events were returned. whole is false after a
-// Partial batch.
+// Position returns the offset up to which all selected events have been returned. The result whole is false
+// if that offset is inside a transaction.
 func (s *Subscription) Position() (offset uint64, whole bool) {
 	s.hasUnread()
 	return s.cursor.pos, !s.partial
@@ -132,15 +132,16 @@ func (s *Subscription) read(ctx context.Context, limit int) (Batch, error) {
 	return b, nil
 }
 
-// cutAt returns the part of b that precedes the offset undecided, where the filter could not tell whether
-// the reader may see an event. If that part has no events, cutAt returns a gap.
+// cutAt handles a batch in which the filter could not tell whether the reader is allowed to see an event.
+// The parameter undecided is the offset of that event, or of the start of its transaction. cutAt returns
+// the part of b before that offset, or a Gap if that part has no events.
 func (s *Subscription) cutAt(b Batch, undecided uint64) Batch {
 	events := slices.DeleteFunc(b.Events, func(e *Event) bool { return e.Offset >= undecided })
 	if len(events) > 0 {
 		return Batch{Events: events, Last: undecided - 1}
 	}
-	// Report a single gap up to the head. Most of the following events on disk also lack their previous
-	// values, and would each cause another gap.
+	// The filter could not decide because the item's previous value is no longer available. The same is
+	// true of most later events on disk, so report one gap up to the head instead of many small gaps.
 	head := s.cursor.shared.view().head
 	return Batch{Gap: &Gap{From: undecided, To: head}, Last: head}
 }

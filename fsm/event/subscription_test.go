@@ -61,15 +61,16 @@ type clientView struct {
 	useless int // the number of deletions received for items that the view did not have
 }
 
-// TestSubscriptionsAreViews lets many subscriptions begin at any offset, read quickly or
-// slowly, and compares the views that they build with the documents.
+// TestSubscriptionsAreViews runs many subscriptions that start at random offsets and read at different
+// speeds. A client that applies the events of its subscription must end up with exactly the documents that
+// match its filter.
 func TestSubscriptionsAreViews(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		ring := 4096
 		if seed%2 == 0 {
-			ring = 1 + rng.IntN(40) // Most subscriptions fall behind such a small ring.
+			ring = 1 + rng.IntN(40) // With so few events in memory, most subscriptions have to read from the files.
 		}
 		l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 20000, Retention: 1000, Ring: ring})
 		d := &documents{rng: rng, items: map[string]string{}}
@@ -153,8 +154,8 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 	}
 }
 
-// TestInterests checks that an event's topics reach every filter that selects the event, and that removed
-// filters leave nothing behind in the index.
+// TestInterests checks that the interests index finds every subscription whose filter selects an event, and
+// that removing the subscriptions leaves the index empty.
 func TestInterests(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Ring: 16, BufferSize: 16})

@@ -97,8 +97,8 @@ func (l *Log) chainAt(v *view, offset uint64) (chain uint64, ok bool) {
 	return chain, true
 }
 
-// replace publishes a history that ends at offset. The head may move forward, which cursors
-// see as a gap.
+// replace publishes segs as the new history, which ends at offset. If offset is beyond the old head,
+// cursors report the skipped offsets as a Gap.
 func (l *Log) replace(segs []*segment, offset, chain uint64) {
 	l.head, l.chain, l.readByAll = offset, chain, 0
 	l.readers.previous.clear()

@@ -7,7 +7,8 @@ import (
 )
 
 // TestTruncate truncates logs at many different offsets and then appends the events again, as a restarting
-// node does.
+// node does. Open cursors must not see the removed events, and must continue without a gap once the events
+// are back.
 func TestTruncate(t *testing.T) {
 	t.Parallel()
 	m := generator{value: 120}

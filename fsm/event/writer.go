@@ -100,13 +100,13 @@ func (s *segmentWriter) flush() error {
 // labelSum returns the checksum in the label of a block.
 func labelSum(b []byte) uint64 {
 	sum := xxhash.New()
-	_, _ = sum.Write(b[:labelSize-8]) // never fails
+	_, _ = sum.Write(b[:labelSize-8]) // Writing to a hash never fails.
 	_, _ = sum.Write(b[labelSize:])
 	return sum.Sum64()
 }
 
-// loadBlocks reads the blocks of a segment without an index, up to the last complete
-// transaction. clean is false if anything but a prefix of the index follows.
+// loadBlocks reads the blocks of an unsealed segment, up to the last complete transaction. clean is true if
+// the file ends there, or continues only with a partly written index, as after a crash during sealing.
 func loadBlocks(f io.ReaderAt, size int64) (seg *segment, clean bool, err error) {
 	header := make([]byte, headerSize)
 	if _, err := f.ReadAt(header, 0); err != nil {
