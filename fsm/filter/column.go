@@ -24,8 +24,9 @@ type columnKey struct {
 	path  string
 }
 
-// column is an inverted index of one facet. It covers the first rows of the data and is extended on demand.
-// Queries hold mu for reading, and grow holds it for writing.
+// column is an inverted index of one property of the documents, such as the value at a path. It covers the
+// first rows of the data and is extended on demand. Queries hold mu for reading, and the grow method holds
+// it for writing.
 type column struct {
 	mu sync.RWMutex
 	// rows is the number of rows indexed so far. It is changed with mu held.
@@ -90,7 +91,7 @@ func (c *column) setPresent(row uint32) {
 // and its map entry, with their spare capacity.
 const postingBytes = int64(unsafe.Sizeof(posting{})) + 64
 
-// add records that row has the value whose canonical form is form.
+// add records that row has the given value, which must be in canonical form.
 func (c *column) add(row uint32, form string) {
 	if id, known := c.ids[form]; known {
 		c.bytes += c.postings[id].add(row)

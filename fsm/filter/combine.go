@@ -60,7 +60,7 @@ func (p *parser) list(sc scope, name, value string, depth int) (node, error) {
 	return nd, nil
 }
 
-// part parses one operand of the operator name, which is $and, $or or $not.
+// part parses one operand of $and, $or or $not. name is the operator.
 func (p *parser) part(sc scope, name, value string, depth int) (node, error) {
 	if !sc.field {
 		if kindOf(value) != kindObject {

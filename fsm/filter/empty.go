@@ -5,8 +5,9 @@ package filter
 // typically results from a program omitting the condition's fields.
 func (f *Filter) HasEmpty() bool { return f != nil && f.root.hasEmpty(true) }
 
-// hasEmpty implements HasEmpty for the subtree at nd. counts is false in positions where an empty object
-// narrows the selection and so is harmless, such as under a single $not.
+// hasEmpty implements HasEmpty for the subtree at nd. The parameter counts says whether an empty object at
+// this position is reported. It is false under a single $not, for example, where an empty object excludes
+// documents instead of selecting them all.
 func (nd *node) hasEmpty(counts bool) bool {
 	switch nd.op {
 	case opObject:

@@ -2,8 +2,8 @@ package filter
 
 import "slices"
 
-// maxScannedRows is the largest number of rows for which CountValues reads the documents. For more rows, it
-// iterates over the values of a column.
+// maxScannedRows is the largest number of rows for which CountValues reads the documents themselves. For
+// more rows, it counts from the field's inverted index.
 const maxScannedRows = 64
 
 // CountValues counts how many of the given rows have each value at path, and adds the results to counts,
@@ -32,8 +32,8 @@ func (x *Index) CountValues(counts map[string]int, path string, rows Bitmap, n u
 	}
 }
 
-// countValue adds n to the count of the canonical value form. If form is an array, n is added to the count
-// of each distinct element instead.
+// countValue adds n to counts[form], where form is a JSON value in canonical form. If the value is an
+// array, n is added to the count of each distinct element instead.
 func countValue(counts map[string]int, form string, n int) {
 	switch {
 	case n == 0 || form == "":

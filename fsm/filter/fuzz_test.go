@@ -60,7 +60,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzStrings compares what Strings yields with what a decoder sees.
+// FuzzStrings checks that Strings yields the same top-level string fields that a JSON decoder finds.
 func FuzzStrings(f *testing.F) {
 	m := newGenerator(2)
 	for range 50 {

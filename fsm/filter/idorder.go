@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// maxUnsorted is the number of candidate rows that Page scans without an idOrder. When more rows are
-	// unsorted, the idOrder is extended to cover them.
+	// maxUnsorted is the largest number of candidate rows that Selection.Page scans in arbitrary order. If
+	// more rows are missing from the cached list that is sorted by id (idOrder), it adds them to the list
+	// first.
 	maxUnsorted = 512
 	// rangeRows is the size of the row ranges in which a Selection reads and sorts its candidates.
 	rangeRows = 1 << 16
 )
 
-// idOrder holds the rows of a posting, or all rows, sorted by id. Like a column, it is extended by
-// reads and costs writes nothing.
+// idOrder caches a list of rows sorted by id: either all rows, or the rows that have one particular value.
+// Reads extend the list on demand, so writes need not maintain it.
 type idOrder struct{ current atomic.Pointer[sortedRows] }
 
 // sortedRows is an immutable version of an idOrder. It covers the rows below end.
@@ -56,7 +57,8 @@ func (s *Selection) sorted(ctx context.Context) sortedRows {
 		})
 	}
 	sorted := e.Value.load()
-	// A newer reader has extended the order with rows that s.source does not have. Leave them out.
+	// The sorted list is shared, and a newer reader has added rows that did not exist when s was created.
+	// Leave these rows out.
 	if sorted.end > s.rows {
 		isLater := func(row uint32) bool { return row >= s.rows }
 		return sortedRows{slices.DeleteFunc(slices.Clone(sorted.rows), isLater), s.rows}

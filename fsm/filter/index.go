@@ -54,8 +54,8 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	return dst
 }
 
-// superset is like Rows, but uses only the columns. The result is precise for rows below exact, and may
-// contain false positives among the later rows.
+// superset is like Rows, but does not scan the rows that the cache had no room to index. The result is
+// correct for each row < exact, and can contain false positives among the later rows.
 func (x *Index) superset(dst Bitmap, f *Filter, n uint32, source Source) (rows Bitmap, exact uint32) {
 	dst = dst.sized(n)
 	q := queryPool.Get().(*query)
@@ -73,9 +73,9 @@ type extent struct {
 	bytes int
 }
 
-// CheckWork returns the error of Filter.Check if f is too expensive for any row below n for which sees
-// returns true. This way, a request is refused regardless of whether its filter could be answered from the
-// index.
+// CheckWork returns the error of Filter.Check if f is too expensive to evaluate on any of the first n rows.
+// It ignores rows that the callback sees rejects. The check does not use the cached columns, so whether a
+// request is refused does not depend on what happens to be cached.
 func (x *Index) CheckWork(f *Filter, n uint32, source Source, sees func(row uint32) bool) error {
 	if f == nil || f.Work(x.largestBelow(n, source)) <= MaxWork {
 		return nil

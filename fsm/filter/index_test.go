@@ -63,8 +63,8 @@ func TestIndexReadsOnce(t *testing.T) {
 	}
 }
 
-// TestIndexManyRows covers every representation of a posting, and queries fewer rows than have been
-// indexed.
+// TestIndexManyRows checks that Index.Rows agrees with Filter.Match for values that occur in one, a few or
+// very many rows, also when a query covers fewer rows than have been indexed.
 func TestIndexManyRows(t *testing.T) {
 	t.Parallel()
 	rows := uint32(70_000) // more rows than fit in one container of a roaring bitmap
@@ -130,8 +130,9 @@ func TestIndexConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestIndexWithinLimit uses more columns than fit in the cache, including one that is too large by itself.
-// Unindexed rows must be scanned, nothing may be rebuilt, and complete columns must still narrow the scan.
+// TestIndexWithinLimit filters on more fields than the cache can index, including one field whose index
+// alone is too large. Rows that are not indexed must be scanned, no index must be built twice, and the
+// indexes that did fit must still reduce the number of scanned rows.
 func TestIndexWithinLimit(t *testing.T) {
 	t.Parallel()
 	const rows, limit = 10_000, 600 << 10
@@ -165,7 +166,8 @@ func TestIndexWithinLimit(t *testing.T) {
 	}
 }
 
-// TestIndexPanic repeats a query after its Source has panicked.
+// TestIndexPanic checks that an index still gives correct results after its Source has panicked in the
+// middle of a query.
 func TestIndexPanic(t *testing.T) {
 	t.Parallel()
 	docs := samples(100)

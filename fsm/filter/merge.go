@@ -18,7 +18,8 @@ func Merge(dst []byte, doc, patch string) []byte {
 			old := s.value()
 			var change string
 			if changed {
-				// Replace the change with null, so that it is not added again as a new member below.
+				// Mark the change as used by setting it to null. The loop below, which appends the patch's
+				// new members, skips nulls.
 				change, changes[i].value = changes[i].value, "null"
 			}
 			if change == "null" {

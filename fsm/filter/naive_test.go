@@ -143,8 +143,8 @@ func naiveOperator(name string, operand, value any, found bool) bool {
 	panic("no operator " + name)
 }
 
-// naiveIsOperatorObject reports whether one of the names in an object that are not $and, $or,
-// $not or $text is an operator.
+// naiveIsOperatorObject reports whether object holds field operators, such as $gt, rather than a filter.
+// $and, $or, $not and $text can occur in both, so it looks for another name, also inside their operands.
 func naiveIsOperatorObject(object any) bool {
 	members, _ := object.(map[string]any)
 	for name, value := range members {

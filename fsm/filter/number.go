@@ -123,7 +123,7 @@ func (d decimal) sign() int {
 	return 1
 }
 
-// compareAbs compares absolute values. Both or neither must be zero.
+// compareAbs compares the absolute values of d and e. It must not be called if exactly one of them is zero.
 func (d decimal) compareAbs(e decimal) int {
 	if d.hugePoint != "" || e.hugePoint != "" {
 		if order := compareIntegers(d.pointText(), e.pointText()); order != 0 {
@@ -160,7 +160,8 @@ func compareIntegers(a, b string) int {
 	return byMagnitude
 }
 
-// compareDigits compares 0.a with 0.b, where neither ends in 0.
+// compareDigits compares the digit strings a and b as the fractional parts of two numbers. Neither string
+// may have trailing zeros.
 func compareDigits(a, b string) int {
 	i, j := 0, 0
 	for {

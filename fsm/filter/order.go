@@ -80,8 +80,8 @@ func rankOf(form string) rank {
 	return rankNone
 }
 
-// decideByRank evaluates a comparison on the rank of a value; decided is false if the
-// rank is not sufficient.
+// decideByRank tries to evaluate the comparison nd from r alone, the 64-bit abbreviation of a value.
+// decided is false if the full value must be compared.
 func (nd *node) decideByRank(r rank) (holds, decided bool) {
 	if nd.op == opRange {
 		holds, decided = true, true

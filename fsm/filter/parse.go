@@ -107,7 +107,8 @@ func hasOperators(path, value string) (bool, error) {
 		return false, nil
 	}
 	var operator, other string
-	// plain records that other has been set, because the empty string is a valid name.
+	// plain is set once a name that is not an operator has been seen. Testing other != "" would not work,
+	// because the empty string is a valid name.
 	plain := false
 	for s := (scanner{text: value}); s.next(); s.value() {
 		if name := s.name(); isOperator(name) {
@@ -264,7 +265,8 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 }
 
 // isOperatorObject reports whether object is a set of operators rather than a filter. $and, $or, $not and
-// $text can occur in both, so known is false if the object contains nothing else.
+// $text can occur in both. If the object contains only these, its kind cannot be determined, and the result
+// known is false.
 func isOperatorObject(object string) (yes, known bool) {
 	if kindOf(object) != kindObject {
 		return false, false

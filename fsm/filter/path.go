@@ -41,7 +41,8 @@ func findAll(values []string, queries []pathQuery, id, doc string) (object bool)
 	w := walk{values: values, levels: append(buffer[:0], make([]int, len(queries))...)}
 	for i := range queries {
 		if path := queries[i].path; isOperator(path) {
-			// The slot stays at level 0, so a member with the same name cannot overwrite this value.
+			// A special path such as $id is resolved here. Its entry in w.levels stays 0, which marks the
+			// value as final, so a document member that is itself named "$id" cannot overwrite it.
 			values[i] = valueAt(id, doc, path)
 		} else {
 			w.open++
@@ -61,14 +62,15 @@ type walk struct {
 	values []string
 	// levels holds the nesting depth at which each value was found.
 	levels []int
-	// open counts the slots whose value is not final, because it has not been found at the top level.
+	// open is the number of paths for which the search must continue. A path is settled only by a match at
+	// the top level, because a member named "a.b" takes precedence over a nested match.
 	open int
 }
 
 // object consumes the object that starts at s, at depth level, and searches it for the queries. It stops
 // early once all values are final.
 func (w *walk) object(s *scanner, queries []pathQuery, level int) {
-	// few is declared outside the loop so that it stays on the stack.
+	// Declare the buffer outside the loop, so that it does not escape to the heap.
 	var few [4]pathQuery
 	for s.next() {
 		name := s.name()

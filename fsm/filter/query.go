@@ -9,8 +9,8 @@ import (
 
 // query is one evaluation of a filter on an index, with its scratch memory.
 //
-// For a row that a column does not cover, the condition is assumed to have whichever outcome favors a
-// match. The result can therefore contain false positives, but only at or after the row in the field exact.
+// If the cache had no room to index a row, each condition is assumed to have whichever outcome lets that
+// row match. The result can therefore contain false positives, but only among the rows from query.exact on.
 type query struct {
 	index  *Index
 	rows   uint32 // the number of rows to evaluate
@@ -83,8 +83,8 @@ func (q *query) newBitmap() Bitmap {
 	return b.sized(q.rows)
 }
 
-// assume handles the unindexed rows, which start at row covered. To avoid losing a match, it treats the
-// current condition as true for them, or as false under a negation.
+// assume handles the rows that are not indexed, which are all rows >= covered. To avoid losing a match, it
+// treats the current condition as true for them, or as false under a negation.
 func (q *query) assume(dst Bitmap, covered uint32) {
 	if covered < q.rows {
 		q.exact = min(q.exact, covered)

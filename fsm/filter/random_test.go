@@ -159,8 +159,8 @@ func (m generator) text() string {
 
 func (m generator) pickInt(of ...int) int { return of[m.IntN(len(of))] }
 
-// TestTwins compares Match with the naive evaluator, and Rows with Match while
-// rows arrive in steps, on random filters and documents.
+// TestTwins checks on random filters and documents that Filter.Match agrees with the naive reference
+// implementation, and that Index.Rows agrees with Filter.Match as more and more rows are added.
 func TestTwins(t *testing.T) {
 	t.Parallel()
 	rounds := 150

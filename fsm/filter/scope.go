@@ -33,7 +33,8 @@ func (s *Scope) HasKey(key, value string) bool {
 // IsZero reports whether f is the zero Filter, which matches nothing.
 func (f *Filter) IsZero() bool { return f != nil && f.root.op == opNothing }
 
-// Restrict removes from rows the rows that do not match f. n and source are as in Rows.
+// Restrict clears the bit of each row in the bitmap rows whose document does not match f. n and source have
+// the same meaning as in Index.Rows.
 func (x *Index) Restrict(rows Bitmap, f *Filter, n uint32, source Source) {
 	if f != nil {
 		// The buffer is large enough for one segment of a document collection.

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// maxProbes is the number of documents that a Selection matches one by one. After that, it is
-// cheaper to evaluate the filters on the columns.
+// maxProbes is the number of documents that a Selection matches one by one. After that, it is cheaper to
+// evaluate the filters for all rows at once, with the inverted index.
 const maxProbes = 512
 
 // Selection pages through and counts the live rows that match a set of filters. It examines only candidate
@@ -31,7 +31,8 @@ type Selection struct {
 	size int
 
 	probes int
-	// matches holds all rows that match filters. It is nil until probes reaches maxProbes.
+	// matches holds all rows that match the filters. It is nil until maxProbes documents have been matched
+	// one by one.
 	matches Bitmap
 }
 
@@ -69,8 +70,8 @@ func (f *Filter) followsFrom(condition *node) bool {
 	return true
 }
 
-// narrow replaces the candidates with the rows that satisfy nd, provided that these rows form a single
-// posting and are fewer than the current candidates. It reports whether it did so.
+// narrow replaces the candidates with the rows that satisfy nd, provided that nd requires one particular
+// value and that fewer rows have this value than there are candidates. It reports whether it did so.
 func (s *Selection) narrow(nd *node) bool {
 	if nd.op != opEqual && nd.op != opIn && nd.op != opContains || len(nd.values) != 1 || s.size == 0 {
 		return false
@@ -139,8 +140,9 @@ func (s *Selection) contains(ctx context.Context, row uint32) bool {
 	return !slices.ContainsFunc(s.filters, func(f *Filter) bool { return !f.Match(id, doc) })
 }
 
-// evaluate sets s.matches if the columns cover all rows. If the cache has no room for the columns, the
-// candidates continue to be matched one by one, so that fetching a page does not read all documents.
+// evaluate computes s.matches from the inverted index. If the cache has no room to index all rows, it
+// leaves s.matches nil, and the candidates continue to be matched one by one. Computing s.matches without
+// the index would read all documents just to fetch one page.
 func (s *Selection) evaluate() {
 	matches := FullBitmap(nil, s.rows)
 	for _, f := range s.filters {

@@ -102,7 +102,8 @@ func (s *Sort) String() string {
 	return s.name
 }
 
-// AppendKey appends a JSON object that, with the id, encodes the Place of a document.
+// AppendKey appends a JSON object from which PlaceOf, given the same id, can recompute the document's
+// position in the sort order.
 func (s *Sort) AppendKey(dst []byte, id, doc string) []byte {
 	if !s.IsByScore() {
 		return s.paths.Append(dst, doc)
@@ -162,7 +163,7 @@ func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 	return dst
 }
 
-// SetScore stores the score of a ranked search in place. It does nothing unless s comes from
+// SetScore writes the score of a ranked search into the given Place. It does nothing unless s comes from
 // ParseSearchSort and includes ByScore.
 func (s *Sort) SetScore(place Place, score float64) {
 	for i := range place {

@@ -49,8 +49,8 @@ func naiveClass(value any) int {
 	return 5
 }
 
-// TestSortTwin compares the order of random documents with a naive one. A Place decoded
-// from AppendKey sorts the same.
+// TestSortTwin checks that Sort orders random documents as the naive reference implementation does, also
+// after their sort keys have been encoded with AppendKey and decoded again.
 func TestSortTwin(t *testing.T) {
 	t.Parallel()
 	m := newGenerator(12)

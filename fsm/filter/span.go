@@ -42,8 +42,9 @@ func (u *Update) Span() Span {
 	return SpanOf(u.Sort, u.Filter)
 }
 
-// SpanOf returns the span of the documents that match all filters; nil filters are ignored. The span's
-// Order is nil if there is neither a sort nor an equality condition. The Sort by must not sort by score.
+// SpanOf returns the index range of the documents that match all filters, in the given sort order, which
+// must not be a sort by score. Nil filters are ignored. The span's Order is nil if there is neither a sort
+// nor an equality condition.
 func SpanOf(by *Sort, filters ...*Filter) Span {
 	var conditions, equal []*node
 	for _, f := range filters {

@@ -148,8 +148,8 @@ func (u *Update) HasNow() bool {
 	return u.FiltersByTime || slices.ContainsFunc(u.edits, func(e edit) bool { return e.timed })
 }
 
-// SetsTimeIn reports whether the update writes a $now value into a top-level member that the filter f or
-// the sort order by reads.
+// SetsTimeIn reports whether the update writes a $now value into a top-level member on which the given
+// filter or sort order depends.
 func (u *Update) SetsTimeIn(f *Filter, by *Sort) bool {
 	var read []pathQuery
 	if f != nil {
@@ -180,7 +180,7 @@ func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error
 		i := slices.IndexFunc(edits, func(e edit) bool { return e.value != "" || e.strict && array })
 		switch {
 		case i < 0:
-			return append(dst, object...), nil // there is nothing to remove
+			return append(dst, object...), nil // The edits only remove members, and this value has none.
 		case object != "":
 			return nil, fault.New(fault.WrongType,
 				"%s cannot be changed: the value that would contain it is not an object", quote(edits[i].path))
@@ -242,7 +242,8 @@ func (e *edit) apply(old string) (string, *fault.Error) {
 	return "", fault.New(fault.OutOfRange, "the sum at %s would exceed 64 bits, or %d digits", quote(e.path), maxDigits)
 }
 
-// isAddend reports whether a value is a number within maxDigits.
+// isAddend reports whether value is a valid operand of "add": a number whose digit count and exponent do
+// not exceed maxDigits.
 func isAddend(value string) bool {
 	if kindOf(value) != kindNumber {
 		return false
@@ -264,7 +265,8 @@ func add(a, b string) (string, bool) {
 	}
 	sum := new(big.Rat)
 	for _, addend := range []string{a, b} {
-		// Skip zeros, because isAddend does not limit their exponent.
+		// A zero adds nothing. Skip it instead of parsing it, because isAddend accepts a zero with an
+		// arbitrarily large exponent.
 		if parseDecimal(addend).digits == "" {
 			continue
 		}

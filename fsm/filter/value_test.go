@@ -58,7 +58,8 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-// TestNumberOrder compares all pairs from a sorted list of numbers.
+// TestNumberOrder checks that every pair of numbers from a sorted list compares according to its positions
+// in the list.
 func TestNumberOrder(t *testing.T) {
 	t.Parallel()
 	ascending := [][]string{

@@ -10,8 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// maxWords is the maximum number of distinct words in a $text. Words in scripts without spaces, where each
-// character adds a word, may exceed this limit; the excess counts toward maxConditions.
+// maxWords is the maximum number of distinct words in a $text. In scripts without spaces, such as Chinese,
+// each character adds a word. Such words are allowed beyond this limit, and the excess counts toward
+// maxConditions.
 const maxWords = 64
 
 // prefixMark at the end of a search word makes it a prefix search.
@@ -73,8 +74,8 @@ func (p *parser) text(path, value string) (node, error) {
 	slices.Sort(all)
 	nd.values = slices.Compact(all)
 	if err := p.countWords(nd.values); err != nil || nd.legacy {
-		// A legacy node gets no children, because the index splits words differently and must not evaluate
-		// it.
+		// The child nodes below exist for looking up words in the index. A condition from an old record
+		// format gets none: it splits words differently from the index, so it is never evaluated there.
 		return nd, err
 	}
 	for _, word := range nd.values {
@@ -133,7 +134,8 @@ func (nd *node) score(value string) float64 {
 		if n == 0 {
 			return 0
 		}
-		// Division by 8 is exact, so the result is rounded the same way on all processors.
+		// Some processors fuse the division by a constant and the addition into one instruction, which
+		// skips a rounding step. Dividing by 8 needs no rounding, so the score is the same everywhere.
 		score += n / (n + math.Sqrt(length)/8)
 	}
 	return score

@@ -81,7 +81,8 @@ func (nd *node) boundWork(f *Filter) {
 		f.workPerByte += workToSplit
 	case opElement:
 		nd.element.boundWork()
-		// Each element takes at least two bytes, so the fixed work is spent at most once per two bytes.
+		// The nested filter's fixed cost is paid once per array element. An element and its comma take at
+		// least two bytes, so half of that cost per byte is an upper bound.
 		f.workPerByte += workToWalk + nd.element.workPerByte + nd.element.fixedWork/2
 	case opAnd, opOr, opNot, opRange:
 		for i := range nd.children {

@@ -75,7 +75,8 @@ func TestLimitOfWork(t *testing.T) {
 	}{
 		{heavy, numbers, true},
 		{heavy, arrayOf(100_000, "1"), false},
-		// An access rule comes first and fails, so the expensive condition is skipped.
+		// The first condition is false, as an access rule might be, so the expensive condition is never
+		// evaluated.
 		{`{"$and":[{"owner":"ann"},` + heavy + `]}`, numbers, false},
 		{anyOf(1000, `{"a":"x"}`), `{"a":"` + strings.Repeat("y", 1<<20) + `"}`, false},
 		{`{"a":{"$elemMatch":` + anyOf(100, `{"b":2}`) + `}}`, numbers, true},
