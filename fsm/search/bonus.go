@@ -17,8 +17,8 @@ const (
 	// stringBonus is awarded for each query word if a short string, such as a title, consists of exactly
 	// the query text.
 	stringBonus = 4
-	// inexactShare is the largest fraction of stringBonus awarded to a short string that contains all query
-	// words but is not exactly the query text.
+	// inexactShare applies to a short string that contains all query words but is not exactly the query
+	// text. Such a string gets at most this fraction of stringBonus.
 	inexactShare = 0.6
 
 	// maxReadBytes limits how many bytes of a row's long strings are read to compute its bonus.
@@ -51,8 +51,9 @@ func (p *pair) bonus(scale float64) int64 {
 	return int64(pairBonus * min(p.first.idf, p.second.idf) * scale)
 }
 
-// stringScore returns the clause's contribution to the bonus of a string that equals the query text. share
-// discounts an inexact word match, and scale is the relative weight of the field.
+// stringScore returns how much the query word c contributes to the bonus for a string that equals the query
+// text. The parameter share is below 1 if the word matched inexactly, and scale is the relative weight of
+// the field.
 func (c *clause) stringScore(share float32, scale float64) int64 {
 	return int64(stringBonus * c.idf * float64(bits.OnesCount32(uint32(c.positions))) * float64(share) * scale)
 }
@@ -70,19 +71,22 @@ type reader struct {
 	pairs  []pair
 	// counted holds the positions of the scored query words.
 	counted positions
-	// initials maps the first byte of a term to the positions of the query words that the term may match.
+	// initials is indexed by the first byte of a document word, and holds the positions of the query words
+	// that such a word might match. The other query words need not be compared with it.
 	initials [256]positions
 	splitter text.Splitter
 
-	// scales holds, at each pair's position, the highest relative weight of a field of the current row that
-	// contains the pair.
+	// scales has an entry for each pair of neighboring query words, at index pair.position. The entry is
+	// the highest relative weight among the fields of the current row that contain the pair.
 	scales [maxTyped]float64
 	// best is the highest string bonus found in the current row.
 	best int64
-	// words holds, for each word of the current string, the query positions that it matches. Compounds are
-	// split or joined to agree with the query.
+	// words holds, for each word of the current string, the query positions that it matches. If the string
+	// has "wifi" where the query has "wi fi", or the reverse, the entries follow the query's division into
+	// words.
 	words []positions
-	// shares holds, for each query position, the share of its best match in the current string.
+	// shares holds, for each query position, the fraction of the full score that the word's best match in
+	// the current string earns.
 	shares [maxTyped]float32
 }
 
@@ -177,7 +181,8 @@ func (r *reader) match(t *text.Token) (matches, joins positions) {
 // findPairs records in r.scales which pairs of query words occur in the current string. Any word may take
 // the place of a stop word.
 func (r *reader) findPairs(scale float64) {
-	// next holds the query positions at which the next word would continue a pair.
+	// next holds the positions of the query words that would complete a pair if they came next in the
+	// string.
 	var next positions
 	for _, matches := range r.words {
 		for found := next & matches & r.counted; found != 0; found &= found - 1 {

@@ -4,13 +4,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
-// stringBounds computes an upper bound on the string bonus of each row in a window, using only the postings
-// of short strings. Its arrays are reset to zero after each window.
+// stringBounds computes, for each row in a window, an upper bound on the bonus for a short string that
+// contains all query words (see stringBonus). It uses only the index, and does not read the rows. Its
+// arrays are reset to zero after each window.
 type stringBounds struct {
-	// sums holds, for each row, the sum of the best stringScore of every clause.
+	// sums holds each row's bonus on the assumption that one of its strings equals the query: the sum of
+	// the best stringScore of every query word.
 	sums [text.WindowRows]int64
-	// missing holds, for each row, the string lengths that are ruled out because some clause occurs in no
-	// string of that length.
+	// missing holds, for each row, the lengths in words that a string with all query words cannot have. A
+	// length is ruled out if some query word occurs in no string of that length.
 	missing [text.WindowRows]lengths
 	// The remaining fields are scratch space for the clause being processed.
 	scores  [text.WindowRows]int64
@@ -22,8 +24,8 @@ type stringBounds struct {
 // lengths is a set of string lengths in words, as returned by text.Posting.ShortWords. Length n is bit n-1.
 type lengths uint8
 
-// add stores in dst an upper bound on the string bonus of each match in the window, and adds the rows with
-// a positive bound to bounded.
+// add stores in dst an upper bound on the bonus (see stringBonus) of each matching row in the window. Rows
+// whose bound is positive are added to the set that bounded points to.
 func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Search, window int) {
 	w := &s.windows[window]
 	if s.query.cut || w.complete == nil {
@@ -41,8 +43,9 @@ func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Se
 		}
 	}
 	for row := range bitmap(&rows).All {
-		// A compound changes the number of words, so for a row with a compound the string lengths cannot
-		// lower the bound.
+		// A string whose word count differs from the query's normally gets only part of the bonus. A
+		// compound, such as "wifi" for "wi fi", makes the counts incomparable, so assume the full bonus for
+		// such a row.
 		closeness := 1.0
 		if !bitmap(&compounds).Contains(row) {
 			closeness = s.query.maxCloseness(^b.missing[row])
@@ -85,8 +88,8 @@ func (b *stringBounds) addClause(q *Query, c *clause, window int, rows, compound
 	return found
 }
 
-// maxCloseness returns the largest fraction of stringBonus that a string can get if its number of words is
-// in possible.
+// maxCloseness returns the largest fraction of stringBonus that a string can get, given the set of word
+// counts that the string might have.
 func (q *Query) maxCloseness(possible lengths) (closeness float64) {
 	for words := 1; words <= text.MaxShortWords; words++ {
 		switch {

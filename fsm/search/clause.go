@@ -13,7 +13,7 @@ const (
 	stemShare     = 0.8
 	compoundShare = 0.8
 	prefixShare   = 0.5
-	typoShare     = 0.5 // divided by the number of typos
+	typoShare     = 0.5 // the share for one typo; two typos earn half as much
 )
 
 // clause is a query word together with its variants: the other terms in the collection that match it, such
@@ -29,7 +29,8 @@ type clause struct {
 	maxTypos int
 	// variants maps each other term that the word matches to its share of the score.
 	variants map[string]float64
-	// completesTypo is set if the clause matches the words whose beginning is one typo away.
+	// completesTypo is set if the query word is treated as both unfinished and misspelled. It then matches
+	// every word that has a prefix within one typo of it.
 	completesTypo bool
 
 	// sorted lists the variants in term order. It is set once all variants have been found.
@@ -87,8 +88,9 @@ func (c *clause) has(by relation) bool {
 	return by == byStem && c.stems != stems{} || by == byTypo && c.maxTypos > 0
 }
 
-// share returns exactShare if the folded word equals the pattern, prefixShare if it completes a prefix
-// pattern, and 0 otherwise.
+// share returns the fraction of the score that word, in lower case and without accents, earns for the
+// pattern: exactShare if they are equal, prefixShare if the pattern is a prefix search that word begins
+// with, and 0 otherwise.
 func (p *pattern) share(word string) float64 {
 	switch {
 	case word == p.folded:

@@ -9,12 +9,13 @@ import (
 // A compound may be written as one word in the query and as two in a document ("wifi" and "wi-fi"), or the
 // reverse. The first case is handled by text.Joined tokens in the index, and the second by typedWord.join.
 
-// minCompoundPrefix is the minimum length in bytes that a prefix needs to match two adjacent words of a
-// document.
+// minCompoundPrefix is the minimum length in bytes from which a prefix search also matches two adjacent
+// document words as if they were one, as "spiderm*" matches "Spider-Man".
 const minCompoundPrefix = 5
 
-// joinedShare returns the fraction of the score that term earns if it is two document words joined
-// (text.Joined) that match the query word t. Otherwise it returns 0.
+// joinedShare handles a query word, such as "wifi", that a document writes as two words. If term is such a
+// pair of words (a text.Joined token) and matches t, it returns the fraction of the score that term earns.
+// Otherwise it returns 0.
 func (t *typedWord) joinedShare(term string) float64 {
 	word, first, ok := text.SplitJoined(term)
 	switch {
@@ -26,8 +27,9 @@ func (t *typedWord) joinedShare(term string) float64 {
 	return compoundShare * t.share(word)
 }
 
-// joinShare returns the fraction of the score that term earns if it matches t and the next query word
-// written as one word. Otherwise it returns 0.
+// joinShare handles two query words, such as "wi fi", that a document writes as one word. If term matches t
+// joined with the next query word, it returns the fraction of the score that term earns. Otherwise it
+// returns 0.
 func (t *typedWord) joinShare(term string) float64 {
 	if t.join == nil {
 		return 0
@@ -44,7 +46,8 @@ func (q *Query) isCompound(term string) bool {
 	})
 }
 
-// addCompounds adds the compounds in a block to the variants of the clauses.
+// addCompounds finds the terms in b that match the query when two words are written as one, such as "wifi"
+// and "wi-fi". It records them as variants of the corresponding query words.
 func (s *Search) addCompounds(b *text.Block) {
 	typed := s.query.typed
 	for i := range typed {

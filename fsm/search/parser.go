@@ -74,8 +74,9 @@ func (p *parser) parsePlain(input string) (rest string) {
 	return ""
 }
 
-// cutPart splits input at the next space or quoted phrase. It returns the text before it, the contents of
-// the phrase if any, and the rest. A quotation mark after a digit means inches and does not begin a phrase.
+// cutPart splits input at the next space or quoted phrase. It returns the text before that point, the
+// contents of the phrase if there is one, and the rest. A quotation mark after a digit, as in 27", is taken
+// as the symbol for inches and does not begin a phrase.
 func cutPart(input string) (bare, quoted, rest string) {
 	previous := rune(0)
 	for i, r := range input {
@@ -101,7 +102,9 @@ func (p *parser) patterns(input string, literal bool, keep func(*text.Token) boo
 		if part == "" || part == "*" || p.tooLong() {
 			continue
 		}
-		var held pattern // A pattern is held back until it is known whether the star follows it.
+		// Each pattern is visited one token late, because the last pattern becomes a prefix search if a
+		// star follows it.
+		var held pattern
 		p.splitter.Split(part, func(t *text.Token) {
 			if !keep(t) || p.tooLong() {
 				return
@@ -157,8 +160,9 @@ func (p *parser) addLoose(w pattern, count int) {
 	p.query.words[i].loose = true
 }
 
-// addPhrase adds words that must, or must not, occur in sequence. An exclusion without quotes is
-// literal only if it has several words, such as -e-mail.
+// addPhrase adds words that must occur in sequence or, if excluded is set, must not. The words of a phrase
+// match only as typed. The exception is a single excluded word without quotes, such as -dog, which also
+// matches its inflections; -e-mail counts as two words.
 func (p *parser) addPhrase(input string, quoted, excluded bool) {
 	if input == "" {
 		return

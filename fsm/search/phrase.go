@@ -21,8 +21,8 @@ type phrase struct {
 type phraseMatcher struct {
 	sequence []pattern
 	open     []partialMatch
-	// forks is set once the string has a word with several parts. The same partial match can then be
-	// reached in several ways, and must be deduplicated.
+	// forks is set once the string has had a word that is reported both as a whole and in parts, such as
+	// CO₂. The same partial match can then be reached in several ways, and must be deduplicated.
 	forks bool
 }
 
@@ -42,8 +42,9 @@ func (m *phraseMatcher) step(t *text.Token) (from int, found bool) {
 	if t.Kind == text.Pair || t.Kind == text.Joined {
 		return 0, false
 	}
-	// Drop the partial matches that can no longer continue. A Part token drops nothing, because the whole
-	// word is reported after its parts, at an earlier position.
+	// Drop the partial matches that needed a word at an earlier position than t. Do not do this if t is
+	// only a part of a word, such as the 2 of CO₂: the whole word is reported afterwards, with the position
+	// of its first part, and might still continue them.
 	if len(m.open) > 0 && t.Kind != text.Part {
 		m.open = slices.DeleteFunc(m.open, func(o partialMatch) bool { return o.next < t.Position })
 	}

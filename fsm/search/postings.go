@@ -50,9 +50,10 @@ func (s *Search) occurs(c *clause, asPrefix bool) bool {
 	return false
 }
 
-// lookUp finds the terms of each clause in a window, and updates the clauses' row counts. It returns the
-// live rows that contain at least one scored clause, and the live rows that contain every scored clause. It
-// must be called for the windows in order.
+// lookUp finds the index terms that match each query word in the given window of rows, and updates the
+// words' row counts. Of the words that count toward the score, the first result holds the live rows that
+// contain at least one, and the second result the live rows that contain all. lookUp must be called for the
+// windows in order.
 func (s *Search) lookUp(window int) (some, every text.Set) {
 	w := &s.windows[window]
 	copy(every[:], w.live)

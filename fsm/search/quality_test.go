@@ -82,7 +82,8 @@ func readTitled(t testing.TB) (*collection, map[string]string) {
 	return c, ids
 }
 
-// TestTitles types titles as people do, and checks how often their documents are found.
+// TestTitles searches for document titles, altered in the ways that people type them, and checks that a
+// minimum fraction of the searches has the right document among the first hits.
 func TestTitles(t *testing.T) {
 	t.Parallel()
 	c, ids := readTitled(t)
@@ -121,8 +122,8 @@ func TestTitles(t *testing.T) {
 	}
 }
 
-// TestUnfinishedTitles types the one-word titles of nine or more letters without their last two
-// letters, and with a typo at each position.
+// TestUnfinishedTitles searches for one-word titles of nine or more letters, with the last two letters left
+// out and with one typo. At least 90% of the searches must have the title among their first 10 hits.
 func TestUnfinishedTitles(t *testing.T) {
 	t.Parallel()
 	c, ids := readTitled(t)

@@ -18,11 +18,13 @@ const (
 	// maxTyped is the number of leading query words whose order affects the score. It equals the number of
 	// bits in the type positions.
 	maxTyped = 32
-	// maxRead is the maximum number of matches that are read to compute a word order bonus. The matches
-	// with the highest possible total scores are chosen.
+	// maxRead is the maximum number of matching documents that are read to compute a word order bonus. If
+	// there are more, the search reads the documents for which the base score plus an upper bound on the
+	// bonus is highest.
 	maxRead = 1000
-	// minJoinedPrefix is the minimum number of characters that an unfinished word needs for its compound
-	// with the preceding word to match as a prefix.
+	// minJoinedPrefix applies when the last query word is unfinished. Once that word has this many
+	// characters, it is also joined to the preceding word and matched as a prefix, so that "note boo" finds
+	// "notebook".
 	minJoinedPrefix = 3
 )
 
@@ -72,8 +74,9 @@ type word struct {
 	loose bool
 	// positions holds the indexes in Query.typed at which a scored word occurs.
 	positions positions
-	// unfinished is set for the last word under Options.Prefix. Only this word can be completed
-	// despite a typo, because that takes a pass over the vocabulary.
+	// unfinished is set for the last query word if Options.Prefix is set. Only this word is matched as a
+	// prefix that might also contain a typo, because finding such matches takes a pass over all words of
+	// the collection.
 	unfinished bool
 }
 
@@ -94,7 +97,7 @@ type pattern struct {
 	term    string // the word in the form of text.Token.Term
 	folded  string // the word in lower case and without accents
 	prefix  bool   // whether the word also matches as a prefix
-	literal bool   // whether the word is part of a phrase, and so has no variants
+	literal bool   // whether the word is part of a phrase, where inflections and typos do not match
 }
 
 // Ranks reports whether the query has a word by which to rank. If not, all matches score 0.

@@ -99,9 +99,9 @@ func (s *Scores) Of(segment int, row uint32) float64 {
 	return float64(s.base[segment][row]+bonus) / scoreScale
 }
 
-// scan calls visit for each match with its base score. It returns the matches that should be read for a
-// bonus, highest possible score first. It may skip rows that cannot reach *threshold, which visit may
-// raise.
+// scan calls visit for each match with its base score. It returns the matches whose documents should be
+// read to compute a word order bonus, in descending order of base score plus maximum bonus. It skips rows
+// whose score cannot reach *threshold. visit is allowed to raise *threshold during the scan.
 func (s *Search) scan(ctx context.Context, threshold *int64, visit func(scoredRow)) (*top, error) {
 	promising := &top{search: s, k: s.query.maxRead}
 	scorer := newScorer(s)

@@ -15,7 +15,7 @@ import (
 // cannot make up the difference.
 type scorer struct {
 	search      *Search
-	clauses     []boundedClause // the scored clauses, highest limit first
+	clauses     []boundedClause // the query words that count toward the score, in descending order of maxScore
 	normalizers []normalizer    // one normalizer per searched field
 	*accumulators
 }
@@ -24,10 +24,11 @@ type boundedClause struct {
 	*clause
 	// limit is the clause's maxScore.
 	limit float64
-	// pairs lists the word pairs that the clause forms with itself or with an earlier clause.
+	// pairs lists the pairs of neighboring query words that consist of this word and either itself or a
+	// word that comes earlier in scorer.clauses.
 	pairs []boundedPair
 	// rest is the most that this clause and all later clauses can add to the score of a row, excluding
-	// stringBonus. alone is the same bound for a row that contains none of the earlier clauses.
+	// stringBonus. The field alone is the same bound for a row that contains none of the earlier clauses.
 	rest, alone int64
 	// found holds the candidate rows of the current window that contain the clause.
 	found text.Set
@@ -43,7 +44,7 @@ type accumulators struct {
 	scores      [text.WindowRows]int64
 	bonuses     [text.WindowRows]int64
 	frequencies [text.WindowRows]int64   // the term frequency of the current clause
-	shares      [text.WindowRows]float32 // the share of the current clause's best matching term
+	shares      [text.WindowRows]float32 // the score fraction of the current clause's best match
 	strings     stringBounds
 	postings    []text.Posting
 }
@@ -114,7 +115,7 @@ func (r *scorer) score(window int, threshold int64, visit func(row uint32, score
 	}
 }
 
-// drop removes the candidates whose score plus bonus so far is below least.
+// drop removes the candidate rows whose score plus bonus so far is below the given minimum.
 func (r *scorer) drop(candidates *text.Set, least int64) {
 	for row := range bitmap(candidates).All {
 		if r.scores[row]+r.bonuses[row] < least {

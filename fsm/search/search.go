@@ -82,9 +82,10 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 	return s, nil
 }
 
-// findVariants finds the inflections, typo corrections and compounds that match each clause. Typos are
-// corrected only if no form of the word occurs in the collection. An unfinished word is completed despite a
-// typo only if, in addition, no word begins with it.
+// findVariants finds the inflections, typo corrections and compounds that match each query word. Typos are
+// corrected only if no form of the word occurs in the collection. If, in addition, the word is unfinished
+// and no word in the collection begins with it, it also matches words whose beginning differs from it by
+// one typo.
 func (s *Search) findVariants(ctx context.Context) error {
 	for _, by := range []relation{byStem, byTypo} {
 		var related []*clause

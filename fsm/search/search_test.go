@@ -213,8 +213,9 @@ func TestExactAmongMany(t *testing.T) {
 	}
 }
 
-// TestPairAmongSkipped checks that the scorer does not skip a row that beats an earlier row only through
-// its pair bonus. It tries many word frequencies in order to hit that case.
+// TestPairAmongSkipped covers a row that outranks an earlier row only because of its bonus for two adjacent
+// query words. The scorer, which skips rows that cannot be among the best, must not skip this row. The test
+// tries many word frequencies in order to produce that case.
 func TestPairAmongSkipped(t *testing.T) {
 	t.Parallel()
 	for frequent := range 60 {
@@ -319,8 +320,8 @@ func TestRefusals(t *testing.T) {
 	mustParse(t, strings.Repeat("again ", 100_000), "", nil)
 }
 
-// TestUncachedLimit checks the memory limit of a search that matches all words while the cache has no room
-// for the index.
+// TestUncachedLimit searches while the cache has no room, so that each search builds a temporary index. A
+// prefix that matches all words must fail with fault.Overloaded, and a narrower prefix must succeed.
 func TestUncachedLimit(t *testing.T) {
 	t.Parallel()
 	segment := Segment{Index: &filter.Index{Cache: cache.New()}, Rows: 200, Live: filter.FullBitmap(nil, 200), Matches: filter.FullBitmap(nil, 200)}

@@ -130,8 +130,8 @@ func (q *twinQuery) present(docs []twinDoc) map[string]bool {
 	return present
 }
 
-// shares returns the terms in present that match the unquoted query word typed, each with its share of the
-// score.
+// shares returns the terms that match the given unquoted query word, each with the fraction of the score
+// that it earns. The map present holds all terms of the documents.
 func (q *twinQuery) shares(present map[string]bool, typed string) map[string]float64 {
 	english, _ := languageNamed("english")
 	word, isPrefix := strings.CutSuffix(typed, "*")
@@ -400,8 +400,8 @@ func checkHits(t *testing.T, q *twinQuery, got answer, scores map[string]float64
 	}
 }
 
-// checkPrefix checks that the hits in short are a prefix of the hits in long, and that their scores agree
-// with Search.Scores.
+// checkPrefix compares two answers to the same query with different limits. The hits of the shorter answer
+// must be the first hits of the longer answer, and their scores must agree with Search.Scores.
 func checkPrefix(t *testing.T, q *twinQuery, short, long answer) {
 	t.Helper()
 	if n := len(short.ids); !slices.Equal(short.ids, long.ids[:n]) || !slices.Equal(short.scores, long.scores[:n]) {

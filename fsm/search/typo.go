@@ -42,15 +42,17 @@ func (l letters) maxTypos() int {
 	return 0
 }
 
-// near reports whether the two words may be at most typos edits apart. It relies on the fact that an edit
-// adds at most one letter and removes at most one, and does only one of the two if it changes the length.
+// near is a quick test that returns false only if the two words are more than the given number of typos
+// apart. It counts the letters that only one of the words has. A typo adds at most one letter and removes
+// at most one, and does not do both if it changes the length.
 func (l letters) near(o letters, typos int) bool {
 	longer := int(l.count - o.count)
 	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos &&
 		bits.OnesCount64(o.bag&^l.bag)+max(longer, 0) <= typos
 }
 
-// mayBegin reports whether a word may be within one typo of the beginning of another word.
+// mayBegin is a quick test that returns false only if no prefix of the word summarized by o is within one
+// typo of the word summarized by l.
 func (l letters) mayBegin(o letters) bool {
 	return bits.OnesCount64(l.bag&^o.bag) <= 1 && o.count >= l.count-1
 }
@@ -63,10 +65,10 @@ func beginsWithTypo(term, typed string) bool {
 		w, wordRest := cutLetter(word)
 		if t != w {
 			next, tail := cutLetter(typedRest)
-			return strings.HasPrefix(word, typedRest) || // typed has an extra letter
-				strings.HasPrefix(wordRest, typed) || // typed omits a letter
-				strings.HasPrefix(wordRest, typedRest) || // typed has a wrong letter
-				next == w && strings.HasPrefix(wordRest, t+tail) // typed has two letters swapped
+			return strings.HasPrefix(word, typedRest) || // The user typed an extra letter.
+				strings.HasPrefix(wordRest, typed) || // The user omitted a letter.
+				strings.HasPrefix(wordRest, typedRest) || // The user typed a wrong letter.
+				next == w && strings.HasPrefix(wordRest, t+tail) // The user swapped two letters.
 		}
 		typed, word = typedRest, wordRest
 	}
@@ -117,8 +119,8 @@ func (x typoIndex) add(number int, term string) {
 	}
 }
 
-// near calls visit for each term that may be within the number of typos tolerated for word, which must be
-// long enough to tolerate at least one. A term may be visited more than once.
+// near calls visit for each term that might be a correction of word, given the number of typos that word's
+// length allows. word must have at least oneTypoLetters letters. A term can be visited more than once.
 func (x typoIndex) near(word string, visit func(number int, l letters)) {
 	r, own := []rune(word), lettersOf(word)
 	typos := own.maxTypos()

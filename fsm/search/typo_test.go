@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestTypoIndexMissesNothing compares typoIndex with a brute-force use of Distance, for typos at all
-// positions of a word.
+// TestTypoIndexMissesNothing checks that typoIndex finds every word that a brute-force comparison with
+// Distance finds, for typos at all positions of a word.
 func TestTypoIndexMissesNothing(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))

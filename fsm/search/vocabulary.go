@@ -56,8 +56,8 @@ const (
 // stemsPerStep is the number of terms that one call of lexicon.grow stems.
 const stemsPerStep = 4096
 
-// expand searches the given field for variants of each of the clauses, and adds them to the clause. by
-// selects the kind of variant.
+// expand searches the given field for variants of each of the clauses, and adds them to the clause. The
+// last argument selects the kind of variant: byStem or byTypo.
 func (s *Search) expand(ctx context.Context, clauses []*clause, field int, by relation) error {
 	x := expansion{clauses: clauses, by: by}
 	if by == byStem {

@@ -14,7 +14,8 @@ type window struct {
 	first         uint32        // the window's first row within the segment
 	blocks        []text.Blocks // the index blocks of each searched field
 	live, matches filter.Bitmap // the window's parts of Segment.Live and Segment.Matches
-	// complete holds the live rows that contain every scored clause. It is nil if there are no such rows.
+	// complete holds the live rows that contain every query word that counts toward the score. It is nil if
+	// there are no such rows.
 	complete *text.Set
 }
 
@@ -34,8 +35,9 @@ func (w *window) allBlocks(yield func(field int, b *text.Block) bool) {
 // select most of the index.
 func maxUncachedBytes(rows uint32) int64 { return 8<<20 + 64*int64(rows) }
 
-// load divides the segments into windows, and finds or builds their blocks. Where the cache has
-// no room, it builds blocks with only the terms that the query may need.
+// load divides the segments into windows of up to text.WindowRows rows, and finds or builds the word index
+// of each window. Where the cache has no room, it builds a temporary index of only the terms that might
+// match the query.
 func (s *Search) load(ctx context.Context) error {
 	s.statistics.fields = make([]fieldStatistics, len(s.query.fields))
 	s.windows = make([]window, 0, len(s.segments))
