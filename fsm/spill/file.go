@@ -23,8 +23,9 @@ type File struct {
 	err                   error
 }
 
-// schema sets up the database and begins a transaction that is never committed. SQLite writes pages to the
-// file when its 8 MiB cache is full.
+// schema sets up the database and begins a transaction. The transaction is never committed, because the
+// data is temporary. Memory use is still bounded, because SQLite writes pages to the file when its 8 MiB
+// cache is full.
 const schema = `PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-8192;
 	CREATE TABLE entries (key BLOB PRIMARY KEY, value BLOB); BEGIN`
 
