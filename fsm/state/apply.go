@@ -36,8 +36,9 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 			item.ExpiresAt = old.ExpiresAt
 		}
 	}
-	// Do not reuse a revision that was issued before a backup was restored. A revision never exceeds the
-	// offset of its event, so all such revisions are at most c.Epoch.
+	// After a backup has been restored, clients may still hold revisions that were issued after the backup
+	// was taken, and these must not be issued again. A revision never exceeds the offset of its event, so
+	// they are all at most c.Epoch, the offset at which the event log resumed after the restore.
 	item.Revision = max(item.Revision, c.Epoch) + 1
 	s.replace(c, old, item, p.Key, p.Value)
 	return record.Result{
@@ -61,8 +62,8 @@ func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Erro
 		return cmp.Or(checkPut(c, p, nil, item), denied)
 	}
 	if denied != nil && (denied.Code == fault.NotFound || p.IfRevision != record.Some(0)) {
-		// A create-only put (if_revision 0) of a readable key does not get here, so that it reports the
-		// revision mismatch below.
+		// The condition above exempts a create-only put (if_revision 0) of a key that the client is allowed
+		// to read. If that key exists, the put fails below with a revision mismatch instead of this denial.
 		return denied
 	}
 	if p.IfExists && !exists {
@@ -81,7 +82,8 @@ func authorize(c *record.Change, key string, verb record.Verbs, versions ...stri
 		return nil
 	}
 	if ref, ok := record.RefOfKey(key); ok {
-		// Pass a clone, so that versions does not escape to the heap in calls without a guard.
+		// The slice passed to Authorize escapes to the heap. Pass a clone, so that callers need not
+		// allocate versions when there are no access rules.
 		return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 	}
 	return nil
@@ -254,8 +256,8 @@ func (s *Store) live(c *record.Change, key string) *Item {
 	return nil
 }
 
-// unstaged returns the committed items, less any items that the current entry has pruned. The staged
-// changes apply on top of this set.
+// unstaged returns the committed items, without the items that the current entry has removed with a delete
+// by filter. The staged changes apply on top of this set.
 func (s *Store) unstaged() itemSet {
 	if s.pruned.items.BTreeG != nil {
 		return s.pruned.items

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// MaxIndexes is the maximum number of indexes that the log can declare for a collection. Declaring another
-// index drops the least recently used index.
+// MaxIndexes is the maximum number of replicated indexes, created by record.DocIndex, that a collection can
+// have. Creating another index drops the least recently used index.
 const MaxIndexes = 8
 
 // Index describes a declared index: an ordered index of documents that a record.DocIndex has created on all
@@ -52,9 +52,9 @@ func (s *Store) RestoreIndex(i *Index) {
 	in.enabled, in.usedAt = i.Enabled, i.UsedAt
 }
 
-// indexOfUpdate returns the index that an update of the given record format may use, or nil. From
-// record.FormatPlans on, the index must be declared and enabled. An older update may use any index, or
-// start to build a local index.
+// indexOfUpdate returns the index that an update by filter is allowed to use, or nil. If the update's
+// record format is record.FormatPlans or newer, the index must have been created and enabled by log
+// records. An update in an older format can use any index, or start to build an index on this node alone.
 func (s *Store) indexOfUpdate(collection string, order *filter.Sort, format uint64, now int64) *index {
 	x := &s.indexes
 	x.mu.Lock()
@@ -74,7 +74,7 @@ func (s *Store) indexOfUpdate(collection string, order *filter.Sort, format uint
 }
 
 // DropIdleIndexes periodically drops the indexes that were unused for longer than indexIdle. The writer
-// calls it when the store's time advances from before to now.
+// calls it whenever the store's time advances, with the previous and the new time.
 func (s *Store) DropIdleIndexes(before, now int64) {
 	sweepInterval := indexIdle.Milliseconds() / 10
 	if before/sweepInterval == now/sweepInterval {

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Patch stages the change of a document. It keeps the expiry.
+// Patch stages a JSON merge patch of a document. The document keeps its expiry time.
 func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	refuse := refusal(c, record.KindDocPatch)
 	old := s.live(c, string(p.Key))

@@ -45,8 +45,9 @@ func (d *Documents) visitor(yield func(id, doc string) bool) func(*Item) bool {
 }
 
 // Span yields the documents in span, in the span's order, from an ordered index. It returns false if there
-// is no index that an update of the given record format may use, or if it reaches a truncated index key,
-// from which the order is unknown.
+// is no index that an update of the given record format is allowed to use. It also returns false when it
+// reaches a sort key that the index had to truncate, because the index might not have such documents in the
+// right order.
 func (d *Documents) Span(span *filter.Span, format uint64, yield func(id, doc string) bool) (ok bool) {
 	in := d.store.indexOfUpdate(d.collection, span.Order, format, d.now)
 	return in != nil && in.ascend(span, d.visitor(yield))

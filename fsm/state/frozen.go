@@ -54,8 +54,8 @@ func (f *Frozen) Encode(emit func(block []byte) error) error {
 	return f.EncodeRest(emit)
 }
 
-// encodeItems passes blocks of items to emit. It omits the items whose snapshot interval (Item.interval) is
-// less than since.
+// encodeItems passes blocks of items to emit. It includes only the items with Item.interval >= since, which
+// lets an incremental snapshot omit the items that earlier snapshots have saved.
 func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockItems)
@@ -121,9 +121,9 @@ func (w *blockWriter) flush() {
 	}
 }
 
-// Builder restores a Store from the blocks that Frozen.Encode has produced. To restore an incremental
-// snapshot, call NextRun before adding the blocks of each run, and finally add the blocks from
-// Frozen.EncodeRest.
+// Builder restores a Store from the blocks that Frozen.Encode has produced. An incremental snapshot
+// consists of several files of items, called runs. To restore it, call NextRun before adding the blocks of
+// each run, and finally add the blocks from Frozen.EncodeRest.
 type Builder struct {
 	store   *Store
 	lastKey string
@@ -175,8 +175,8 @@ func (b *Builder) Add(block []byte, items []*Item) error {
 	return corrupt("unknown block kind")
 }
 
-// NextRun begins the next run of an incremental snapshot. Its items replace items with the same keys from
-// earlier runs.
+// NextRun begins the next run (file of items) of an incremental snapshot. Its items replace items with the
+// same keys from earlier runs.
 func (b *Builder) NextRun() {
 	b.lastKey = ""
 	b.runs++
@@ -232,7 +232,7 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		if _, duplicate := s.tombstones.byKey.Get(tombstone{key: key}); duplicate {
 			return corrupt("a key has two tombstones")
 		}
-		if b.runs > 0 { // An earlier run of an incremental snapshot may still contain the deleted key.
+		if b.runs > 0 { // An incremental snapshot may have saved the item before it was deleted, so remove it.
 			old, _ := s.items.Delete(pivot(key))
 			s.expiry.replace(old, nil)
 			s.size.Items -= old.size()

@@ -21,10 +21,12 @@ type index struct {
 	collection string
 	order      *filter.Sort
 
-	lease   *cache.Lease // the cache lease of a local index, or nil if the log has declared the index
-	enabled bool         // whether apply may use the index
-	usedAt  int64        // the store's time when an update last used the index
-	bytes   int64        // the memory use, which is a forecast until the index is built
+	// lease reserves cache memory for an index that exists only on this node. It is nil if a log record has
+	// created the index.
+	lease   *cache.Lease
+	enabled bool  // whether updates by filter are allowed to use the index
+	usedAt  int64 // the store's time when an update last used the index
+	bytes   int64 // the memory use, which is a forecast until the index is built
 	dropped atomic.Bool
 
 	built   chan struct{} // closed when the build has ended, even if the index was dropped
@@ -129,7 +131,8 @@ func (in *index) replaceIn(entries entrySet, r replacement) (bytes int64) {
 }
 
 // ascend waits until the index is built, and passes the items in span to yield. It stops and returns false
-// at a truncated order key, because the order is unknown from there on. Only the writer may call it.
+// when it reaches a sort key that was truncated, because the index might not have such items in the right
+// order. Only the writer may call it.
 func (in *index) ascend(span *filter.Span, yield func(*Item) bool) (ok bool) {
 	<-in.built
 	if ok = in.isBuilt(); !ok {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxLocalIndexes is how many local indexes a collection has at most.
+	// maxLocalIndexes is the maximum number of indexes per collection that a node builds on its own,
+	// without a log record.
 	maxLocalIndexes = 16
 	// indexIdle is how long an unused index is kept.
 	indexIdle = 10 * time.Minute
@@ -126,7 +127,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// evict drops an index that the cache has evicted, unless the log has declared the index in the meantime.
+// evict drops an index that the cache has evicted, unless a log record has meanwhile made the index part of
+// the replicated state.
 func (x *indexes) evict(in *index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -51,8 +51,8 @@ const (
 	indirect      = 1<<16 - 1
 )
 
-// newItem copies key and value, so that the item does not keep the memory of the entry
-// alive.
+// newItem returns an Item with copies of key and value, so that the item does not keep the memory of the
+// Raft log entry alive.
 func newItem[K, V string | []byte](key K, value V) *Item {
 	size := len(key) + len(value)
 	if size > maxSmallBytes {
@@ -75,7 +75,8 @@ func newLargeItem(key, value string) *Item {
 	return &large.Item
 }
 
-// Derived returns an item that is computed when it is read, not stored.
+// Derived returns an Item for a key that is not in the store but is computed on each read, such as a
+// "docidx:" key.
 func Derived(key, value string) *Item {
 	item := newLargeItem(key, value)
 	item.Revision = 1

@@ -8,7 +8,8 @@ import (
 	"unsafe"
 )
 
-// TestItemLayouts tests item sizes around word boundaries and around the size limit of small items.
+// TestItemLayouts checks that an Item and its copy with a new expiry time keep their key, value and
+// revision, for sizes around word boundaries and around maxSmallBytes.
 func TestItemLayouts(t *testing.T) {
 	for _, size := range []int{0, 1, 3, 4, 5, 12, maxSmallBytes, maxSmallBytes + 1, indirect, 1 << 20} {
 		for _, keyLen := range []int{0, size / 2, size} {
@@ -31,7 +32,8 @@ func TestItemLayouts(t *testing.T) {
 	}
 }
 
-// TestCollectorSkipsSmallItems is not parallel, because it measures the heap.
+// TestCollectorSkipsSmallItems checks that the garbage collector does not scan the memory of small items.
+// It is not parallel, because it measures the heap.
 func TestCollectorSkipsSmallItems(t *testing.T) {
 	scanned := func() int64 {
 		runtime.GC()

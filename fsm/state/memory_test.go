@@ -16,8 +16,9 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestMemoryFollowsTheHeap writes keys in random order, then replaces or deletes most of them.
-// It is not parallel, because it measures the heap.
+// TestMemoryFollowsTheHeap checks that Store.Memory stays close to the measured heap size when keys are
+// written in random order, and when most of them are then replaced or deleted. It is not parallel, because
+// it measures the heap.
 func TestMemoryFollowsTheHeap(t *testing.T) {
 	for _, c := range []struct {
 		name        string

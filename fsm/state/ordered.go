@@ -18,7 +18,9 @@ type Ordered struct {
 
 	index   *index
 	entries entrySet
-	staged  []replacement // uncommitted changes in entries, which are undone before the first read
+	// staged lists the uncommitted changes that the copy in entries contains. Readers must not see them, so
+	// they are undone in the copy before the first read.
+	staged []replacement
 }
 
 // ByID returns the documents of collection, sorted by id. It must not run concurrently with Commit.

@@ -9,20 +9,21 @@ import "slices"
 // that output identify the items of the runs that were deleted.
 type Progress struct {
 	runs    []runInfo
-	next    uint32 // the first snapshot interval that no run covers
+	next    uint32 // the lowest Item.interval whose items are in no run yet
 	deleted uint64 // the position of the newest tombstone when the first run was written
 	written int64  // the value of Size.Written when the newest run was written
 }
 
-// runInfo describes one run of an incremental snapshot. since is the first snapshot interval whose items
-// the run contains.
+// runInfo describes one run (file of items) of an incremental snapshot. The run contains the items with
+// Item.interval >= since.
 type runInfo struct {
 	since uint32
 	bytes int64
 }
 
 const (
-	// maxAmplification limits the total size of the runs, as a multiple of the size of the live items.
+	// maxAmplification limits the total size of the files of an incremental snapshot, as a multiple of the
+	// size of the live items.
 	maxAmplification = 3
 	// maxRuns limits the number of runs, because each run is a file. At the limit, the newest mergedRuns
 	// runs are merged, along with preceding runs that are no larger than the merged result. Merging runs of
@@ -31,7 +32,7 @@ const (
 	mergedRuns = 16
 )
 
-// Pending estimates the size of the next run in bytes.
+// Pending estimates the size in bytes of the file of items that the next incremental snapshot will write.
 func (p *Progress) Pending(size Size) int64 {
 	_, bytes := p.plan(size)
 	return bytes
@@ -58,8 +59,9 @@ func (p *Progress) plan(size Size) (kept int, bytes int64) {
 	return kept, min(changed, size.Items)
 }
 
-// advance plans a new run that ends with the given snapshot interval. It returns the resulting Progress,
-// the number of existing runs that are kept, and the first interval of the new run.
+// advance plans the next run (file of items) of an incremental snapshot, for a store that was frozen at the
+// given value of Store.interval. It returns the resulting Progress, the number of existing runs that are
+// kept, and the lowest Item.interval that the new run must include.
 func (p *Progress) advance(size Size, interval uint32) (after Progress, kept int, since uint32) {
 	kept, bytes := p.plan(size)
 	switch {
@@ -87,7 +89,8 @@ func (f *Frozen) EncodeRun(p Progress, emit func(block []byte) error) (after Pro
 	return after, kept, f.encodeItems(since, emit)
 }
 
-// Restored returns the progress of a store that was restored from runs of these sizes.
+// Restored returns the Progress of a store that was restored from an incremental snapshot. runs holds the
+// sizes of the snapshot's files of items.
 func Restored(runs []int64) Progress {
 	p := Progress{next: uint32(len(runs)) + 1}
 	for i, bytes := range runs {

@@ -198,11 +198,11 @@ func TestTombstoneLimit(t *testing.T) {
 	}
 	w.Store = build(t, encode(t, w.Freeze()))
 	for i, want := range map[int]uint64{
-		0:        4, // tombstone of revision 3 evicted, which raised the floor to 3
-		1:        4, // tombstone of revision 1 evicted
-		500:      2, // tombstone of revision 1 kept
-		keys - 1: 5, // tombstone of revision 4 kept; the key had started above the floor
-		keys:     4, // a key that never existed
+		0:        4, // The tombstone, with revision 3, was evicted. Keys without a tombstone now start at 4.
+		1:        4, // The tombstone, with revision 1, was evicted.
+		500:      2, // The tombstone, with revision 1, was kept.
+		keys - 1: 5, // The key was created after the first eviction, at revision 4. Its tombstone was kept.
+		keys:     4, // The key never existed.
 	} {
 		if res := w.put(4, key(i), "1"); res.Revision != want {
 			t.Errorf("key %d comes back at revision %d, want %d", i, res.Revision, want)

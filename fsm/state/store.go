@@ -54,7 +54,8 @@ type Store struct {
 	pruned     pruning
 	expiry     expiryIndex // the items that expire, including staged changes
 	tombstones tombstones  // the deleted keys, including staged changes
-	interval   uint32      // the current snapshot interval, which starts at 1 and grows with each Freeze
+	// interval numbers the periods between snapshots. It starts at 1, and each Freeze increments it.
+	interval uint32
 }
 
 // itemOverhead is the approximate size of an item in a snapshot without its key and
@@ -83,8 +84,8 @@ func (s *Store) copyItems() itemSet {
 	return s.items.Copy()
 }
 
-// SetCache sets the cache that limits the memory of local indexes. It must be called before any local index
-// is built. By default there is no limit.
+// SetCache sets the cache that limits the memory of the ordered indexes that this node builds on its own,
+// without a log record. It must be called before any such index is built. By default there is no limit.
 func (s *Store) SetCache(c *cache.Cache) { s.indexes.cache = c }
 
 // Len returns the number of keys, including expired ones that were not deleted yet.
@@ -99,8 +100,8 @@ func (s *Store) Get(key string, now int64) (*Item, bool) {
 	return item, true
 }
 
-// List returns up to limit unexpired items whose keys start with prefix and are greater than after, in byte
-// order. It searches only the spans in within, which must be sorted and disjoint.
+// List returns up to limit unexpired items, in byte order, whose keys start with prefix and satisfy key >
+// after. It searches only the given key ranges, which must be sorted and disjoint.
 func (s *Store) List(prefix, after string, limit int, now int64, within []Span) []*Item {
 	if limit <= 0 {
 		return nil

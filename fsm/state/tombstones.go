@@ -59,8 +59,9 @@ func newTombstones(file *spill.File) tombstones {
 // TombstoneLimit returns the memory limit for tombstones. Only the writer may call it.
 func (s *Store) TombstoneLimit() uint64 { return uint64(s.tombstones.limit) }
 
-// LimitTombstones moves the memory limit for tombstones towards bytes, and reports whether it must
-// be called again to get there. Only the writer may call it.
+// LimitTombstones sets the memory limit for tombstones to the given number of bytes. One call evicts only
+// about maxEvictedBytes, so it reports whether it must be called again to reach the new limit. Only the
+// writer may call it.
 func (s *Store) LimitTombstones(bytes uint64) (more bool) {
 	r, wanted := &s.tombstones, int(min(bytes, MaxTombstoneBytes))
 	r.limit = max(wanted, r.bytes-maxEvictedBytes)
@@ -96,8 +97,9 @@ func (r *tombstones) evict() {
 	}
 }
 
-// take removes the tombstone of key and returns its revision, or floor if key has no tombstone. A new item
-// with this key must get a higher revision.
+// take removes the tombstone of key and returns its revision. If key has no tombstone, it returns the
+// highest revision of any evicted tombstone. A new item with this key must get a higher revision than the
+// result.
 func (r *tombstones) take(key string) uint64 {
 	if old, ok := r.remove(key); ok {
 		return old.revision

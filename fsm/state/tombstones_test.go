@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestTombstoneSavepoints undoes nested changes that add, take and evict tombstones.
+// TestTombstoneSavepoints checks that nested savepoints restore the exact earlier state after tombstones
+// have been added, removed and evicted.
 func TestTombstoneSavepoints(t *testing.T) {
 	t.Parallel()
 	r, pad := newTombstones(nil), strings.Repeat("x", MaxTombstoneBytes/16)

@@ -95,7 +95,9 @@ func (s *Store) Update(c *record.Change, r *record.DocUpdate, u *filter.Update, 
 	res := record.Result{Kind: record.KindDocUpdate}
 	for i, id := range ids {
 		written := s.Put(c, &puts[i])
-		if written.Fault != nil { // Only an upsert can fail here, and it has no earlier puts to undo.
+		// Only the put of an upsert can fail here. An upsert writes a single document, so there are no
+		// earlier puts to undo.
+		if written.Fault != nil {
 			return refuse(written.Fault)
 		}
 		res.Documents = append(res.Documents, record.Document{
