@@ -76,7 +76,8 @@ type Block struct {
 	// samples holds the first eight bytes of every sampleTerms-th term. Searching it first saves CPU cache
 	// misses.
 	samples []uint64
-	// words contains the folded word of each term.
+	// words is a Bloom filter of the block's words, in lower case and without accents. It answers most
+	// lookups of absent words.
 	words bloomFilter
 	// postings holds all postings, ordered by term and then by row.
 	postings []Posting
@@ -86,7 +87,7 @@ type Block struct {
 	sets []Set
 	// lengths holds the length of each row's text, in token positions.
 	lengths []uint32
-	// joined is set if any term comes from a Joined token.
+	// joined is set if any term represents two adjacent words written as one; see Splitter.Joins.
 	joined bool
 
 	// length is the sum of lengths, and nonEmpty is the number of rows with a nonzero length.
@@ -171,7 +172,8 @@ func abbreviate(term string) uint64 {
 }
 
 // Word returns the range [from, to) of the terms that are spellings of word or, if isPrefix is set, that
-// begin with word. The position of an empty range is meaningful only if isPrefix is set.
+// begin with word. If there is no such term, the range is empty; only with isPrefix does it then mark where
+// the word would sort.
 func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 	if !isPrefix && !b.words.mayContain(word) {
 		return 0, 0
@@ -186,7 +188,7 @@ func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 	return from, to
 }
 
-// Joined is like Word, but searches the terms of Joined tokens.
+// Joined is like Word, but searches the terms that represent two adjacent words written as one.
 func (b *Block) Joined(word string, isPrefix bool) (from, to int) {
 	if !b.joined {
 		return 0, 0

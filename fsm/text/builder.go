@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxBuilderBytes is the memory use at which a Builder ends a block early. A full window with 100 words
-	// per row stays below this limit.
+	// maxBuilderBytes is the memory use at which a Builder ends a block before it has WindowRows rows. Rows
+	// of 100 words each do not reach this limit.
 	maxBuilderBytes = 8 << 20
 	// termBytes and occurrenceBytes are the memory that a Builder uses per term and per occurrence,
 	// including spare capacity.
@@ -61,8 +61,9 @@ var builders = sync.Pool{New: func() any {
 	return &Builder{splitter: Splitter{Joins: true}, seed: maphash.MakeSeed()}
 }}
 
-// BuildPartial builds a block that indexes only the terms that keep accepts. The block covers the rows
-// [first, end), but may end earlier. The callback add supplies the content of each row.
+// BuildPartial builds a block that indexes only the terms for which the callback keep returns true. The
+// block covers the rows [first, end), or fewer if it reaches a window boundary or the memory limit. The
+// callback add supplies the content of each row.
 func BuildPartial(first, end uint32, add func(b *Builder, row uint32), keep func(term string) bool) *Block {
 	return build(first, end, maxBuilderBytes, add, keep)
 }

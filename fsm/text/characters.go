@@ -129,7 +129,8 @@ func IsUnspaced(word string) bool {
 
 func isArabic(r rune) bool { return unicode.Is(unicode.Arabic, r) }
 
-// foldDigit returns the ASCII digit of the same value. Decimal digits come in runs of ten.
+// foldDigit returns the ASCII digit with the same value as r. Unicode assigns consecutive code points to
+// the digits 0 to 9 of each script, so the value follows from the distance to the first digit.
 func foldDigit(r rune) rune {
 	first := r
 	for unicode.IsDigit(first - 1) {
@@ -165,7 +166,7 @@ func foldLetter(r rune) rune {
 
 func withoutDiacritics(r rune) rune {
 	if unicode.Is(unicode.Cyrillic, r) && !strings.ContainsRune("ёЁѐЀѝЍ", r) {
-		return r // й, ї and ў are letters of their own
+		return r // й, ї and ў are separate letters of their alphabets, not accented forms.
 	}
 	decomposed := norm.NFD.String(string(r))
 	base, size := utf8.DecodeRuneInString(decomposed)

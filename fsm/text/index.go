@@ -58,8 +58,8 @@ func (x *Index) Blocks(c *cache.Cache, name string, n uint32, add func(b *Builde
 // mergeFactor times as many rows.
 const mergeFactor = 2
 
-// grown builds one more block of rows below n, which may absorb the last blocks of bs. It returns the new
-// list and the change in its size in bytes.
+// grown extends the index by one block toward covering n rows. The new block can replace the last blocks of
+// bs by including their rows. grown returns the new list and the change in its size in bytes.
 func (bs Blocks) grown(n uint32, maxBytes int, add func(b *Builder, row uint32)) (_ Blocks, bytes int64) {
 	end, cost := min(n, windowEnd(bs.End())), 0
 	for bs.End()%WindowRows != 0 {

@@ -34,7 +34,8 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
-// TestSmallBlocks limits the cache so that a window needs several blocks.
+// TestSmallBlocks uses a cache so small that the index must be built in several blocks. The blocks must fit
+// in the cache, and must have the right terms, frequencies and lengths for every row.
 func TestSmallBlocks(t *testing.T) {
 	t.Parallel()
 	const rows, limit = 3000, 1 << 20

@@ -3,8 +3,8 @@ package text
 import "strings"
 
 const (
-	// maxNameBytes is the maximum length of a text in which words separated by spaces also form Joined
-	// tokens.
+	// maxNameBytes is the maximum length of a text in which two words that are separated by a space are
+	// also indexed as one word, so that "ironman" finds "Iron Man".
 	maxNameBytes = 64
 	// maxJoinedBytes is the maximum length of each of the two words in a Joined token.
 	maxJoinedBytes = 32

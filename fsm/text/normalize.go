@@ -6,9 +6,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// normalized holds the NFKC form of a text. Distinctions that NFKC would erase are handled first: otherwise
-// ™ would become letters, and a superscript would merge with the preceding word. The parts of a compound
-// are separated by zeroWidthNonJoiner.
+// normalized holds the NFKC form of a text. Symbols and superscripts are handled before the normalization,
+// which would otherwise turn ™ into the letters "TM" and merge a superscript with the preceding word. The
+// parts of a word such as CO₂ are separated by zeroWidthNonJoiner.
 type normalized struct {
 	text string
 	// origins maps each byte of text to its byte range in the input. It is filled only on request.

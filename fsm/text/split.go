@@ -133,7 +133,8 @@ func (s *Splitter) splitChunk(chunk string, offset int) {
 			if !s.unspaced {
 				s.endPart(Part)
 			}
-		// Ignore a zero-width space between clusters, because a query may omit it.
+		// In a script without spaces, a zero-width space does not end the word, because a query for the
+		// same text might omit it.
 		case r == zeroWidthSpace && s.unspaced:
 		default:
 			s.endWord()
@@ -162,8 +163,9 @@ func (s *Splitter) endPart(kind Kind) {
 	s.part = len(s.word)
 }
 
-// endCluster is called when a new cluster begins. It emits the pending tokens, and keeps the previous
-// cluster in s.word to form the next Pair.
+// endCluster is called when a new cluster (a letter with its marks, in a script without spaces) begins. It
+// emits the pending tokens, and keeps the previous cluster in s.word so that the two clusters can be
+// emitted as a Pair.
 func (s *Splitter) endCluster() {
 	if !s.unspaced {
 		s.endWord()

@@ -34,15 +34,15 @@ type Kind uint8
 
 // The kinds of tokens.
 const (
-	Whole   Kind = iota // a word, or a cluster that stands alone
+	Whole   Kind = iota // a word, or an isolated letter of a script without spaces
 	Part                // a part of a compound, such as CO in CO₂
 	Cluster             // a letter with its marks, in a script without spaces
 	Pair                // two adjacent clusters
 	Joined              // two adjacent words; see Splitter.Joins
 )
 
-// InQuery reports whether t, as a token of a search text, must be looked up. Tokens of the other kinds only
-// repeat text that these tokens cover.
+// InQuery reports whether t must be looked up in the index when it occurs in a search text. Whole and Pair
+// tokens together cover the entire text, so tokens of the other kinds need no lookup.
 func (t *Token) InQuery() bool { return t.Kind == Whole || t.Kind == Pair }
 
 // spellingMark separates the word and the spelling in a term. It sorts before all letters, so the
