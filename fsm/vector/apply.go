@@ -23,8 +23,9 @@ import (
 // maxNameLen limits the length of a collection's name, which is also a directory name.
 const maxNameLen = 200
 
-// maxLive is the maximum number of points in a collection. Row numbers have 32 bits, and dead
-// rows are vacuumed before they greatly outnumber the live ones.
+// maxLive is the maximum number of points in a collection. It is a quarter of the range of the 32-bit row
+// numbers. The rest is left for the rows of deleted and replaced points, which a vacuum removes before they
+// greatly outnumber the live rows.
 const maxLive = 1 << 30
 
 // Create stages a new collection.
@@ -129,7 +130,8 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 		return refuse(cmp.Or(authorizePut(c, col, record.Old{}, r.ID, r.Meta), denied))
 	}
 	if denied != nil && (denied.Code == fault.NotFound || !r.Add || !exists || expired) {
-		// A denied add of an existing id is not refused here, but below with "id already exists".
+		// The condition above exempts an add of an existing point that the client is allowed to see. Such
+		// an add fails below with "id already exists" instead of this denial.
 		return refuse(denied)
 	}
 	kind := record.VectorUpserted

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// approximate ranks a subset of the matching rows that nearly always includes the best k. It ranks at least
-// k rows if that many match.
+// approximate scores a subset of the matching rows and adds them to s.ranking. The subset nearly always
+// includes the best k rows, and has at least k rows if that many match.
 func (s *search) approximate(ctx context.Context, k int) error {
 	s.pool.reset(s.ef(k), noSlack)
 	for _, g := range s.reader.index.graphs {
@@ -37,8 +37,8 @@ func (s *search) approximate(ctx context.Context, k int) error {
 	return s.scanExact(ctx, k)
 }
 
-// poolGraph finds candidates in a graph: by a graph search if that is worthwhile,
-// otherwise by comparing the codes of all matching rows.
+// poolGraph adds candidates from the rows of g to s.pool. It searches the graph if that is worthwhile, and
+// otherwise compares the query with the quantized vectors of all matching rows.
 func (s *search) poolGraph(ctx context.Context, g *hnsw.Graph, k int) error {
 	walks := s.plan(g.Len(), k)
 	for i := range walks {
@@ -75,11 +75,11 @@ func (s *search) admission() func(row uint32) bool {
 	return func(row uint32) bool { return matches.Contains(row) && r.alive(row) }
 }
 
-// maxNodes is how many nodes of a graph are compared at once.
+// maxNodes is the number of graph nodes that scanNodes compares with the query in one batch.
 const maxNodes = 8 << 10
 
-// scanNodes compares the query with the codes of all matching rows in g, and adds the best rows to the
-// pool.
+// scanNodes compares the query with the quantized vectors of all matching rows in g, and adds the best rows
+// to the candidate pool.
 func (s *search) scanNodes(ctx context.Context, g *hnsw.Graph) error {
 	s.nodes = s.nodes[:0]
 	scan := func() {
@@ -117,8 +117,8 @@ func (s *search) poolFound() {
 	}
 }
 
-// poolRest finds candidates among the rows that are in no graph: the graphs' outliers, and the rows written
-// after the graphs were built.
+// poolRest finds candidates among the rows that are in no graph: the rows whose values were too extreme to
+// quantize, and the rows written after the graphs were built.
 func (s *search) poolRest(ctx context.Context) error {
 	for _, g := range s.reader.index.graphs {
 		if err := s.inBatches(ctx, g.Outliers(), s.poolFloatsOf); err != nil {
@@ -128,8 +128,8 @@ func (s *search) poolRest(ctx context.Context) error {
 	return s.poolTail(ctx)
 }
 
-// poolTail finds candidates among the matching rows that are newer than the graphs. It uses their codes
-// where available, and their vectors otherwise.
+// poolTail finds candidates among the matching rows that were written after the graphs were built. It uses
+// their quantized vectors where available, and their float32 vectors otherwise.
 func (s *search) poolTail(ctx context.Context) error {
 	covered := s.reader.index.covered
 	if s.matches == nil {

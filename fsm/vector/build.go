@@ -13,11 +13,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// A collection has one growing graph, or several once the first has reached maxGraph nodes.
-// New rows are scanned until there are enough to extend the graph. The extension is built in
-// the background, on a copy.
+// A collection has one HNSW graph until that graph reaches maxGraph nodes, at which point another graph is
+// started. Searches scan new rows until there are enough of them to extend the newest graph. The extension
+// is built in the background, on a copy.
 const (
-	minGraph = 4096    // default minimum rows for a graph; scanning fewer is as fast
+	// minGraph is the default number of rows from which a collection gets a graph. With fewer rows, a scan
+	// is as fast as a graph search.
+	minGraph = 4096
 	maxGraph = 1 << 21 // number of nodes at which a new graph is started
 	// growth determines when a graph is extended while writes continue: when the unindexed rows reach
 	// 1/growth of its nodes.
@@ -25,11 +27,11 @@ const (
 	// stepRows is the maximum number of rows that one build adds to a small graph, so that the graph can be
 	// used and saved early.
 	stepRows = 32768
-	// stepBytes limits the size of the codes that one build adds to a larger graph. These codes are in
-	// memory twice until the build ends.
+	// stepBytes limits the size of the quantized vectors that one build adds to a large graph. Until the
+	// build ends, they are in memory twice: with their rows and in the new graph.
 	stepBytes = 256 << 20
-	// As few as idleRows unindexed rows are added to an existing graph once nothing has been written for
-	// idleAfter, or once the build has been postponed for maxPostpone.
+	// A small number of unindexed rows, but at least idleRows, is added to an existing graph in two cases:
+	// when the collection has had no writes for idleAfter, and when the rows have waited for maxPostpone.
 	idleRows    = 64
 	idleAfter   = 2 * time.Second
 	maxPostpone = time.Minute
@@ -44,12 +46,12 @@ type plan struct {
 	prev    *hnsw.Graph // the graph to extend, or nil to build a new graph
 	rows    []uint32    // the rows to add
 	covered uint32      // the value of index.covered after the build
-	// keepQuantizer prevents retraining the quantizer. It is set if there is no memory for a second copy of
-	// prev's codes.
+	// keepQuantizer prevents retraining the quantizer. Retraining would quantize all vectors of prev again,
+	// so keepQuantizer is set if there is no memory for that second copy.
 	keepQuantizer bool
 }
 
-// nodeBytes is the approximate memory of a node, without its code.
+// nodeBytes is the approximate memory of a graph node, without its quantized vector.
 const nodeBytes = 250
 
 // bytes estimates how much memory the build allocates.
@@ -96,8 +98,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	c.maintenance.postponed = time.Time{}
 	k.s.cfg.Cache.Yield(p.bytes(r))
 	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.headroom.Load()/8 {
-		// The codes are allocated outside the Go heap, so return the heap's free memory to the operating
-		// system first. The runtime would do so too late.
+		// The build allocates its quantized vectors outside the Go heap, so it cannot reuse the heap's free
+		// memory. Return that memory to the operating system now, because the runtime would do so too late.
 		debug.FreeOSMemory()
 	}
 	start := time.Now()
@@ -112,7 +114,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	}
 	k.s.log.Info("graph built",
 		"collection", c.name, "nodes", g.Len(), "added", len(p.rows), "seconds", time.Since(start).Seconds())
-	// Let the maintainer free the chunk codes of the rows that are now in the graph.
+	// The graph now has its own quantized copy of the new rows. Wake the maintainer, which frees the copy
+	// that is stored with the rows.
 	k.wake()
 	if d.savedEnough(p, g) {
 		return true, nil
@@ -125,8 +128,9 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	return true, nil
 }
 
-// savedEnough reports whether saving g can be skipped because its file lacks only a few nodes. If there are
-// several graphs, all files must be current, because the manifest has a single count of covered rows.
+// savedEnough reports whether saving g can be skipped because its file lacks only a few nodes. This is
+// allowed only if g is the collection's only graph: the manifest records one count of indexed rows for all
+// graphs, so it cannot describe several files of which one is out of date.
 func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 	return p.prev != nil && p.graph == 0 && g.Len() < maxGraph && d.saved > 0 && g.Len()-d.saved < g.Len()/unsavedShare
 }
@@ -140,7 +144,7 @@ func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Gra
 	})
 }
 
-// codeMetric returns the metric of the collection's codes.
+// codeMetric returns the sq8.Metric that corresponds to the collection's metric.
 func (r *Reader) codeMetric() sq8.Metric {
 	switch r.metric {
 	case record.Cosine:
@@ -164,8 +168,8 @@ func (x index) with(p *plan, g *hnsw.Graph) index {
 	return x
 }
 
-// plan returns the next graph build for c, or nil if none is due. In that case, later reports whether a
-// build may become due without further writes.
+// plan returns the next graph build for c, or nil if none is due. In that case, the second result reports
+// whether a build can become due just by waiting, without further writes.
 func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 	if r.rows == 0 || c.data.Load().index.Load().covered > r.rows {
 		return nil, false

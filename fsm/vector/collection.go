@@ -135,7 +135,8 @@ func (d *data) put(offset uint64, id, meta, vector []byte, expiresAt uint64) {
 	})
 	old, existed := d.latest(id)
 	p := newPoint(id, meta)
-	// The norm needs no check, because the vector in a record is always finite.
+	// The returned norm would reveal non-finite values. It is ignored, because the vector in a record is
+	// always finite.
 	row, _ := d.add(p, vector, expiresAt, from)
 	d.changed[p.id] = change{row: row, live: true}
 	if existed {

@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTornTail truncates vectors.bin at many points after the snapshot, with and without
-// trailing garbage. A restart must find the state of the snapshot, and later entries must have
-// the same effect.
+// TestTornTail cuts off vectors.bin at many positions in the part that was written after a snapshot, with
+// and without trailing garbage. A restart must recover the state of the snapshot, and applying the later
+// entries again must give the same result as before.
 func TestTornTail(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 1))

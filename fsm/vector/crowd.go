@@ -12,12 +12,14 @@ import (
 // only an arbitrary subset of a crowd, and the graph's links do not reach all of its rows. A search that
 // ends in a crowd therefore falls back to a scan.
 
-// minCrowd is the minimum number of candidates that unresolved needs to detect a crowd.
+// minCrowd is the minimum number of candidates from which search.unresolved judges whether the rows are too
+// similar to be ranked by their quantized vectors.
 const minCrowd = 32
 
-// unresolved reports whether Euclidean codes are too coarse to tell the candidates' distances apart, so
-// that nearer rows may have been missed. That happens in a cluster that is small compared with its distance
-// from other clusters, and for a query that is far from all rows. The pool must be sorted.
+// unresolved reports whether, in a Euclidean search, the quantized vectors are too coarse to tell the
+// candidates' distances apart, so that nearer rows may have been missed. That happens in a cluster that is
+// small compared with its distance from other clusters, and for a query that is far from all rows. s.pool
+// must be sorted.
 func (s *search) unresolved() bool {
 	x, candidates := s.reader.index, s.pool.items
 	if s.reader.metric != record.Euclidean || len(candidates) < minCrowd {
@@ -36,21 +38,24 @@ func (s *search) unresolved() bool {
 }
 
 const (
-	// crowdRows is the number of candidates beyond the best k that crowded examines. In a crowd smaller
-	// than this, a graph search finds nearly all rows.
+	// crowdRows is the number of candidates after the best k that search.crowded examines to detect a group
+	// of near-duplicate rows. Smaller groups need not be detected, because a graph search finds nearly all
+	// their rows.
 	crowdRows = 64
-	// crowdReach is the largest difference between the scores of two rows whose codes may be in the
-	// wrong order, in standard deviations of the quantization error.
+	// crowdReach is a score difference, in standard deviations of the quantization error. Two rows whose
+	// scores differ by more are assumed to be ranked correctly by their quantized vectors.
 	crowdReach = 8
 )
 
-// crowded reports whether the candidates in the sorted pool form a crowd that may hide rows with a
-// higher cosine or inner product. After an error, it sets s.err.
+// crowded reports whether the candidates are so similar that their quantized vectors cannot rank them, in
+// which case the search may have missed rows with a higher cosine or inner product. s.pool must be sorted.
+// A read error is stored in s.err.
 func (s *search) crowded(k int) bool {
 	if s.reader.metric == record.Euclidean || len(s.pool.items) < k+crowdRows {
 		return false
 	}
-	// Scores are closer together at lower ranks, so the sample is spread more widely for a large k.
+	// Sample the candidates that follow the best k. Even in ordinary data, scores lie closer together
+	// further down the ranking, so for a large k the sample spans k ranks instead of crowdRows.
 	candidates, codeError := s.pool.items[k:min(k+max(k, crowdRows), len(s.pool.items))], s.codeError()
 	if float64(s.pool.items[k-1].Score-candidates[len(candidates)-1].Score) >= crowdReach*codeError {
 		return false
@@ -67,12 +72,14 @@ func (s *search) crowded(k int) bool {
 	if lastHit, _ := s.ranking.last(); lastHit == scores[0] {
 		return false // The rows are exact copies, so any of them is a correct hit.
 	}
-	// The interquartile range ignores single rows that stand out, such as the query itself.
+	// The rows are too similar if their exact scores vary less than the quantization error. Measure the
+	// variation as the interquartile range, which ignores single rows that stand out, such as a row equal
+	// to the query.
 	return scores[crowdRows*3/4]-scores[crowdRows/4] < codeError*s.factor
 }
 
-// codeError returns the standard deviation of the approximate scores of nearly equal rows, for the
-// coarsest quantizer of the index. It returns 0 if no row has a code.
+// codeError returns the standard deviation of the error that quantization adds to a row's score. If the
+// index has several quantizers, it returns the largest value. It returns 0 if no row has been quantized.
 func (s *search) codeError() (deviation float64) {
 	x := s.reader.index
 	if x.quantizer != nil {
@@ -84,9 +91,10 @@ func (s *search) codeError() (deviation float64) {
 	return deviation
 }
 
-// rankCrowd recomputes the ranking for a query that has hit a crowd. It scans the codes of all matching
-// rows, and scores exactly every row that the codes cannot rule out. Unlike scanExact, it does not read the
-// remaining vectors, which may be on disk.
+// rankCrowd recomputes the ranking for a query whose nearest rows are too similar for a graph search. It
+// scans the quantized vectors of all matching rows, and computes the exact score of every row that is
+// within the quantization error of the best. Unlike scanExact, it does not read the float32 vectors of the
+// other rows, which might be on disk.
 func (s *search) rankCrowd(ctx context.Context, k int) error {
 	s.ranking.reset(s.reader, k)
 	s.pool.reset(s.ef(k), crowdReach*s.codeError())
@@ -101,8 +109,8 @@ func (s *search) rankCrowd(ctx context.Context, k int) error {
 	return s.rankPool(ctx)
 }
 
-// poolNodesOf scores rows by their codes in g and offers them to the pool. It skips rows that g does not
-// contain.
+// poolNodesOf scores rows by their quantized vectors in g and offers them to the candidate pool. It skips
+// rows that g does not contain.
 func (s *search) poolNodesOf(g *hnsw.Graph, rows []uint32) {
 	query, nodes := s.prepare(g.Quantizer()), s.positions[:0]
 	for _, row := range rows {

@@ -25,8 +25,9 @@ func variants(dim, groups int, spread float32) func(*rand.Rand, int) []float32 {
 	}
 }
 
-// TestNearDuplicates checks that searches find the best rows in groups that codes cannot order, and
-// that neither exact copies nor ordinary clusters cause a scan.
+// TestNearDuplicates checks that searches find the best rows in groups that are too similar to be ranked by
+// their quantized vectors. Neither exact copies nor ordinary clusters must trigger the fallback to a full
+// scan.
 func TestNearDuplicates(t *testing.T) {
 	t.Parallel()
 	const dim, queries = 48, 40
@@ -40,7 +41,8 @@ func TestNearDuplicates(t *testing.T) {
 				}
 				r := f.reader(t, 1)
 				for i := range queries {
-					// Without a filter, a collection this small is searched exactly.
+					// The filter forces an approximate search. Without it, a collection this small is
+					// searched exactly.
 					q := &Query{Vector: valuesOf(r, uint32(i*83)), K: 1 + i%2*9, Filter: parseFilter(t, `{"p":{"$lt":900}}`)}
 					s := new(search)
 					s.begin(r, q)

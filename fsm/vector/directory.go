@@ -104,10 +104,10 @@ func (d *directory) remove(name string) error {
 	return os.Remove(filepath.Join(d.path, name))
 }
 
-// replace renames the file by so that it takes the place of the file old. If a snapshot needs the old file,
-// that file is first moved aside. A crash between the two renames leaves no file under the name; the next
-// start then reads the collection from the snapshot, as it does whenever a vacuum has run since the
-// snapshot.
+// replace renames its second argument to the name of its first, the old file. If a snapshot needs the old
+// file, that file is first moved aside. A crash between the two renames leaves no file under the name. This
+// is safe: the next start then reads the collection from the snapshot, as it does whenever a vacuum has run
+// since the snapshot.
 func (d *directory) replace(old, by *file) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -103,7 +103,7 @@ func TestExpired(t *testing.T) {
 	b.create("c", 1, record.Dot)
 	put := record.VectorPut{Collection: []byte("c"), ID: []byte("a"), Vector: record.AppendVector(nil, []float32{1}), TTL: record.Some(5), Add: true}
 	b.entry(func(c *record.Change) { b.s.Put(c, &put) })
-	b.entry(func(c *record.Change) { // an update keeps the deadline
+	b.entry(func(c *record.Change) { // An update must keep the point's expiry time.
 		if res := b.update(c, &record.VectorUpdate{Collection: put.Collection, ID: put.ID, SetMeta: true}); res.Fault != nil || c.Events[0].ExpiresAt != 1005 {
 			t.Errorf("%+v, %+v", res, c.Events)
 		}
@@ -131,8 +131,8 @@ func TestExpired(t *testing.T) {
 	}
 }
 
-// TestDeleteManyPoints checks that a record deletes only the first matches and reports that
-// there are more, or is refused if it must delete all.
+// TestDeleteManyPoints deletes by a filter that matches more than record.MaxDocDelete points. The record
+// must delete only the first matches and report that there are more, or be refused if it has All set.
 func TestDeleteManyPoints(t *testing.T) {
 	t.Parallel()
 	const points = 2*record.MaxDocDelete + 7

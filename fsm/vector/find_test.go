@@ -25,8 +25,9 @@ func findFilter(t testing.TB, text string) *filter.Filter {
 	return f
 }
 
-// TestFindAgreesWithScan pages through current and earlier readers while points are replaced,
-// deleted and vacuumed. The vectors are on disk, and the cache has either no room or enough.
+// TestFindAgreesWithScan checks that the pages of Find equal the result of a full scan, on current and
+// earlier readers, while points are replaced, deleted and vacuumed. The vectors are on disk. The test runs
+// both with and without cache memory for indexes.
 func TestFindAgreesWithScan(t *testing.T) {
 	t.Parallel()
 	for _, limit := range []int64{0, 1 << 30} {
@@ -85,8 +86,8 @@ func checkPages(t *testing.T, r *Reader, model map[string]Point, text string) {
 	}
 }
 
-// BenchmarkFind reads consecutive pages of 100 points with random ids. A filter has the same
-// number of matches in both collections.
+// BenchmarkFind reads consecutive pages of 100 points from collections of 100,000 and 1,000,000 points with
+// random ids. Each filter matches the same number of points at both sizes.
 func BenchmarkFind(b *testing.B) {
 	for _, size := range []int{100_000, 1_000_000} {
 		rnd, h := rand.New(rand.NewPCG(1, 1)), newHarness(b, Config{MinGraphRows: 1 << 30})

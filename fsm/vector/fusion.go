@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// fusedRows is the minimum number of rows that each ranking contributes.
+	// fusedRows is the minimum number of rows that a hybrid search takes from each of its two rankings, by
+	// vector and by text.
 	fusedRows = 100
 	// rankOffset is the constant of reciprocal rank fusion, which dampens the advantage of the
 	// top ranks. 60 is the usual value.
@@ -27,7 +28,7 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	if err != nil {
 		return nil, err
 	}
-	nearest = slices.Clone(nearest) // s.ranking is reused below.
+	nearest = slices.Clone(nearest) // Copy the rows, because they share the memory of s.ranking, which is reused below.
 	relevant, err := s.relevant(ctx, depth, nearest)
 	if err != nil {
 		return nil, err
@@ -52,7 +53,8 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 		}
 	}
 	best := s.ranking.sorted()
-	// If the text has all the weight but too few matches, fill the result with the nearest rows.
+	// With a text weight of 1, only rows that match the text have a score. If there are fewer than k of
+	// them, fill the result with the rows nearest to the query vector.
 	for _, f := range nearest {
 		if len(best) < k && scores[f.row] == 0 {
 			f.score = 0
@@ -69,7 +71,8 @@ type textHit struct {
 }
 
 // relevant returns the ranks of the k rows whose metadata is most relevant to the query text. Equal scores
-// share a rank. Further rows that tie with the k-th row are included if they are in nearest.
+// share a rank. Further rows that tie with the k-th row are included if they also appear in the vector
+// ranking, which is passed as nearest.
 func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]textHit, error) {
 	run, matches, err := s.searchText(ctx)
 	if err != nil {

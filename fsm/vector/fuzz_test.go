@@ -65,7 +65,8 @@ func fixChecksums(b []byte) []byte {
 	return b
 }
 
-// FuzzRestore restores arbitrary blocks and attached bytes.
+// FuzzRestore checks that a snapshot of arbitrary bytes is either refused or yields collections with the
+// declared number of points.
 func FuzzRestore(f *testing.F) {
 	b := newHarness(f, Config{})
 	b.create("c", 3, record.Cosine)

@@ -71,7 +71,7 @@ func BenchmarkLarge(b *testing.B) {
 			b.Fatal(err)
 		}
 		defer f.Close()
-		// Dirty pages cannot be dropped from the page cache.
+		// Sync the file first, because dirty pages cannot be dropped from the page cache.
 		if err := f.Sync(); err != nil {
 			b.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func BenchmarkLarge(b *testing.B) {
 		}
 	})
 	set.recallQueries = 1
-	h.s.maintainer.close() // The maintainer would evict the vectors again.
+	h.s.maintainer.close() // Stop the maintainer, which would otherwise evict the vectors again.
 	h.readIntoMemory(set.reader)
 	b.Run("search in memory", func(b *testing.B) { set.measure(b, func(int) Query { return Query{K: 10} }) })
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// maintainer does the background work on collections: it encodes full chunks, builds graphs,
-// vacuums, and removes dropped collections. One goroutine builds graphs, another does the
-// remaining, quick work.
+// maintainer does the background work on collections: it quantizes new rows, builds graphs, vacuums, and
+// removes dropped collections. One goroutine builds graphs, and another does the remaining, quicker work.
 type maintainer struct {
 	s      *Store
 	ctx    context.Context
@@ -34,8 +33,9 @@ type maintainer struct {
 }
 
 const (
-	// quickPeriod is the minimum interval between calls of quickRound. Searches find new rows even before a
-	// round has encoded them, but more slowly.
+	// quickPeriod is the minimum interval between calls of quickRound, which quantizes new rows among other
+	// things. The delay does not hide new rows: until they are quantized, searches compare their float32
+	// vectors, which is only slower.
 	quickPeriod = 25 * time.Millisecond
 	// buildPeriod is the minimum time between two checks for due graphs.
 	buildPeriod = 250 * time.Millisecond
@@ -69,8 +69,8 @@ func (k *maintainer) wake() {
 	}
 }
 
-// loop runs round after each signal, at most once per period. If round returns true, it runs
-// again without a signal.
+// loop calls the function round after each signal, at most once per period. If round returns true, it is
+// called again without a signal.
 func (k *maintainer) loop(signal <-chan struct{}, period time.Duration, round func() (again bool)) {
 	pause := time.NewTicker(period)
 	defer pause.Stop()
@@ -137,8 +137,8 @@ func (k *maintainer) requestVacuum(c *collection) {
 // quickRound does all background work except graph builds: it removes dropped collections, divides the
 // memory budget, encodes full chunks and runs vacuums.
 func (k *maintainer) quickRound() (again bool) {
-	// Release memory at the end of the round, after encode has dropped the chunk codes that finished builds
-	// have made unnecessary.
+	// Return memory to the operating system last. By then, k.encode has dropped the quantized vectors of
+	// rows that have been added to a graph, so their memory is returned too.
 	defer k.releaseGarbage(k.garbage.Load())
 	k.emptyTrash()
 	all := k.collections()
@@ -177,9 +177,9 @@ const (
 	maxTrain = 8192
 )
 
-// encode computes the codes of full chunks that no graph covers yet, and frees the codes of chunks that a
-// graph now covers. It then evicts or reloads each chunk's vectors, which may be evicted only once the rows
-// have codes.
+// encode quantizes the full chunks of rows that are not in a graph yet, and frees the quantized vectors of
+// chunks that a graph now holds. It then evicts or reloads each chunk's float32 vectors according to the
+// memory budget. It evicts only chunks that have been quantized.
 func (k *maintainer) encode(c *collection) {
 	d, r := k.current(c)
 	if r.index.covered == 0 && r.rows < minTrain {
@@ -222,7 +222,8 @@ func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 	var scales []float32
 	step := max(1, r.rows/maxTrain)
 	for row := uint32(0); row < r.rows; row += step {
-		// Skip the float64Only rows, whose scale is NaN.
+		// Skip rows whose norm is too extreme for float32 arithmetic. Their scale is NaN, which is not
+		// equal to itself.
 		if scale := r.Scale(row); scale == scale {
 			vector, err := new(rowReader).row(&r.table, row)
 			if err != nil {
@@ -241,8 +242,8 @@ func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 	return d.index.Load().quantizer, nil
 }
 
-// change atomically replaces the index with to(old). The callback is retried if the index changes
-// concurrently.
+// change atomically replaces the index with the result of applying the callback to it. The callback is
+// retried if the index changes concurrently.
 func (d *data) change(to func(old index) index) {
 	for {
 		old := d.index.Load()
@@ -253,14 +254,15 @@ func (d *data) change(to func(old index) index) {
 	}
 }
 
-// encode creates the codes of a full chunk.
+// encode quantizes the vectors of a full chunk and stores the result in c.codes.
 func (r *Reader) encode(c *chunk, quantizer *sq8.Quantizer) error {
 	width, vector := quantizer.Stride(), r.Rows()
 	encoded := &codes{quantizer: quantizer, bytes: make([]byte, len(c.points)*width)}
 	for i := range c.points {
 		scale := c.scale[i]
 		if scale != scale {
-			// A NaN scale marks a float64Only row, whose code is never used.
+			// A NaN scale marks a row whose norm is too extreme for float32 arithmetic. Its quantized form
+			// is never used, so encode it with a scale of zero.
 			scale = 0
 		}
 		first, err := vector(c.first + uint32(i))

@@ -91,8 +91,8 @@ func (b *harness) snapshotGraphs(name string) []graphFile {
 	return m.Graphs
 }
 
-// TestManifestIsChecked checks the manifest's checksum. A count of covered rows that is too
-// high would hide points from every search.
+// TestManifestIsChecked checks that a manifest with a wrong checksum is rejected. If a damaged manifest
+// overstated the number of rows in the graphs, searches would skip the extra rows.
 func TestManifestIsChecked(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -116,8 +116,8 @@ func TestManifestIsChecked(t *testing.T) {
 	}
 }
 
-// TestVacuumDuringWrites vacuums repeatedly while points are written and deleted, and compares
-// with a store that was never vacuumed.
+// TestVacuumDuringWrites vacuums repeatedly while points are written and deleted. The store must end up
+// with the same content as a reference store that received only the writes.
 func TestVacuumDuringWrites(t *testing.T) {
 	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
@@ -155,7 +155,7 @@ func testVacuumDuringWrites(t *testing.T, dir string) {
 	if b.digest() != oracle.digest() {
 		t.Error("the vacuum lost or made points")
 	}
-	// An automatic vacuum would replace the file that the snapshot refers to.
+	// Wait until no automatic vacuum is due, because it would replace the file that the snapshot refers to.
 	b.eventually("no vacuum to be due", func() bool { return b.info("c").Deleted < autoVacuum })
 	s, want := b.snapshot(), b.digest()
 	if dir == "" {
@@ -223,7 +223,8 @@ func TestDrop(t *testing.T) {
 	}
 }
 
-// TestDiskFull checks that a full disk prevents only optional writes.
+// TestDiskFull checks that when Config.CheckSpace reports a full disk, vacuums fail and graphs are not
+// saved, but points can still be written and indexed in memory.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(7, 1))

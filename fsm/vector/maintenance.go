@@ -11,10 +11,11 @@ import (
 type maintenance struct {
 	// job is held while the data or the graphs of a collection are replaced.
 	job sync.Mutex
-	// droppedGraph is the highest file number of a dropped graph. A snapshot may still need
-	// the file, so the number is not reused. It is guarded by job.
+	// droppedGraph is the highest file number of a dropped graph. A snapshot may still need the file, so
+	// the number is not reused. It is guarded by the job mutex.
 	droppedGraph int
-	// postponed is when a build began to wait for the writes to stop. It is guarded by job.
+	// postponed is the time since which a graph build has been waiting for a pause in the writes. It is
+	// guarded by the job mutex.
 	postponed time.Time
 
 	written atomic.Int64 // Unix ns of the newest write
@@ -28,7 +29,7 @@ type maintenance struct {
 	done      uint64             // number of requested vacuums that have finished
 	last      vacuumResult       // result of the last vacuum
 	failed    time.Time          // when a vacuum last failed
-	changed   chan struct{}      // closed when done or dropped changes
+	changed   chan struct{}      // closed when a vacuum finishes or the collection is dropped
 }
 
 type vacuumResult struct {

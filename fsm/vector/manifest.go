@@ -186,7 +186,8 @@ func loadGraph(path string, dim int, covered uint32) (*hnsw.Graph, error) {
 	return decodeGraph(f, info.Size(), dim, covered)
 }
 
-// decodeGraph reads a graph and checks that it has dimension dim and only rows below covered.
+// decodeGraph reads a graph, and checks that it has dimension dim and that every row in it satisfies row <
+// covered.
 func decodeGraph(r io.Reader, size int64, dim int, covered uint32) (*hnsw.Graph, error) {
 	g, err := hnsw.Decode(r, size, covered)
 	if err != nil {

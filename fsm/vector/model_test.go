@@ -17,8 +17,8 @@ import (
 // oracle is the model of a collection: points by id.
 type oracle map[string]Point
 
-// TestModel runs random writes, deletes, vacuums, snapshots and restores on a store on disk,
-// one in memory, and an oracle.
+// TestModel applies random writes, deletes, vacuums, snapshots and restores to a store on disk and a store
+// in memory. Both must always agree with a simple map of the points.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for _, metric := range metrics {

@@ -132,8 +132,8 @@ type rowReader struct {
 	fast bool
 }
 
-// reset discards the buffered file contents, which are valid only for frames that were already committed
-// when the buffer was filled.
+// reset discards the buffered file contents. The buffer must not be kept for later reads, because it is
+// valid only for the frames that were already committed when it was filled.
 func (r *rowReader) reset() {
 	r.file, r.start, r.end, r.buf = nil, 0, 0, r.buf[:0]
 	if cap(r.buf) > 2*readAhead {

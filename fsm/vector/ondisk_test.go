@@ -30,8 +30,8 @@ func (b *harness) awaitEvicted(name string) {
 	})
 }
 
-// TestViewsOfOldRows searches collections as they were at several offsets, while points
-// are overwritten and deleted, rows are vacuumed, and the store is opened again.
+// TestViewsOfOldRows checks that a Reader keeps returning the points that it had when it was created, while
+// points are overwritten and deleted, rows are vacuumed, and the store is reopened.
 func TestViewsOfOldRows(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(9, 1))
@@ -134,7 +134,8 @@ func TestCorruptRows(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// This point is in the damaged part of the file, and in a full chunk, which is evicted.
+			// This point's vector is in the damaged part of the file and has been evicted from memory, so
+			// reading it must fail.
 			const id = "p000900"
 			last := func() (p Point) {
 				p, _, _ = b.s.Get("c", id, b.now)
@@ -173,7 +174,8 @@ func TestCorruptRows(t *testing.T) {
 	}
 }
 
-// TestMemory checks that a collection takes less memory once full chunks have codes.
+// TestMemory checks that a collection takes less memory once its rows have been quantized and their float32
+// vectors evicted.
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	all := points(rand.New(rand.NewPCG(3, 1)), 0, 2048, 128)

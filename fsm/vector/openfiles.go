@@ -15,7 +15,7 @@ import (
 type openFiles struct {
 	limit int
 
-	mu sync.Mutex // guards the fields below, and open, busy and element of every file
+	mu sync.Mutex // guards the fields below, as well as file.open, file.busy and file.element
 	// files lists each open *file, most recently used last.
 	files  list.List
 	buffer []byte // an empty write buffer that no file uses

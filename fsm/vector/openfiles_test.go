@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestFewOpenFiles writes to many more collections than files may be open, and compares them
-// after a restart and after installing a snapshot.
+// TestFewOpenFiles writes to many more collections than Config.OpenFiles. Their content must be intact
+// after a restart and after a snapshot is installed.
 func TestFewOpenFiles(t *testing.T) {
 	t.Parallel()
 	const collections = 60
@@ -104,7 +104,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			meanwhile(b)
-			b.create("other", 2, record.Dot) // closes the file of the first collection
+			b.create("other", 2, record.Dot) // The limit on open files makes this close the file of the first collection.
 			var attached bytes.Buffer
 			if err := z.Attach(func(f *os.File, size int64) error {
 				_, err := io.Copy(&attached, io.NewSectionReader(f, 0, size))

@@ -16,7 +16,7 @@ func (s *search) floatCost(rows float64) float64 {
 	return rows * (3 + float64(s.reader.stride)/8)
 }
 
-// codeCost returns the cost of comparing rows by their codes.
+// codeCost returns the cost of comparing the query with the quantized vectors of the given number of rows.
 func (s *search) codeCost(rows float64) float64 {
 	return rows * (8 + float64(s.reader.stride)/18)
 }
@@ -30,28 +30,30 @@ const (
 	// exactRows is the number of matching rows up to which scoring them all in float64 is the fastest
 	// method.
 	exactRows = 100
-	// coarseDim is the dimension up to which searches do not use codes, because too many rows would have
-	// the same code.
+	// coarseDim is the dimension up to which searches do not use quantized vectors, because too many rows
+	// would be quantized to the same bytes.
 	coarseDim = 4
 
 	// extraCandidates is the number of candidates beyond k that a graph search must find.
 	extraCandidates = 6
 
-	// minLiveShare is the share of live nodes below which dead rows are treated like a filter.
+	// minLiveShare is the fraction of live nodes from which a graph search can ignore deletions and just
+	// remove dead rows from its result. Below it, the search must test each row that it visits, as it does
+	// for a filter.
 	minLiveShare = 0.5
 
 	// budgetFactor limits a filtered graph search to this many times the expected number of comparisons. A
-	// search needs more if most rows near the query do not match. It is then retried with widerFactor times
-	// the ef, provided that scanning the matching rows would cost more than worthFactor times as much as
-	// the retry.
+	// search exceeds that limit if most rows near the query do not match. It is then retried with
+	// widerFactor times as many candidates, provided that scanning the matching rows would cost more than
+	// worthFactor times as much as the retry.
 	budgetFactor = 2
 	widerFactor  = 4
 	worthFactor  = 8
 	rowsPerStep  = 13 // approximate number of rows compared per step of a graph search
 
-	// minSkew and maxSkew bound hnsw.Search.MaxSkew. A filtered graph search gives up when matching rows
-	// are that many times rarer among the visited rows than in the collection. It gives up sooner if
-	// scanning the matching rows is cheap.
+	// minSkew and maxSkew bound hnsw.Search.MaxSkew. A filtered graph search gives up and falls back to a
+	// scan when matching rows are MaxSkew times rarer among the visited rows than in the collection. The
+	// cheaper that scan is, the lower MaxSkew is set.
 	minSkew = 1.5
 	maxSkew = 4
 )
@@ -64,7 +66,8 @@ const (
 	// filteredFloat32 scores all rows in float32, and rescores in float64 every row that could be among the
 	// best.
 	filteredFloat32
-	// approximateCodes finds candidates with codes and graphs, and rescores the most promising in float64.
+	// approximateCodes finds candidates with quantized vectors and graphs, and rescores the most promising
+	// candidates in float64.
 	approximateCodes
 )
 
@@ -111,8 +114,9 @@ func (s *search) share() float64 {
 func (s *search) plan(nodes, k int) []hnsw.Search {
 	s.walks = s.walks[:0]
 	if s.matches != nil && s.reader.metric == record.Dot {
-		// With the inner product, long vectors are the neighbors of all other vectors. A graph search
-		// therefore rarely reaches short vectors, which may be the only vectors that match the filter.
+		// Scan instead of searching the graph. With the inner product, vectors with a large norm score high
+		// against all others and attract most links. A graph search therefore rarely reaches vectors with a
+		// small norm, which might be the only vectors that match the filter.
 		return nil
 	}
 	share := s.share()

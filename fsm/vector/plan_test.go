@@ -58,8 +58,9 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestDeadRowsAreNotAFilter checks that a search among dead rows needs a single walk, which looks up
-// only the rows of its result.
+// TestDeadRowsAreNotAFilter checks that a few deleted rows do not make a graph search as expensive as a
+// filtered search. The first attempt must succeed, and must test only its results for deletion, not every
+// row that it visits.
 func TestDeadRowsAreNotAFilter(t *testing.T) {
 	t.Parallel()
 	r, s := openLarge(t), new(search)
@@ -83,7 +84,8 @@ func TestSearchInDeadCluster(t *testing.T) {
 	f := largeFixture
 	f.graphs, f.dead = nil, 0
 	r := f.reader(t, 5)
-	r.index = openLarge(t).index // The same seed yields the same vectors.
+	// Reuse the shared fixture's graph, which was built from the same seed and thus the same vectors.
+	r.index = openLarge(t).index
 	const deadClusters = 10
 	for row := range r.rows {
 		if row%centers < deadClusters {

@@ -11,21 +11,22 @@ import (
 
 // pool collects the candidate rows with the best approximate scores.
 //
-// Without slack it retains exactly the best keep rows, preferring earlier rows on ties. With slack it also
-// retains every row whose score is within slack of the worst of those rows.
+// The field keep is the number of best rows to retain; on ties, earlier rows are preferred. Unless the
+// field slack is noSlack, the pool also retains every row whose score is at most that margin below the
+// worst of those rows.
 type pool struct {
 	keep  int
 	slack float64 // a non-negative score margin, or noSlack
 	limit float32 // rows with a lower score, or NaN, are not added
-	full  int     // number of items at which cut is called
+	full  int     // the number of items at which the worst items are dropped
 	items []hnsw.Candidate
 }
 
 // noSlack makes a pool keep a fixed number of rows.
 const noSlack = -1
 
-// bufferSize returns how many items to collect before trimming them down to keep. It is large enough to
-// amortize the cost of trimming.
+// bufferSize returns how many items to collect before discarding all but the given number of best items. It
+// is large enough to amortize the cost of selecting them.
 func bufferSize(keep int) int { return max(4*keep, 128) }
 
 func (p *pool) reset(keep int, slack float64) {
@@ -41,7 +42,7 @@ func (p *pool) add(row uint32, score float32) {
 	}
 }
 
-// cut raises the limit and drops the rows below it.
+// cut drops the rows that are not among the best, and raises p.limit so that such rows are no longer added.
 func (p *pool) cut() {
 	if len(p.items) <= p.keep {
 		return

@@ -48,7 +48,7 @@ func (s *search) rankAll(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, s.rank)
 }
 
-// rankZeroQuery ranks all matching rows for a zero query, for which every product is 0.
+// rankZeroQuery ranks all matching rows for a query vector of zeros, whose dot product with every row is 0.
 func (s *search) rankZeroQuery(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, func(rows []uint32) {
 		for _, row := range rows {
@@ -133,7 +133,7 @@ func (s *search) rankLikely(ctx context.Context, k int) error {
 	return nil
 }
 
-// rankFloat64Only ranks the rows that can only be compared in float64.
+// rankFloat64Only scores and ranks the rows whose norm is too large or too small for float32 arithmetic.
 func (s *search) rankFloat64Only(ctx context.Context) error {
 	return s.inBatches(ctx, s.reader.float64Only, s.rank)
 }

@@ -42,8 +42,8 @@ type index struct {
 	// covered is the number of leading rows that have been indexed. Each indexable row below it belongs to
 	// exactly one graph, and later rows belong to none.
 	covered uint32
-	// quantizer encodes the full chunks that no graph covers yet. It is nil until there are enough rows to
-	// train it.
+	// quantizer quantizes the rows that are not in a graph yet, one full chunk at a time. It is nil until
+	// there are enough rows to train it.
 	quantizer *sq8.Quantizer
 }
 

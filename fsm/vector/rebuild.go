@@ -66,9 +66,10 @@ func (k *maintainer) mustDropGraphs(r *Reader) bool {
 	return dead > 0 && dead*dropShare >= nodes
 }
 
-// dropGraphs removes the graphs of a collection. The caller must hold maintenance.job. A vacuum must
-// follow, or else the dead rows would be encoded again as part of their chunks. The graphs are dropped
-// before the vacuum because writes are refused until their memory has been freed.
+// dropGraphs removes the graphs of a collection to free their memory. The caller must hold maintenance.job,
+// and must vacuum the collection afterwards; otherwise the maintainer would quantize all rows again,
+// including the dead rows. The graphs are dropped first because the node refuses writes until memory has
+// been freed.
 func (k *maintainer) dropGraphs(c *collection) error {
 	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; "+
 		"raise GOMEMLIMIT or the limit of the container",

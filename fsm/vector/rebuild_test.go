@@ -43,7 +43,7 @@ func TestRebuildAndMemory(t *testing.T) {
 				t.Fatalf("%d nodes: a second graph was built without memory for it", nodes())
 			}
 			want := b.digest()
-			frozen := b.s.Freeze(b.offset, true) // keeps the old files for a while
+			frozen := b.s.Freeze(b.offset, true) // An open snapshot keeps the files of the old graph from being removed.
 			b.s.SetHeadroom(headroom)
 			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
 			b.build("c") // Wait until the graph is saved.
@@ -69,7 +69,8 @@ func TestRebuildAndMemory(t *testing.T) {
 	}
 }
 
-// TestBuildReleasesMemory checks that the garbage of a build is released if vectors are on disk.
+// TestBuildReleasesMemory checks that, for a collection whose vectors are on disk, the memory that a graph
+// build no longer needs is returned to the operating system.
 func TestBuildReleasesMemory(t *testing.T) {
 	t.Parallel()
 	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1})

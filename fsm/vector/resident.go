@@ -100,8 +100,8 @@ func (k *maintainer) shareMemory(all []*collection) {
 	}
 }
 
-// adjustResidency evicts or loads the vectors of a chunk according to the budget. The chunk
-// must have codes.
+// adjustResidency evicts or loads the float32 vectors of a chunk according to the memory budget. The
+// chunk's rows must already have been quantized.
 func (k *maintainer) adjustResidency(c *collection, d *data, r *Reader, chunk *chunk) error {
 	inMemory := chunk.vectors.Load() != nil
 	switch {

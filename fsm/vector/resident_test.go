@@ -8,14 +8,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestResident changes the budget for vectors. The first rows of each collection stay resident
-// or are loaded again, small collections first, and results do not change.
+// TestResident raises and lowers the memory budget for vectors. It checks that the first rows of each
+// collection stay in memory or are loaded again, that a small collection gets its share first, and that
+// search results do not change.
 func TestResident(t *testing.T) {
 	t.Parallel()
 	cfg := onDisk(t)
 	b := newHarness(t, cfg)
 	rnd := rand.New(rand.NewPCG(4, 1))
-	const rowBytes = 4 * 16 // modelDim, padded
+	const rowBytes = 4 * 16 // 4 bytes per value, with modelDim padded to 16 values
 	expected := map[string]oracle{"large": {}, "small": {}}
 	for name, count := range map[string]int{"large": 5000, "small": 1100} {
 		b.create(name, modelDim, record.Cosine)

@@ -160,9 +160,10 @@ func (x *Restore) makeTempDir(rc *restored) error {
 	return os.MkdirAll(rc.tempDir, 0o700)
 }
 
-// setFile gives rc empty data that is backed by f. Its vectors may use the memory budget that earlier
-// collections have left. The vectors of a large collection are instead loaded later by the maintainer,
-// because faulting in that memory would take a third of the startup time.
+// setFile gives rc empty data that is backed by f, and sets how many of its vectors the restore keeps in
+// memory. A small collection gets the budget that earlier collections have left. A large collection gets
+// none, and the maintainer loads its vectors later, because the page faults for that memory would take a
+// third of the startup time.
 func (x *Restore) setFile(rc *restored, f *file) {
 	f.residentBytes.Store(0)
 	if rc.size < lazyBytes || rc.records < 2*minTrain {

@@ -86,8 +86,9 @@ func (x *Restore) move() error {
 	return durable.SyncDir(x.s.cfg.Dir)
 }
 
-// Discard drops the restore. The store does not change, except that Local may have
-// truncated files, which the next start loads again.
+// Discard abandons the restore. The store does not change, except that Restore.Local may already have
+// truncated the collections' files to their sizes in the snapshot. The next start can still load these
+// files.
 func (x *Restore) Discard() error {
 	var errs []error
 	for _, rc := range x.collections {

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
-// Rows are stored in chunks that never move. Up to maxChunk, each chunk doubles the
-// capacity, so that a collection takes at most twice the memory of its rows.
+// Rows are stored in chunks that never move. Each new chunk doubles the collection's capacity, until the
+// chunks reach maxChunk rows. A collection therefore takes at most twice the memory of its rows.
 const (
 	minChunk = 1    // number of rows in the first chunk
 	maxChunk = 1024 // maximum number of rows in a chunk
@@ -36,8 +36,8 @@ const (
 	maxFloat32Norm = 1e15
 )
 
-// chunk is a block of rows. The writer fills rows that are not visible to readers yet. Visible
-// rows never change, except for died and codes.
+// chunk is a block of rows. The writer fills rows that are not visible to readers yet. Once a row is
+// visible, only its deletion offset (chunk.died) and its quantized form (chunk.codes) change.
 type chunk struct {
 	// first is the number of the chunk's first row.
 	first uint32
@@ -68,8 +68,7 @@ type point struct {
 	id, meta string
 }
 
-// newPoint copies id and meta, so that the point does not keep the memory of the entry
-// alive.
+// newPoint copies id and meta, so that the point does not keep the memory of the Raft log entry alive.
 func newPoint(id, meta []byte) point {
 	var b strings.Builder
 	b.Grow(len(id) + len(meta))
@@ -162,9 +161,9 @@ func newTable(dim int, metric record.Metric, f *file) table {
 	return table{dim: dim, stride: stride, metric: metric, file: f}
 }
 
-// add appends a row and returns its norm, which is finite only if all values are. vector must
-// have the right dimension. expiresAt is 0 if the row never expires. from is the row's extent
-// in the file.
+// add appends a row and returns its number and its norm. The norm is finite only if all values are. vector
+// must have the table's dimension. expiresAt is 0 if the row never expires. The last argument is the row's
+// location in the file.
 func (t *table) add(p point, vector []byte, expiresAt uint64, from extent) (row uint32, norm float64) {
 	row = t.rows
 	number, at := chunkOf(row)
@@ -280,7 +279,7 @@ func (t *table) markDead(row uint32, offset uint64) {
 	}
 }
 
-// inMemory returns a pointer to the stride values of a row, or nil if it is evicted.
+// inMemory returns a pointer to the row's padded vector, or nil if the vector has been evicted from memory.
 func (t *table) inMemory(row uint32) *float32 {
 	number, at := chunkOf(row)
 	first := t.chunks[number].vectors.Load()

@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSavepoint applies the same random writes to two stores. One also stages other writes in
-// between and undoes them. The stores and their files must stay equal, and earlier readers
-// must not be affected.
+// TestSavepoint applies the same random writes to two stores. In between, one of the stores also stages
+// other writes and undoes them. The stores and their files must stay equal, and earlier readers must not be
+// affected.
 func TestSavepoint(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {

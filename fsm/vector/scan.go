@@ -100,8 +100,8 @@ func (s *search) eachChunk(ctx context.Context, from uint32, fn func(c *chunk, a
 	return nil
 }
 
-// poolRow adds row to the pool unless it is dead or float64Only. The caller has checked that score reaches
-// the pool's limit.
+// poolRow adds row to the candidate pool, unless the row is dead or its norm is too extreme for float32
+// scores. The caller has checked that score reaches the pool's limit.
 func (s *search) poolRow(row uint32, score float32) {
 	if scale := s.reader.Scale(row); scale == scale && s.reader.alive(row) {
 		s.pool.add(row, score)
@@ -153,8 +153,8 @@ func (s *search) load(rows []uint32, compare func(from, to int)) {
 			return
 		}
 		if first && s.reading.fast && !s.reading.inOrder && t.file.cold.Load() {
-			// This read was fast without the help of an earlier read, so the file is in the page cache
-			// again.
+			// This read was fast, and readahead cannot explain that, because the row does not follow the
+			// previous read. Assume that the file is in the page cache again.
 			t.file.cold.Store(false)
 		}
 		first = false
@@ -204,8 +204,8 @@ func (s *search) poolFloatsOf(rows []uint32) {
 	s.poolScoresOf(rows, scores)
 }
 
-// poolCodes scores the rows [at, end) of chunk c by their codes, and offers them to the pool. Outliers are
-// scored by their vectors.
+// poolCodes scores the rows [at, end) of chunk c by their quantized vectors, and offers them to the
+// candidate pool. Rows that the quantizer cannot represent are scored by their float32 vectors.
 func (s *search) poolCodes(c *chunk, codes *codes, at, end uint32) {
 	query := s.prepare(codes.quantizer)
 	products, scores := s.products[:end-at], s.scores[:end-at]
@@ -246,7 +246,7 @@ func (s *search) poolCodesOf(c *chunk, codes *codes, rows []uint32) {
 	s.outliers = outliers
 }
 
-// prepare returns the query in the form that is compared with the codes of q.
+// prepare returns the query in the form needed to compare it with vectors that q has quantized.
 func (s *search) prepare(q *sq8.Quantizer) *sq8.Query {
 	if s.quantizer != q {
 		q.Query(&s.codes, s.unit)

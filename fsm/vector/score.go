@@ -23,9 +23,9 @@ func round24(x float64) float64 {
 	return math.Float64frombits(bits) + 0 // Adding 0 turns -0 into 0.
 }
 
-// similarity returns the cosine of the angle between a query and a row, given their product
-// and norms, or 0 if a norm is 0. The product of the norms of two float32 vectors neither
-// overflows nor underflows.
+// similarity returns the cosine of the angle between a query and a row, given their dot product and their
+// norms, or 0 if a norm is 0. The norms come from float32 vectors, so multiplying them in float64 can
+// neither overflow nor underflow.
 func similarity(product, queryNorm, rowNorm float64) float64 {
 	if queryNorm == 0 || rowNorm == 0 {
 		return 0
@@ -45,7 +45,8 @@ func (k *ranking) reset(r *Reader, keep int) {
 	k.reader, k.keep, k.limit, k.items = r, keep, math.Inf(-1), k.items[:0]
 }
 
-// compare orders the better row first. Two live rows are never equal.
+// compare orders rows by descending score, and then by id. Live rows have distinct ids, so they never
+// compare equal.
 func (k *ranking) compare(a, b scored) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)

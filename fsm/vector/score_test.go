@@ -69,7 +69,7 @@ func TestSimilarity(t *testing.T) {
 func TestScoresPortable(t *testing.T) {
 	t.Parallel()
 	const dim = 100
-	// Unlike NormFloat64, this does not depend on the processor.
+	// Generate the values without rand.NormFloat64, whose results can differ between processors.
 	vector := func(rng *rand.Rand, _ int) []float32 {
 		v := make([]float32, dim)
 		for j := range v {

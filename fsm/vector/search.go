@@ -103,10 +103,11 @@ type search struct {
 	// unit is the query used for approximate scores. It is vector normalized to length 1, or unchanged for
 	// the Euclidean metric.
 	unit []float32
-	// factor converts a score computed with unit to the scale of the final scores.
+	// factor converts a score that was computed with the normalized query, search.unit, to the scale of the
+	// final scores.
 	factor float64
 
-	quantizer *sq8.Quantizer // the quantizer for which codes was prepared
+	quantizer *sq8.Quantizer // the quantizer for which search.codes was prepared
 	codes     sq8.Query
 
 	pool    pool

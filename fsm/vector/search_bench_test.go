@@ -69,7 +69,7 @@ func loadSet(tb testing.TB, name string) *benchSet {
 	return set
 }
 
-// permilles are the shares of rows that the benchmarks' filters match.
+// permilles lists how many rows per thousand each of the benchmarks' filters matches.
 var permilles = []int{1, 10, 50, 100, 200, 500, 900}
 
 // benchMeta returns metadata that holds the row's topic and says which of the permilles filters match the

@@ -28,11 +28,12 @@ type fixture struct {
 	meta           func(rng *rand.Rand, row int) string // nil means metaOf
 	dead           float64                              // share of dead rows
 	graphs         []int                                // rows of each graph
-	codes          bool                                 // full chunks after the graphs have codes
+	codes          bool                                 // whether to quantize the full chunks that are in no graph
 	efConstruction int                                  // the graphs' EfConstruction; zero means 80
 }
 
-// readAt is the offset of a fixture's reader: rows die before and after it.
+// readAt is the event offset at which a fixture is read. Some rows are deleted before this offset and some
+// after it.
 const readAt = 1000
 
 // reader builds the collection, without a store.

@@ -133,8 +133,9 @@ func TestApproximate(t *testing.T) {
 	}
 }
 
-// TestEuclideanRecall searches rows that are hard to quantize: far from the origin, and in clusters that
-// range from tight to loose. Some rows are in a graph, some have codes, and some have neither.
+// TestEuclideanRecall checks the recall on rows that are hard to quantize: far from the origin, and in
+// clusters that range from tight to loose. Some rows are in a graph, some are only quantized, and some are
+// neither.
 func TestEuclideanRecall(t *testing.T) {
 	t.Parallel()
 	const dim = 48
@@ -151,7 +152,8 @@ func TestEuclideanRecall(t *testing.T) {
 			f := fixture{metric: record.Euclidean, dim: dim, rows: 4000, vector: vector, graphs: []int{2000}, codes: true, efConstruction: 40}
 			r, rng, found := f.reader(t, 1), rand.New(rand.NewPCG(2, 2)), 0
 			for i := range 30 {
-				// Without a filter, a collection this small would be searched exactly.
+				// The filter forces an approximate search. Without it, a collection this small would be
+				// searched exactly.
 				q := &Query{Vector: vector(rng, i), K: 10, Filter: parseFilter(t, `{}`)}
 				got := nearest(t, r, q)
 				q.Exact = true
@@ -248,7 +250,8 @@ func checkHits(t *testing.T, r *Reader, q *Query, hits []Hit) {
 	}
 }
 
-// TestCorrelatedFilters uses filters that exclude, or include, all rows near the query.
+// TestCorrelatedFilters checks that the recall stays high with filters that select whole clusters, and thus
+// exclude or include all rows near the query.
 func TestCorrelatedFilters(t *testing.T) {
 	t.Parallel()
 	r := openLarge(t)

@@ -1,6 +1,7 @@
 package vector
 
-// begin locks out the maintainer until the current log entry is committed or aborted.
+// begin locks s.mu, which keeps background work from changing the collections until the current log entry
+// is committed or aborted.
 func (s *Store) begin() {
 	if !s.locked {
 		s.mu.Lock()

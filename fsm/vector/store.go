@@ -28,8 +28,8 @@ type Config struct {
 	OpenFiles int
 	// MinGraphRows is the minimum number of rows for which a graph is built. Zero means 4096.
 	MinGraphRows int
-	// NoIndex is for a store that is never searched: it builds no codes and no graphs, but
-	// keeps the graphs that it restores.
+	// NoIndex is for a store that is never searched. Such a store neither quantizes vectors nor builds
+	// graphs, but keeps the graphs that it restores.
 	NoIndex bool
 	// Deferred makes the store load restored collections only when they are needed, and without their
 	// graphs. It requires Dir and NoIndex. Such a store may be used only by its writer, and must not take

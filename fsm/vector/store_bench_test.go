@@ -48,8 +48,8 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkPut applies entries of one small point each, to one collection and round-robin to
-// more collections than may have open files.
+// BenchmarkPut applies log entries that each write one small point. It writes either to one collection, or
+// in turn to more collections than the store keeps files open for.
 func BenchmarkPut(b *testing.B) {
 	for _, collections := range []int{1, 500} {
 		b.Run(fmt.Sprintf("collections=%d", collections), func(b *testing.B) {

@@ -203,8 +203,8 @@ func (b *harness) build(name string) {
 	}
 }
 
-// eventually waits until the maintainer makes a condition true. On a busy machine, its workers
-// are throttled most of the time.
+// eventually waits until background work makes condition true. That can take long on a busy machine, where
+// the workers that build graphs pause most of the time.
 func (b *harness) eventually(what string, condition func() bool) {
 	b.t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// threadWait returns a function, waited, that reports the total time that the calling thread has spent
-// waiting on a run queue, or false if the kernel does not keep this statistic. done closes the file that
-// waited reads.
+// threadWait returns two functions. The first reports the total time that the calling thread has spent
+// waiting on a run queue, or false if the kernel does not keep this statistic. The second closes the file
+// from which the statistic is read.
 func threadWait() (waited func() (time.Duration, bool), done func()) {
 	f, err := os.Open("/proc/thread-self/schedstat")
 	if err != nil {

@@ -18,7 +18,7 @@ func TestSmallCollections(t *testing.T) {
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()
-		runtime.GC() // The second collection empties the sync.Pools.
+		runtime.GC() // The second garbage collection empties the sync.Pools.
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
@@ -41,8 +41,8 @@ func TestSmallCollections(t *testing.T) {
 	}
 }
 
-// TestUnindexedReachesZero checks that points for which no graph is planned count as Scanned,
-// with a reason.
+// TestUnindexedReachesZero checks that points that will not be added to a graph are counted in
+// Info.Scanned, with a reason, instead of staying in Info.Unindexed forever.
 func TestUnindexedReachesZero(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 2))

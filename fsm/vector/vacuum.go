@@ -24,8 +24,8 @@ const (
 	autoVacuumBytes = 4 << 20
 	// copyBuffer is how many bytes of copied rows are buffered before they are written.
 	copyBuffer = 4 << 20
-	// catchUpRows is the number of uncopied rows at which a vacuum locks out the writer and copies the
-	// rest.
+	// catchUpRows ends the concurrent phase of a vacuum: once no more than this many rows remain to be
+	// copied, the vacuum locks out the writer and copies them.
 	catchUpRows = 256
 )
 
@@ -209,7 +209,7 @@ func (m *vacuumRun) copyRow(r *Reader, row uint32, values []float32) uint32 {
 	p := r.point(row)
 	vector := record.AppendVector(nil, values)
 	expiresAt := r.expiresAt(row)
-	// The offset of the row's event is no longer known, and not needed.
+	// The frame's event offset is left at zero. The original offset is no longer known, and is not needed.
 	from := m.to.file.append(&frame{
 		kind: framePut, id: []byte(p.id), meta: []byte(p.meta), vector: vector, expiresAt: expiresAt,
 	})

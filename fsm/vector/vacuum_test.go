@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestAutoVacuumByBytes checks that a few large dead rows are removed, unless the live rows are larger.
+// TestAutoVacuumByBytes checks that a few large deleted rows trigger an automatic vacuum, but only if they
+// take more bytes than the live rows.
 func TestAutoVacuumByBytes(t *testing.T) {
 	t.Parallel()
 	const size = 900_000

@@ -19,7 +19,7 @@ type worker struct {
 	jobs   chan func()
 	waited func() (time.Duration, bool) // total time for which the thread has waited for a core
 	at     time.Time                    // time of the last check
-	wait   time.Duration                // result of waited at the last check
+	wait   time.Duration                // the total waiting time as of the last check
 }
 
 const (

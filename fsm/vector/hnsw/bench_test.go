@@ -116,7 +116,8 @@ func benchSearch(b *testing.B, s *dataSet, g *Graph, ef int) {
 	b.ReportMetric(recall, "recall@10")
 }
 
-// reranker orders candidates by their exact products, as the caller does.
+// reranker orders candidates by their exact dot products with the query, as package vector does after a
+// graph search.
 type reranker struct {
 	found  []Candidate
 	rows   []*float32

@@ -79,8 +79,8 @@ func Build(ctx context.Context, p Params, prev *Graph, rows []uint32, v Vectors,
 	return b.graph, nil
 }
 
-// builder builds a graph. A worker only writes what belongs to its own nodes, and only
-// reads what no other worker changes meanwhile.
+// builder builds a graph with several workers and without locks. Each worker writes only the data of the
+// nodes assigned to it, and reads only data that no other worker changes meanwhile.
 type builder struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc // aborts the build with an error
@@ -99,8 +99,8 @@ type builder struct {
 	peers [maxLayers][]uint32
 }
 
-// parallel divides [0, count) into ranges of at most size, and has the workers call piece for each range. A
-// piece should take less than a millisecond. parallel returns early if b.ctx is done.
+// parallel divides [0, count) into ranges of at most the given size, and has the workers run the callback
+// on each range. One call should take less than a millisecond. parallel returns early if b.ctx is done.
 func (b *builder) parallel(count, size int, piece func(w *worker, start, end int)) {
 	var next atomic.Int64
 	run := func(number int) {
@@ -130,8 +130,7 @@ func (b *builder) parallel(count, size int, piece func(w *worker, start, end int
 	}
 }
 
-// copyTo copies the slice from into the start of the slice to, and fills the remainder with value, using
-// all workers.
+// copyTo is like copy(to, from), but uses all workers, and fills the rest of the destination with value.
 func copyTo[T byte | uint32](b *builder, to, from []T, value T) {
 	b.parallel(len(to), 1<<17, func(_ *worker, start, end int) {
 		if start < len(from) {

@@ -99,7 +99,9 @@ func TestExtend(t *testing.T) {
 	}
 }
 
-// TestExtendOutOfRange adds rows that the quantizer was not trained for, and then no rows.
+// TestExtendOutOfRange extends a graph with rows far outside the range of its quantizer. The quantizer must
+// be retrained, and the recall must be close to the recall of a graph built at once. Extending the graph by
+// zero rows must then leave it unchanged.
 func TestExtendOutOfRange(t *testing.T) {
 	t.Parallel()
 	for name, w := range map[string]*corpus{"cosine": cosineCorpus(7, 800, 8), "dot": dotCorpus(8, 800, 8)} {
@@ -161,7 +163,7 @@ func TestCancel(t *testing.T) {
 		var mu sync.Mutex
 		var pieces int64
 		workers := Workers{Count: 2, Throttle: func(int) {
-			mu.Lock() // blocks the other worker while this one cancels
+			mu.Lock() // Block the other worker while this worker cancels the build.
 			defer mu.Unlock()
 			if pieces++; pieces == after {
 				cancel()

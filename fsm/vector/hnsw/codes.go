@@ -2,8 +2,8 @@ package hnsw
 
 import "github.com/kissvdb/kissvdb/fsm/vector/memory"
 
-// The codes take most of a graph's memory, so a large graph shares them with the graph that it extends.
-// They are stored in a memory.Region, where new codes are appended in place.
+// The codes (quantized vectors) take most of a graph's memory, so a large graph shares them with the graph
+// that it extends. They are stored in a memory.Region, where new codes are appended in place.
 const (
 	minRegion   = 1 << 20 // minimum size of codes that are stored in a region
 	regionNodes = 1 << 22 // minimum number of nodes for which a region reserves space

@@ -58,9 +58,10 @@ type dataSet struct {
 	truth         [][]uint32
 }
 
-// newDataSet finds the topK true neighbors of the queries by their products.
+// newDataSet finds the topK true neighbors of each query by computing its dot product with every row.
 func newDataSet(base, queries *table) *dataSet {
-	const block = 128 // rows that stay in the cache for all queries
+	// Each block of rows is small enough to stay in the CPU cache while all queries are compared with it.
+	const block = 128
 	best, scores := make([][]Candidate, queries.Len()), make([]float32, block)
 	for first := 0; first < base.Len(); first += block {
 		scores = scores[:min(block, base.Len()-first)]

@@ -109,7 +109,8 @@ func TestSortedRows(t *testing.T) {
 	}
 }
 
-// TestDuplicates checks that equal rows are found together, within ef and the filter.
+// TestDuplicates searches for a vector of which the graph has 1,000 copies. The search must return as many
+// copies as Search.Ef allows, and a filtered search must return every row that the filter accepts.
 func TestDuplicates(t *testing.T) {
 	t.Parallel()
 	w := filledCorpus(3000, 8, func(row int, v []float32) { v[row%3] = 1 })
@@ -138,10 +139,13 @@ func TestDuplicates(t *testing.T) {
 	}
 }
 
-// TestOutliers puts a few rows of enormous norm among unit vectors.
+// TestOutliers puts a few rows of enormous norm among unit vectors. These rows must be reported by
+// Graph.Outliers, and the recall for the other rows must stay high.
 func TestOutliers(t *testing.T) {
 	t.Parallel()
-	count, far := 4100, []uint32{17, 500, 3001} // one in a thousand may be an outlier
+	// The quantizer leaves at most one row in a thousand out of its range, so the huge rows must be rarer
+	// than that.
+	count, far := 4100, []uint32{17, 500, 3001}
 	if testing.Short() {
 		count, far = 1100, far[:1]
 	}

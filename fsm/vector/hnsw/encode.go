@@ -19,7 +19,8 @@ const (
 	probeRows = 1024
 	// retrainGrowth is the factor by which a graph must grow for its quantizer to be retrained.
 	retrainGrowth = 4
-	// matureRows is the graph size at training time from which growth alone no longer causes retraining.
+	// matureRows ends retraining due to growth: a quantizer that was trained when the graph had this many
+	// nodes is kept however much the graph grows, as long as new rows fit its range.
 	matureRows = 8 * sampleRows
 
 	// maxOutOfRange is the fraction of out-of-range values in new rows above which the quantizer is
@@ -28,8 +29,8 @@ const (
 	maxOutOfRange = 0.02
 )
 
-// addNodes appends nodes for rows in a random order. If a new quantizer is trained, it
-// also adds the old outliers again.
+// addNodes appends nodes for rows in a random order. If a new quantizer is trained, it also adds the rows
+// that the old quantizer could not represent, which might fit now.
 func (b *builder) addNodes(rows []uint32) {
 	g, prev := b.graph, b.prev
 	g.quantizer, g.trained = prev.quantizer, prev.trained
@@ -127,8 +128,8 @@ func (b *builder) train() *sq8.Quantizer {
 	return sq8.Train(p.Dim, p.Metric, vectors, scales)
 }
 
-// dropOutliers removes new nodes whose rows have become outliers, and moves the last nodes
-// into their place. Old nodes remain, because others link to them.
+// dropOutliers removes the new nodes whose rows the quantizer cannot represent, and moves the last nodes
+// into their place. Nodes of the previous graph are never removed, because other nodes link to them.
 func (b *builder) dropOutliers() {
 	g := b.graph
 	count := g.Len()

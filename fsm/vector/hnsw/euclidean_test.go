@@ -11,8 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// TestEuclidean checks that the recall depends neither on where rows are nor on their norms. The
-// graphs are built in two steps and read from their files.
+// TestEuclidean checks that the recall depends neither on the rows' distance from the origin nor on how
+// much their norms differ. Each graph is built in two steps, and is encoded and decoded before it is
+// searched.
 func TestEuclidean(t *testing.T) {
 	t.Parallel()
 	const count, dim = 2000, 24

@@ -16,8 +16,8 @@ const (
 	maxBatch   = 1024
 )
 
-// levelOf returns the highest layer that contains the row's node. On average, 1/M of the nodes in a layer
-// are also in the layer above.
+// levelOf returns the highest layer that contains the row's node. On average, one in p.M nodes of a layer
+// is also in the layer above.
 func levelOf(p Params, row uint32) int {
 	z := p.Seed + (uint64(row)+1)*0x9e3779b97f4a7c15 // splitmix64
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

@@ -10,8 +10,9 @@ type layer struct {
 	// lists holds width link slots for each position. A shorter list is terminated by None.
 	lists []uint32
 
-	// kept holds, for each list, the number of leading links that the selector chose because they point in
-	// different directions. These links need not be tested against each other again.
+	// kept holds, for each link list, how many of its leading links were chosen because they point in
+	// different directions. When the list overflows and its links are selected again, these links need not
+	// be compared with each other.
 	kept []uint8
 
 	nodes []uint32 // node of each position; nil in the lowest layer

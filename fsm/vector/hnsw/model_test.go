@@ -100,7 +100,7 @@ func mustBuild(t testing.TB, p Params, prev *Graph, rows []uint32, v Vectors, wo
 	return g
 }
 
-// product returns the exact product of a query with a scaled row.
+// product returns the exact dot product of query with the given row, multiplied by the row's scale.
 func (t *table) product(query []float32, row uint32) float64 {
 	sum := 0.0
 	for j, x := range t.at(int(row))[:t.dim] {
@@ -109,8 +109,8 @@ func (t *table) product(query []float32, row uint32) float64 {
 	return sum * float64(t.Scale(row))
 }
 
-// nearest is the reference implementation of a search: it returns the best k products among the rows that
-// admit accepts. A nil admit accepts all rows.
+// nearest is the reference implementation of a search: it returns the k highest dot products of query with
+// the rows that the callback admit accepts. A nil callback accepts all rows.
 func (t *table) nearest(query []float32, admit func(uint32) bool, k int) []float64 {
 	var products []float64
 	for row := range uint32(t.Len()) {
@@ -215,7 +215,7 @@ func encoded(t testing.TB, g *Graph) []byte {
 	return b.Bytes()
 }
 
-// size returns full, or a fraction of it with -short.
+// size returns its argument, or an eighth of it if the tests run with -short.
 func size(full int) int {
 	if testing.Short() {
 		return full / 8

@@ -8,13 +8,15 @@ import (
 // pool holds the best positions found so far, best first, and records which have been expanded (had their
 // neighbors visited). It serves as both the candidate list of a search and its result.
 //
-// An entry is packed into one integer. From the highest bits down, it holds the product with the query,
-// inverted so that better entries sort first, then the position, then the expanded flag.
+// An entry is packed into one integer. From the highest bits down, it holds the node's integer score,
+// inverted so that better entries sort first, then the position, then the expanded flag. The score comes
+// from sq8.Query.Compare, and is called a product because it derives from a dot product with the query.
 type pool struct {
 	entries    []uint64
 	limit      int   // maximum number of entries
-	minProduct int32 // the product that a new entry must exceed
-	next       int   // all entries before this index were expanded
+	minProduct int32 // the score that a new entry must exceed
+	// next is the index of the first entry whose neighbors might not have been visited yet.
+	next int
 }
 
 const expanded = 1
@@ -38,7 +40,7 @@ func (p *pool) reset(limit int) {
 // full reports whether the pool has reached its limit, so that an insertion evicts the worst entry.
 func (p *pool) full() bool { return len(p.entries) == p.limit }
 
-// offer inserts each position whose product exceeds minProduct.
+// offer inserts each positions[i] whose score, products[i], exceeds p.minProduct.
 func (p *pool) offer(positions []uint32, products []int32) {
 	products = products[:len(positions)]
 	for i, position := range positions {
@@ -52,8 +54,8 @@ func (p *pool) offer(positions []uint32, products []int32) {
 // binary search followed by a copy.
 const maxShortPool = 64
 
-// insert adds an entry with a product above minProduct. If the pool is full, it removes
-// the worst one.
+// insert adds position with the score product, which must exceed p.minProduct. If the pool is full, it
+// removes the worst entry.
 func (p *pool) insert(product int32, position uint32) {
 	if !p.full() {
 		p.entries = append(p.entries, math.MaxUint64)
@@ -88,7 +90,7 @@ func before(entries []uint64, e uint64) int {
 	return int(at)
 }
 
-// expand returns the best entry that was not expanded, and marks it.
+// expand returns the best entry whose neighbors have not been visited yet, and marks it as expanded.
 func (p *pool) expand() (e uint64, ok bool) {
 	for i := p.next; i < len(p.entries); i++ {
 		if e := p.entries[i]; e&expanded == 0 {

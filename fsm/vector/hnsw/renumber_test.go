@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestRenumber removes a third of the rows and renumbers the others.
+// TestRenumber removes a third of a graph's rows and renumbers the rest. Searches must then return only the
+// remaining rows, under their new numbers.
 func TestRenumber(t *testing.T) {
 	t.Parallel()
 	for name, w := range map[string]*corpus{

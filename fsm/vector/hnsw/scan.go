@@ -10,11 +10,12 @@ import (
 // graph's quantizer.
 func (g *Graph) Compare(query *sq8.Query, nodes []uint32, out []int32) {
 	query.Compare(g.codes, nodes, out)
-	runtime.KeepAlive(g) // The codes may be outside the Go heap.
+	// The quantized vectors can be outside the Go heap, where they are freed once g is garbage collected.
+	runtime.KeepAlive(g)
 }
 
-// Scan scores the given nodes against vector, and appends up to keep of the best to dst, best first. It is
-// fastest if nodes is in ascending order.
+// Scan scores the given nodes against vector, and appends the best of them to dst, best first. The
+// parameter keep is the maximum number of results. Scan is fastest if nodes is in ascending order.
 func (g *Graph) Scan(vector []float32, nodes []uint32, keep int, dst []Candidate) []Candidate {
 	if keep < 1 || len(nodes) == 0 {
 		return dst

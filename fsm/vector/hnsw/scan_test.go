@@ -21,8 +21,8 @@ func (g *Graph) scores(vector []float32) []float32 {
 	return scores
 }
 
-// checkScan checks that found holds the best-scoring of the given nodes, up to keep of them. The order of
-// ties is unspecified.
+// checkScan checks that found holds the best-scoring of the given nodes. keep is the maximum number of
+// results. The order of ties is unspecified.
 func checkScan(t *testing.T, g *Graph, scores []float32, nodes []uint32, keep int, found []Candidate) {
 	t.Helper()
 	checkFound(t, found, keep, nil)

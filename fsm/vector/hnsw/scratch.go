@@ -12,15 +12,16 @@ const (
 	maxM     = 64       // maximum value of Params.M
 	maxWidth = 2 * maxM // maximum number of links per node in the lowest layer
 
-	// beam is the number of candidates that are expanded at a time, so that the cache misses on their link
-	// lists and their neighbors' codes overlap. Compared with expanding one at a time, this scores a few
-	// more nodes and has slightly better recall.
+	// beam is the number of candidates whose neighbors a search visits in one step, so that the CPU cache
+	// misses on their link lists and on the neighbors' vectors overlap. Compared with one candidate per
+	// step, this scores a few more nodes and has slightly better recall.
 	beam = 4
-	// upperBeam replaces beam in the upper layers, whose codes are more often in the CPU cache.
+	// upperBeam is the number of candidates per step in the upper layers. It is lower than beam, because
+	// the vectors of these layers are more often in the CPU cache.
 	upperBeam = 2
 
 	// entryPoints is the maximum number of nodes from which a search of the lowest layer starts. A search
-	// with a small ef uses fewer, because finding them would take a third of its time.
+	// with a small Search.Ef uses fewer, because finding all of them would take a third of its time.
 	entryPoints     = 8
 	efPerEntryPoint = 6
 
@@ -36,7 +37,8 @@ type scratch struct {
 	admitted    pool                    // results of a filtered search
 	entryPoints [entryPoints + 1]uint32 // the extra element is for Graph.hub
 
-	// marks holds, for each position, the epoch in which it was last visited. Each walk has a new epoch.
+	// marks records which positions the current search of a layer has visited: marks[position] == epoch.
+	// Incrementing epoch thus clears all marks at once.
 	marks []uint8
 	epoch uint8
 
@@ -78,8 +80,8 @@ func (s *scratch) addUnvisited(list []uint32, n int) int {
 	return n
 }
 
-// offer offers positions to the pool. It first prefetches the link lists of the positions that qualify,
-// because most of them will be expanded soon. It overwrites positions and products.
+// offer adds the positions whose scores are high enough to the candidate pool. It first prefetches their
+// link lists, because the search will soon follow most of them. It overwrites the contents of both slices.
 func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
 	n, least := 0, s.pool.minProduct
 	products = products[:len(positions)]
@@ -94,8 +96,8 @@ func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
 	s.pool.offer(positions[:n], products)
 }
 
-// next expands the best entries of the pool and returns their unvisited neighbors. ok is false if no
-// unexpanded entry has a product >= least.
+// next takes the best candidates whose links have not been followed yet, and returns their unvisited
+// neighbors. ok is false if no such candidate has a score >= least.
 func (s *scratch) next(l *layer, least int32) (positions []uint32, ok bool) {
 	var from [beam]uint32
 	count, limit := 0, beam

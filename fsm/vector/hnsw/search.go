@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// DefaultEf is the ef at which a search for 10 rows has a recall above 0.96 on GloVe word vectors,
-// which are harder than most embeddings.
+// DefaultEf is the default for Search.Ef. With it, a search for 10 rows has a recall above 0.96 on GloVe
+// word vectors, which are harder to search than most embeddings.
 const DefaultEf = 144
 
 // Candidate is a row that may be among the nearest to the query.
@@ -97,10 +97,11 @@ const (
 	// checkAfter is the minimum number of nodes that a filtered search scores before it decides whether to
 	// give up.
 	checkAfter = 200
-	// checkMinAdmitted delays the decision to give up until this many accepted nodes are expected.
+	// checkMinAdmitted delays a filtered search's decision to give up. The search first scores so many
+	// nodes that, according to Search.Share, this many of them should pass the filter.
 	checkMinAdmitted = 8
 
-	// maxPoolFactor limits the pool of a filtered search to this many times ef.
+	// maxPoolFactor limits the candidate list of a filtered search to this multiple of Search.Ef.
 	maxPoolFactor = 16
 )
 
@@ -130,7 +131,8 @@ func (g *Graph) filteredWalk(sc *scratch, s *Search, from []uint32) (done bool) 
 		if s.Budget > 0 && scored >= s.Budget {
 			return false
 		}
-		// Candidates that are worse than all results would never be expanded.
+		// The search never follows the links of a node that scores below its worst result, so keep such
+		// nodes out of the candidate pool.
 		sc.pool.minProduct = max(sc.pool.minProduct, sc.admitted.minProduct)
 		sc.offer(l, positions, products)
 		positions, ok = sc.next(l, sc.admitted.minProduct)
@@ -138,9 +140,10 @@ func (g *Graph) filteredWalk(sc *scratch, s *Search, from []uint32) (done bool) 
 	return true
 }
 
-// width returns the size of the candidate pool for a filtered search. In measurements with filters that are
-// independent of the query, Ef/sqrt(Share) gives the same recall as Ef does without a filter. The larger
-// Ef/Share would find the Ef-th result as reliably as the first.
+// width returns the size of the candidate pool for a filtered search, which is about Ef/sqrt(Share). In
+// measurements with filters that are independent of the query, this size gives the same recall as Ef does
+// without a filter. A pool of Ef/Share would be needed only to find the last of the Ef results as reliably
+// as the best result.
 func (s *Search) width() int {
 	if s.Admit != nil && s.Share > 0 {
 		return int(math.Ceil(float64(s.Ef) * max(1, min(maxPoolFactor, 1/math.Sqrt(s.Share)))))
@@ -148,7 +151,8 @@ func (s *Search) width() int {
 	return maxPoolFactor * s.Ef
 }
 
-// firstCheck returns how many nodes to score before checking whether to give up.
+// firstCheck returns how many nodes a filtered search scores before it checks whether too few of them pass
+// the filter, in which case it gives up.
 func (s *Search) firstCheck() int {
 	if s.Admit == nil || s.Share <= 0 {
 		return math.MaxInt
@@ -156,9 +160,9 @@ func (s *Search) firstCheck() int {
 	return max(checkAfter, int(checkMinAdmitted/s.Share))
 }
 
-// admit offers the scored positions and their duplicates to sc.admitted if s.Admit accepts their rows.
-// Unless all is set, it skips positions that score too low to become results. It returns the number of rows
-// that were checked and accepted.
+// admit adds the scored positions and their duplicates to the results in sc.admitted, if s.Admit accepts
+// their rows. It skips positions that score too low to become results, unless the argument all is true. It
+// returns the number of rows that s.Admit has accepted.
 func (g *Graph) admit(sc *scratch, s *Search, positions []uint32, products []int32, all bool) (admitted int) {
 	for i, node := range positions {
 		product := products[i]

@@ -57,7 +57,8 @@ func testRecall(t *testing.T, w *corpus, g *Graph) {
 	}
 }
 
-// testFilters searches with filters that are independent of the vectors, with and without Search.Share.
+// testFilters checks the recall of searches whose filters are independent of the vectors, with and without
+// Search.Share.
 func testFilters(t *testing.T, w *corpus, g *Graph) {
 	for _, share := range []float64{.001, .01, .1, .5} {
 		random := rand.New(rand.NewPCG(3, 3))
@@ -90,9 +91,9 @@ func testFilters(t *testing.T, w *corpus, g *Graph) {
 	}
 }
 
-// filterFloor returns the minimum recall for a filter that admits the given fraction of the rows. Selective
-// filters have lower recall if the norms differ: few links lead to short vectors, which become the nearest
-// when the filter leaves few other rows.
+// filterFloor returns the minimum recall for a filter that admits the given fraction of the rows. If the
+// rows differ in norm, the minimum is lower for selective filters. Such a filter can leave short vectors as
+// the best matches, and few links in the graph lead to short vectors.
 func (w *corpus) filterFloor(share float64) float64 {
 	switch {
 	case share < .1:
@@ -103,8 +104,8 @@ func (w *corpus) filterFloor(share float64) float64 {
 	return .95
 }
 
-// testDistantFilter admits only the cluster that is farthest from each query. A search must
-// give up or find its rows.
+// testDistantFilter uses a filter that accepts only the cluster farthest from each query. A search must
+// either report that it gave up, or find the nearest rows of that cluster.
 func testDistantFilter(t *testing.T, w *corpus, g *Graph) {
 	completed, bad := 0, 0
 	for i := range w.queries.Len() {
@@ -128,8 +129,8 @@ func testDistantFilter(t *testing.T, w *corpus, g *Graph) {
 	}
 }
 
-// farthest returns the cluster with the least mean product, and how many rows
-// it has.
+// farthest returns the cluster whose rows have the lowest mean dot product with query, and the number of
+// rows in that cluster.
 func (w *corpus) farthest(query []float32) (far, count int) {
 	sums, counts := make([]float64, clusters), make([]int, clusters)
 	for row, cluster := range w.cluster {
@@ -145,7 +146,8 @@ func (w *corpus) farthest(query []float32) (far, count int) {
 	return far, counts[far]
 }
 
-// testBudget counts the scored nodes through a filter that admits nothing.
+// testBudget checks that a search scores at most Search.Budget nodes. It counts the nodes by counting the
+// calls of a filter that rejects every row.
 func testBudget(t *testing.T, w *corpus, g *Graph) {
 	for _, budget := range []int{1, 50, 500} {
 		for i := range w.queries.Len() {
@@ -162,7 +164,7 @@ func testBudget(t *testing.T, w *corpus, g *Graph) {
 			}
 		}
 	}
-	for i := range w.queries.Len() { // a sufficient budget changes nothing
+	for i := range w.queries.Len() { // A sufficient budget must give the same result as no budget.
 		s := Search{Vector: w.queries.at(i), Ef: 20, Admit: func(row uint32) bool { return row%2 == 0 }}
 		want, _ := g.Search(&s, nil)
 		s.Budget = g.Len() + maxWidth
@@ -224,8 +226,9 @@ func testConcurrent(t *testing.T, w *corpus, g *Graph) {
 	wg.Wait()
 }
 
-// testScores checks that scores approximate the exact products, and that results are appended.
-// Rows slightly out of range have the largest errors.
+// testScores checks that scores approximate the exact dot products, and that Search appends to its dst
+// argument. The tolerance for a single score is wide, because values slightly outside the quantizer's range
+// are clipped.
 func testScores(t *testing.T, w *corpus, g *Graph) {
 	largest := 0.0
 	for row := range w.base.Len() {

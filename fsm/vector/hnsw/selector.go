@@ -37,8 +37,8 @@ type linkCandidate struct {
 	ruledOut bool
 }
 
-// blockSize is the number of candidates that are examined at a time. The first block often yields enough
-// links.
+// blockSize is the number of link candidates that the selector examines at a time. The first block often
+// yields enough links, so that the remaining candidates need not be scored.
 const blockSize = 64
 
 // start resets the selector to choose the links of node in layer l.
@@ -52,10 +52,12 @@ func (s *selector) add(position uint32, kept bool) {
 	s.candidates = append(s.candidates, linkCandidate{position: position, node: s.layer.node(position), kept: kept})
 }
 
-// choose selects up to limit links, best first, and returns their number as kept. If kept < least, it pads
-// the result with the best rejected candidates, because rows of very different norms can rule out nearly
-// all others. Candidates are processed in groups of size block, and each group must be better than the
-// later groups. The result is valid until the next call of start.
+// choose selects up to limit links that point in different directions, best first. The result kept is their
+// number. If kept < least, the list is padded with the best rejected candidates; this is needed because a
+// neighbor with a very different norm can rule out nearly all other candidates.
+//
+// The parameter block is the number of candidates examined at a time, and each such group must be nearer to
+// the node than the later groups. The result is valid until the next call of selector.start.
 func (s *selector) choose(limit, least, block int) (links []linkCandidate, kept int) {
 	s.selectLinks(limit, block)
 	kept = len(s.chosen)
@@ -107,7 +109,8 @@ func (s *selector) measure(block []linkCandidate) {
 	})
 }
 
-// test rules out the candidates in block that are nearer to chosen than to s.node.
+// test marks the candidates in block that are nearer to the given, already chosen neighbor than to s.node.
+// These candidates are not selected as links.
 func (s *selector) test(chosen *linkCandidate, block []linkCandidate) {
 	s.nodes, s.tested = s.nodes[:0], s.tested[:0]
 	for i := range block {
@@ -126,7 +129,8 @@ func (s *selector) test(chosen *linkCandidate, block []linkCandidate) {
 	}
 }
 
-// multiply returns the raw products of node with each of s.nodes. s.query.Score converts them to scores.
+// multiply compares the quantized vector of node with each of s.nodes, and returns the raw integer results.
+// s.query.Score converts them to scores.
 func (s *selector) multiply(node uint32) []int32 {
 	s.products = slices.Grow(s.products[:0], len(s.nodes))[:len(s.nodes)]
 	g := s.b.graph

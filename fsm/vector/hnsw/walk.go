@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// score returns the products of the query with the nodes at the given positions. len(positions) must not
-// exceed batch. The result is valid until the next call.
+// score returns the integer scores of the nodes at the given positions; a higher score means nearer to the
+// query. len(positions) must not exceed the constant batch. The result is valid until the next call.
 func (g *Graph) score(s *scratch, l *layer, positions []uint32) []int32 {
 	nodes, products := positions, s.products[:len(positions)]
 	if l.nodes != nil {
@@ -20,8 +20,8 @@ func (g *Graph) score(s *scratch, l *layer, positions []uint32) []int32 {
 	return products
 }
 
-// descend searches greedily from the graph's entry point down to layer number to, and returns the position
-// that it reaches in that layer.
+// descend searches greedily from the graph's entry point down to the layer with the given number, and
+// returns the position that it reaches in that layer.
 func (g *Graph) descend(s *scratch, to int) uint32 {
 	position := g.entry
 	for i := len(g.layers) - 1; i > to; i-- {
@@ -60,12 +60,13 @@ func (g *Graph) entryPoints(s *scratch, ef int) []uint32 {
 	for _, e := range s.pool.entries {
 		nodes = append(nodes, l.nodes[positionOf(e)])
 	}
-	// If there is no hub, g.hub is None, which merely terminates the list.
+	// Also start from g.hub, the most central node of a Euclidean graph. In other graphs it is None, which
+	// just marks the end of the list.
 	return append(nodes, g.hub)
 }
 
-// walk runs a best-first search of layer l, starting at the positions in from, and leaves the best ef
-// positions in s.pool. It ends when all of them have been expanded.
+// walk runs a best-first search of layer l from the given starting positions, and leaves the best ef
+// positions in s.pool. It ends when it has visited the neighbors of all positions in the pool.
 func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 	s.startWalk(l.count())
 	s.pool.reset(ef)
@@ -77,7 +78,8 @@ func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 }
 
 // findHub sets g.hub to the linked node that is nearest to the center of a Euclidean graph, or to None for
-// other metrics. That node is near to every query, although few nodes link to it; see
+// other metrics. Searches use it as an extra entry point. A central node is fairly near to every query, but
+// is hard to reach otherwise, because the build deliberately gives it few incoming links; see
 // sq8.Quantizer.QueryCode.
 func (g *Graph) findHub() {
 	g.hub = None

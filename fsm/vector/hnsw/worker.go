@@ -23,8 +23,8 @@ func newWorker(b *builder) *worker {
 	}
 }
 
-// read returns the vector of row or, if row is None, the decoded code of the node in the old
-// graph. It is valid until the next call.
+// read returns the vector of row. If the row has been removed (row is None), it instead reconstructs the
+// vector from the node's quantized form in the old graph. The vector is valid until the next call.
 func (w *worker) read(row, node uint32) (first *float32, scale float32) {
 	if row != None {
 		first, err := w.row(row)
@@ -67,18 +67,20 @@ func (w *worker) insert(it item) {
 	}
 }
 
-// offerPeers offers the other nodes of the current batch in layer i to the pool. own is the position of the
-// node being inserted.
+// offerPeers makes the other nodes that are being inserted in the same batch candidates for links in layer
+// i. A graph search cannot find them, because nothing links to them yet. The parameter own is the position
+// of the node being inserted.
 func (w *worker) offerPeers(i int, own uint32) {
 	g, s := w.b.graph, w.scratch
-	s.addUnvisited([]uint32{own}, 0) // exclude the node itself
+	s.addUnvisited([]uint32{own}, 0) // Mark the node itself as visited, so that it is skipped.
 	for peers := range slices.Chunk(w.b.peers[i], batch) {
 		peers = s.positions[:s.addUnvisited(peers, 0)]
 		s.pool.offer(peers, g.score(s, g.layers[i], peers))
 	}
 }
 
-// link links the node at position own of layer i to the best nodes of the pool.
+// link links node to the best candidates in the search pool. The parameter own is the node's position in
+// layer i.
 func (w *worker) link(i int, own, node uint32) {
 	l := w.b.graph.layers[i]
 	sel := &w.selector
@@ -119,7 +121,8 @@ func (w *worker) linkBack(l *layer, edges []uint64) {
 	for _, edge := range edges {
 		sel.add(uint32(edge), false)
 	}
-	// Leave some space, so that not every new link causes a selection.
+	// Pad the list to only three quarters of its capacity, so that the next few links can be added without
+	// running this selection again.
 	chosen, kept := sel.choose(l.width, l.width*3/4, len(sel.candidates))
 	for i, c := range chosen {
 		list[i] = c.position

@@ -41,7 +41,8 @@ func guardedOf[T int8 | byte | uint32 | int32 | float32 | float64 | *float32](t 
 	return to
 }
 
-// TestNoOutOfBoundsReads places all arguments next to guard pages.
+// TestNoOutOfBoundsReads places all arguments next to unreadable pages, so that a kernel that reads out of
+// bounds crashes the test.
 func TestNoOutOfBoundsReads(t *testing.T) {
 	eachLevel(t, func(t *testing.T, l level) {
 		random := rand.New(rand.NewPCG(7, 8))

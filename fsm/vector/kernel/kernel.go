@@ -20,9 +20,9 @@ const (
 	CodeLane  = 32 // number of code bytes
 )
 
-// MaxQueryCode is the maximum magnitude of the values of a quantized query. The sum of two
-// products with codes, at most 2*63*255, then fits into 16 bits, which lets one instruction
-// multiply and add 32 codes.
+// MaxQueryCode is the maximum magnitude of the values of a quantized query. The SIMD instruction that
+// multiplies 32 bytes at once adds adjacent products in 16 bits. With this limit, such a sum is at most
+// 2*63*255 and cannot overflow.
 const MaxQueryCode = 63
 
 // DotCodes computes the products of query with the rows of codes given by ids:

@@ -4,8 +4,8 @@ package kernel
 
 import "golang.org/x/sys/cpu"
 
-// Every arm64 processor has NEON. SDOT is an extension, which Graviton 2, Ampere Altra, Apple's
-// M1 and their successors have.
+// SIMD is always available, because every arm64 processor has NEON. Only the SDOT instruction is optional
+// and is detected at run time; Graviton 2, Ampere Altra, Apple's M1 and their successors have it.
 const active = levelSIMD
 
 func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool {

@@ -14,8 +14,9 @@ func eachLevel(t *testing.T, test func(t *testing.T, l level)) {
 	}
 }
 
-// shapes calls test with all strides and batch sizes that matter to the assembly loops: odd and even
-// numbers of half cache lines, every remainder of a group of rows, and more than chunk rows.
+// shapes calls test with all strides and batch sizes that matter to the assembly loops: strides of an odd
+// and an even number of half cache lines, row counts with every remainder modulo the group size, and more
+// rows than one call into assembly takes.
 func shapes(lane int, test func(stride, n int)) {
 	most := 70
 	if testing.Short() {
@@ -281,7 +282,8 @@ func TestDotFloatsExtremes(t *testing.T) {
 	})
 }
 
-// TestDotExactOrder uses sums whose result depends on their order.
+// TestDotExactOrder checks that every implementation of DotExact adds in the same order. Its values differ
+// so much in magnitude that any other order would round differently.
 func TestDotExactOrder(t *testing.T) {
 	eachLevel(t, func(t *testing.T, l level) {
 		random := rand.New(rand.NewPCG(5, 6))

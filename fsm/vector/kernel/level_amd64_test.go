@@ -4,7 +4,7 @@ package kernel
 
 import "testing"
 
-// TestWithoutVNNI tests the AVX2 kernel on a machine that would not use it.
+// TestWithoutVNNI disables AVX-512 VNNI, so that the AVX2 kernel is also tested on machines that have VNNI.
 func TestWithoutVNNI(t *testing.T) {
 	if !vnni {
 		t.Skip("the other tests use AVX2")

@@ -37,7 +37,8 @@ func TestRowOutOfRange(t *testing.T) {
 	}
 }
 
-// TestNoRows calls the assembly with empty batches, which its callers never do.
+// TestNoRows checks that the assembly functions do not crash on empty batches, although their callers never
+// pass one.
 func TestNoRows(t *testing.T) {
 	if active < levelSIMD {
 		t.Skip("no SIMD")

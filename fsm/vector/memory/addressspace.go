@@ -19,8 +19,9 @@ func AddressSpace() (limit, used int64, limited bool) {
 	return int64(space.Cur), used * int64(os.Getpagesize()), err == nil
 }
 
-// CanMap reports whether an optional mapping of size bytes would leave half of the address space
-// free. Go's runtime crashes if it finds no addresses for its heap.
+// CanMap reports whether mapping size more bytes would leave at least half of the process's address space
+// limit free. Mappings that are only an optimization check this first, because the Go runtime crashes if no
+// addresses are left for its heap.
 func CanMap(size int64) bool {
 	limit, used, limited := AddressSpace()
 	return !limited || used+size <= limit/2

@@ -48,8 +48,9 @@ func untouched(size int) []byte {
 	return unsafe.Slice(unsafe.StringData(b.String()), size)
 }
 
-// DisableHugePages turns off huge pages for h. Call it before returning memory to the kernel, which would
-// otherwise gradually refill the gaps to form huge pages.
+// DisableHugePages turns off huge pages for h. Call it before returning free memory to the kernel.
+// Otherwise the kernel gradually merges the remaining small pages into huge pages, which makes the returned
+// memory resident again.
 func (h Heap) DisableHugePages() {
 	for _, s := range h {
 		s.advise(false)

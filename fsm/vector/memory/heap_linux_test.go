@@ -35,8 +35,8 @@ func TestHeapAsksForHugePages(t *testing.T) {
 	want("Collapse", "hg")
 }
 
-// TestPrepareTakesNoMemory prepares pages that have been allocated before, which the runtime
-// does not know to be zero.
+// TestPrepareTakesNoMemory checks that Prepare does not make its pages resident. The second call gets pages
+// that were allocated before, which an ordinary allocation would touch in order to zero them.
 func TestPrepareTakesNoMemory(t *testing.T) {
 	debug.FreeOSMemory()
 	for range 2 {
@@ -48,8 +48,8 @@ func TestPrepareTakesNoMemory(t *testing.T) {
 	}
 }
 
-// resident returns the bytes of a span that are in memory. The size of the process would include
-// the shadow memory of the race detector.
+// resident returns how many bytes of s are in physical memory. The test cannot use the resident size of the
+// whole process, which includes the race detector's shadow memory.
 func resident(t *testing.T, s span) int {
 	t.Helper()
 	pages := make([]byte, int(s.size)/os.Getpagesize())

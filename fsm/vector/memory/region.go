@@ -31,9 +31,9 @@ func Reserve(size int) *Region {
 	return r
 }
 
-// Extend grows the region from size from to size to, and returns its whole content. It returns nil if there
-// is no space, or if the current size differs from the argument from because another user has extended the
-// region.
+// Extend grows the region and returns its whole content. The arguments are the expected current size and
+// the new size. Extend returns nil if there is no space, or if the current size is not as expected because
+// another user has extended the region.
 func (r *Region) Extend(from, to int) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,8 +51,8 @@ func (r *Region) Extend(from, to int) []byte {
 	return r.all[:to:to]
 }
 
-// Truncate shrinks the region from size from to size to. It does nothing if the region currently has a
-// different size.
+// Truncate shrinks the region. The arguments are the expected current size and the new size. Truncate does
+// nothing if the current size is not as expected.
 func (r *Region) Truncate(from, to int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

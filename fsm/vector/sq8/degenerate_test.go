@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestDegenerate trains on degenerate samples. Every score must be finite and close to the
-// product.
+// TestDegenerate trains quantizers on degenerate samples. Every approximate score must be finite and close
+// to the exact dot product.
 func TestDegenerate(t *testing.T) {
 	random := rand.New(rand.NewPCG(4, 4))
 	normal := func(deviation float64) func(int, int) float32 {
@@ -56,7 +56,8 @@ func testDegenerate(t *testing.T, s *sample, metric Metric) {
 	}
 	near := .05 * largest
 	if largest < smallest {
-		// The quantizer falls back to ranges of width 1.
+		// For rows this close to zero, the quantizer falls back to ranges of width 1, so allow an absolute
+		// error.
 		near = .01
 	}
 	queries := gaussian(10, s.dim).unit()
@@ -71,7 +72,7 @@ func testDegenerate(t *testing.T, s *sample, metric Metric) {
 			}
 		}
 	}
-	// Later rows may have any finite values.
+	// Rows that are encoded after the training must get finite scores, however far out of range they are.
 	later := newSample(6, s.dim, func(row, j int) float32 {
 		return []float32{0, 1, -1e-30, 1e18, -1e18, float32(j)}[row]
 	})
@@ -85,8 +86,8 @@ func testDegenerate(t *testing.T, s *sample, metric Metric) {
 	}
 }
 
-// TestConstantDimension checks that a dimension that is constant in the sample gets a range
-// for later rows.
+// TestConstantDimension checks that a dimension that is constant in the training sample still gets a range
+// of nonzero width, so that later rows can differ in it.
 func TestConstantDimension(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 5))
 	s := newSample(500, 4, func(_, j int) float32 {
@@ -107,10 +108,12 @@ func TestConstantDimension(t *testing.T) {
 	}
 }
 
-// TestFits checks which rows are outliers, and that there are none with Cosine.
+// TestFits checks that Encode reports rows with huge values as not representable under the Dot metric, and
+// accepts all rows under Cosine.
 func TestFits(t *testing.T) {
 	s := gaussian(4096, 16)
-	for _, row := range []int{5, 77, 4000} { // fewer than one in a thousand
+	// The huge rows are fewer than one in a thousand, so training does not widen the ranges for them.
+	for _, row := range []int{5, 77, 4000} {
 		for j := range s.dim {
 			s.rows[row][j] = 1e12
 		}
@@ -135,7 +138,7 @@ func TestFits(t *testing.T) {
 	if beyond := q.OutOfRange(&s.rows[5][0], 1); beyond != s.dim {
 		t.Errorf("%d values of an outlier are beyond", beyond)
 	}
-	for _, scale := range []float32{1e-12, 0} { // the scale brings the row into range
+	for _, scale := range []float32{1e-12, 0} { // With these scales, even a huge row is in range.
 		if !q.Encode(make([]byte, q.Stride()), &s.rows[5][0], scale) || q.OutOfRange(&s.rows[5][0], scale) > 0 {
 			t.Errorf("a row x %g does not fit", scale)
 		}

@@ -24,8 +24,8 @@ const (
 	maxOffset    = maxCode - zeroCode
 	trailerBytes = 8
 
-	// stepDropped is the number of low bits that are rounded away from a row's step, so that nearly equal
-	// rows get equal codes.
+	// stepDropped is the number of low mantissa bits that are rounded away from a row's quantization step.
+	// Nearly equal rows then get the same step, and so can get identical codes.
 	stepDropped = 20
 )
 
@@ -96,14 +96,15 @@ func (q *Quantizer) largestOffset(values []float32) float64 {
 	return math.Float64frombits(largest)
 }
 
-// errorFactor is the factor by which a distance must exceed the query's quantization error for codes to
-// rank rows reliably at that distance.
+// errorFactor is a safety margin: quantized vectors are trusted to rank rows only at distances of more than
+// errorFactor times the query's quantization error.
 const errorFactor = 4
 
 // Resolves reports whether the codes of a Euclidean quantizer are precise enough to rank the rows that lie
 // within the given distance of vector.
 func (q *Quantizer) Resolves(vector []float32, distance float64) bool {
-	// Each value is rounded to a multiple of the query's unit, which adds a variance of unit²/12.
+	// Estimate the query's quantization error. Each of its values is rounded to a multiple of unit =
+	// largestOffset/MaxQueryCode, which adds a variance of unit²/12 per dimension.
 	err := q.largestOffset(vector) / kernel.MaxQueryCode * math.Sqrt(float64(q.dim)/12)
 	return min(distance, float64(q.radius)/radiusFactor) > errorFactor*err
 }
@@ -171,8 +172,9 @@ func (k *Query) setEuclidean(unit float64) {
 	k.unit, k.base, k.zero, k.squaredOffset = unit, unit*unit*float64(square), zeroCode*sum, 0
 }
 
-// maxRatio limits how much two rows' distances from the center may differ when QueryCode normalizes their
-// score: the smaller distance counts as at least 1/maxRatio of the larger.
+// maxRatio bounds the correction in QueryCode, which divides the distance between two rows by a function of
+// their distances from the center. The smaller of these two distances counts as at least 1/maxRatio of the
+// larger.
 const maxRatio = 4
 
 // nearness converts a raw dot product to a Euclidean distance, for the code that ends at codes[end]. It

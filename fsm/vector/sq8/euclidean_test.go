@@ -35,7 +35,8 @@ func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 	}
 }
 
-// TestEuclideanLaterRows encodes rows that are unlike the training sample.
+// TestEuclideanLaterRows checks that approximate distances stay within their error bound for tiny and huge
+// rows that are unlike the training sample, and that a huge row counts as out of range.
 func TestEuclideanLaterRows(t *testing.T) {
 	s := gaussian(300, 24)
 	q := s.train(Euclidean)

@@ -16,7 +16,7 @@ type Query struct {
 
 	// The remaining fields are used only by the Euclidean metric.
 	euclidean bool
-	zero      int32 // product of the weights with the code of the center
+	zero      int32 // the dot product of the weights with the quantized center
 	// squaredOffset is the squared distance from the center of the code passed to QueryCode. It is zero if
 	// the query was prepared from a vector.
 	squaredOffset float64

@@ -22,7 +22,8 @@ import (
 type Metric uint8
 
 const (
-	// Dot is the inner product. Rows that are far out of range are outliers.
+	// Dot is the inner product. A row whose values are far outside the trained ranges cannot be encoded,
+	// and is called an outlier.
 	Dot Metric = iota
 	// Cosine is the inner product of rows that, after scaling, all have the same norm or are zero.
 	// Out-of-range values are always clipped, so there are no outliers.
@@ -93,7 +94,8 @@ func (q *Quantizer) Dim() int { return q.dim }
 // Stride returns the size in bytes of one row's code, including padding.
 func (q *Quantizer) Stride() int { return q.stride }
 
-// slack is how many steps out of range a value may be without making its row an outlier.
+// slack is the number of quantization steps by which a value can be out of range and simply be clipped.
+// Beyond that, Encode reports that the row does not fit.
 const slack = 24
 
 // Encode multiplies row by scale and writes its code, which takes Stride bytes, to dst. fits is false if

@@ -172,8 +172,8 @@ func checkCode(t *testing.T, q *Quantizer, row []float32, scale float32, code []
 	return out
 }
 
-// TestOrder checks that scores are near the exact products, and that the top twenty rows by score include
-// the true top ten.
+// TestOrder checks that approximate scores are near the exact dot products, and that the top twenty rows by
+// approximate score include the true top ten.
 func TestOrder(t *testing.T) {
 	for name, s := range map[string]*sample{
 		"cosine":     gaussian(3000, 48).unit(),

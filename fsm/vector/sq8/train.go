@@ -65,8 +65,8 @@ func (t *trainer) quantiles() {
 	}
 }
 
-// tails returns the lowest and the highest values of each dimension, keep values at each end. The highest
-// values are negated.
+// tails returns the lowest and the highest values of each dimension. The parameter keep is the number of
+// values at each end. The highest values are negated.
 func (t *trainer) tails(keep int) (low, high *lowest) {
 	low, high = newLowest(t.dim, keep), newLowest(t.dim, keep)
 	for i, row := range t.rows {
@@ -87,7 +87,7 @@ func (t *trainer) tails(keep int) (low, high *lowest) {
 // lowest keeps the lowest values of each dimension in ascending order.
 type lowest struct {
 	keep   int
-	values []float32 // keep consecutive entries for each dimension
+	values []float32 // the values of dimension j are at [j*keep, (j+1)*keep)
 	limit  []float32 // the largest retained value of each dimension
 }
 
@@ -122,7 +122,8 @@ func (t *trainer) widenNarrow() {
 		largest = max(largest, math.Abs(t.lo[j]), math.Abs(t.hi[j]))
 	}
 	mean := sum / float64(t.dim)
-	// All rows of the sample are practically equal.
+	// If all rows of the sample are practically equal, derive the width of the ranges from the magnitude of
+	// the values.
 	if least := largest / (1 << 16); mean < least {
 		mean = 2 * largest
 	}

@@ -2,8 +2,8 @@ package sq8
 
 import "testing"
 
-// TestTrainWithoutRows checks that Train accepts an empty sample, which it gets from a collection whose
-// vectors all have extreme values.
+// TestTrainWithoutRows checks that Train accepts an empty sample. Package vector leaves vectors with
+// extreme norms out of the sample, so the sample is empty if a collection has no other vectors.
 func TestTrainWithoutRows(t *testing.T) {
 	for _, metric := range []Metric{Dot, Cosine, Euclidean} {
 		if Train(3, metric, nil, nil) == nil {

@@ -86,7 +86,8 @@ func (p *wideCodes) addLine(query operand.Mem, rows []operand.Mem) {
 // add handles half a cache line. It relies on a 32-byte load clearing the upper half of the register.
 func (p *wideCodes) add(_ int, query operand.Mem, rows []operand.Mem) {
 	p.multiply(query, rows, func(from operand.Mem, to reg.VecVirtual) {
-		// The register is cleared only for the benefit of the register allocator.
+		// The load below overwrites the whole register, but avo's register allocator sees only a write to
+		// its lower half. Clearing the register first shows that its old value is not used.
 		p.emit(x86.VPXORD(to, to, to))
 		p.emit(x86.VMOVDQU(from, to.AsY()))
 	})

@@ -31,14 +31,15 @@ type product interface {
 	prepare()
 	// begin clears the accumulators for the given number of rows.
 	begin(rows int)
-	// add accumulates the products of 32 bytes. part alternates between 0 and 1, so that a
-	// product can keep two sums per row and shorten its dependency chains.
+	// add accumulates the products of 32 bytes. part alternates between 0 and 1, so that an implementation
+	// can keep two sums per row and shorten its dependency chains.
 	add(part int, query operand.Mem, rows []operand.Mem)
 	// end stores the results of the rows.
 	end(out operand.Mem)
 }
 
-// lineProduct is implemented by a product that can process a whole cache line faster than two halves.
+// lineProduct is an optional extension of the product interface, for instruction sets that process a whole
+// cache line faster than its two halves.
 type lineProduct interface {
 	addLine(query operand.Mem, rows []operand.Mem)
 }

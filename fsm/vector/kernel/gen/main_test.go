@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestGenerated compares what the generator writes with what is committed.
+// TestGenerated checks that the committed files equal the generator's output.
 func TestGenerated(t *testing.T) {
 	dir := t.TempDir()
 	if err := generate(dir); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// byNumber locates rows by their index in a single slice. The generated function returns false if a row
-// starts beyond the byte offset in its argument last.
+// byNumber locates rows by their index in a single slice. The generated function takes the byte offset of
+// the last valid row, and returns false if a row starts beyond that offset.
 type byNumber struct{ *assembler }
 
 func (s *byNumber) signature() string {
