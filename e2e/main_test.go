@@ -15,5 +15,6 @@ func TestMain(m *testing.M) {
 	if flag.Parse(); testing.Short() {
 		testsPerCore = 1
 	}
+	testenv.ResolvePython()
 	testenv.Main(m, testsPerCore)
 }

@@ -19,6 +19,7 @@ var url string
 func TestMain(m *testing.M) {
 	// Limit the parallelism. With many more clusters at once, elections time out on a busy machine.
 	testenv.Setup(3)
+	testenv.ResolvePython()
 	var stop func()
 	var err error
 	if url, stop, err = clienttest.Serve(); err != nil {
