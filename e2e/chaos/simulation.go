@@ -6,11 +6,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // seedDuration is how long faults are injected under one seed, in simulated time.
@@ -127,7 +128,7 @@ func (p *plan) chooseCluster(r *rand.Rand, required []fault) error {
 func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(*report, error)) {
 	// quiesce relies on there being only one processor.
 	runtime.GOMAXPROCS(1)
-	debug.SetGCPercent(400)
+	testenv.TuneRuntime()
 	inBubble := func(*testing.T) {
 		r := &run{}
 		p, err := simulationPlan(seed, names, r.fail)

@@ -6,4 +6,4 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-func TestMain(m *testing.M) { testenv.Main(m, 1) }
+func TestMain(m *testing.M) { testenv.Main(m, 2) }

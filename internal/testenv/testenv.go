@@ -5,11 +5,13 @@ package testenv
 
 import (
 	"flag"
+	"math"
 	"os"
 	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
@@ -17,6 +19,9 @@ import (
 const (
 	// hugeHeap is the number of bytes of the heap that are backed by huge pages, as in the kissvdb binary.
 	hugeHeap = 256 << 20
+	// ballastBytes is the size of an unused allocation that counts as live heap. It lets at least as much
+	// garbage accumulate between two collections, without multiplying large heaps as a high GOGC would.
+	ballastBytes = 96 << 20
 	// minMemoryDir is the free space that a tmpfs must have for MemoryDir to use it.
 	minMemoryDir = 4 << 30
 )
@@ -43,6 +48,14 @@ func Setup(testsPerCore int) {
 	if os.Getenv("GOTMPDIR") == "" {
 		_ = os.Setenv("GOTMPDIR", MemoryDir()) // This cannot fail for a valid variable name.
 	}
+	TuneRuntime()
+}
+
+// TuneRuntime reduces the CPU time that the process spends on garbage collection, page faults and sysmon.
+func TuneRuntime() {
+	ballast := make([]byte, ballastBytes)
+	// The timer never fires. It only keeps the ballast reachable.
+	time.AfterFunc(math.MaxInt64, func() { runtime.KeepAlive(ballast) })
 	memory.Prepare(hugeHeap)
 	ThrottleSysmon()
 }
