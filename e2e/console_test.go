@@ -389,10 +389,21 @@ func (p console) expect(expression, want string) {
 	p.t.Helper()
 	clienttest.WaitFor(p.t, expression+" to be "+want, func() error {
 		if got := p.eval(expression); got != want {
-			return fmt.Errorf("it is %s; the page shows %s; %s", got, p.eval("document.body.innerText"), p.lines())
+			return unexpectedValueError{p.tab, got}
 		}
 		return nil
 	})
+}
+
+// unexpectedValueError describes a page on which an expression has the wrong value. It reads the text of the
+// page only when it is printed, because reading the text forces a layout.
+type unexpectedValueError struct {
+	page *tab
+	got  string
+}
+
+func (e unexpectedValueError) Error() string {
+	return fmt.Sprintf("it is %s; the page shows %s; %s", e.got, e.page.eval("document.body.innerText"), e.page.lines())
 }
 
 // wait waits until an element that the selector finds contains the text.

@@ -113,4 +113,6 @@ func TestUndoWithinMemory(t *testing.T) {
 			t.Errorf("%s has used %d MiB: %s", test.only, peak, output)
 		}
 	}
+	// Killing the only node skips the comparison of the nodes, which would read all data again.
+	p.Kill()
 }

@@ -79,10 +79,10 @@ func (c *Processes) fillAndFree(statement string) {
 }
 
 // TestSQLSpaceReturns checks that the space of deleted SQL data and of the WAL is returned to the file
-// system.
+// system, on a leader and on a follower.
 func TestSQLSpaceReturns(t *testing.T) {
 	t.Parallel()
-	c := newProcesses(t, 3, "--sqlite-enabled")
+	c := newProcesses(t, 2, "--sqlite-enabled")
 	c.onSmallMachines(sqlDisk)
 	c.start()
 	c.fillAndFree("DROP TABLE bulk")
