@@ -78,7 +78,13 @@ func TestCommitAwaitsRepetition(t *testing.T) {
 func TestLaneQueryChecksSpace(t *testing.T) {
 	t.Parallel()
 	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
-	s, l := testLane(t, func(int64, bool) error { return full }, "CREATE TABLE t(x)")
+	// Only the reserve is free. The commit needs the reserve if its step takes longer than LongStep.
+	s, l := testLane(t, func(_ int64, usesReserve bool) error {
+		if usesReserve {
+			return nil
+		}
+		return full
+	}, "CREATE TABLE t(x)")
 	const spills = "SELECT DISTINCT printf('%05000d', value) FROM generate_series(1, 1000)"
 	q := &Query{SQLStatement: record.SQLStatement{SQL: []byte("SELECT count(*) FROM (" + spills + ")")}}
 	if _, err := l.Query(t.Context(), q); !fault.Is(err, fault.InsufficientStorage) {
