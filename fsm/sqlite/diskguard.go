@@ -23,8 +23,8 @@ const (
 // would not be enough, because a single instruction can sort or drop gigabytes.
 type diskGuard struct {
 	w *writer
-	// approved is true if the transaction's commit is already in the log. The transaction is then allowed
-	// to use the node's reserve of disk space.
+	// approved is true if the transaction is running again without cost limits, because its commit is
+	// already in the log (see Store.rerunApproved). It is then allowed to use the node's reserve of disk space.
 	approved bool
 	step     *Step // the step that is running
 

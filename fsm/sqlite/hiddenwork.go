@@ -45,8 +45,8 @@ type hiddenWork struct {
 	program      uint32 // the address of the statement whose operands are counted, or 0
 }
 
-// hiddenWorkOf returns which kinds of work within VM steps are counted for s. Only work that is the same on
-// all nodes may be counted. That usually includes page reads, because the B-trees have the same shape
+// hiddenWorkOf returns which kinds of work within VM steps are counted for s. Page reads are counted only
+// if their number is the same on all nodes. It usually is, because the B-trees have the same shape
 // everywhere. Page reads are not counted if s uses the schema table, which contains page numbers, or a
 // virtual table, which has caches.
 func (w *writer) hiddenWorkOf(s *statement) (hiddenWork, error) {

@@ -174,7 +174,7 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 }
 
 // resume appends the previously unlogged steps in r to the history of t, and then checks that this history
-// ends with the last step that the client has seen. If decided is true, r must not run, and res is its
+// contains the last step that the client has seen. If decided is true, r must not run, and res is its
 // result: either a refusal or, if r is a retry, the number of the original step. An error is fatal.
 func (tb *Table) resume(
 	c *record.Change, index uint64, t *transaction, r *request,
