@@ -129,7 +129,7 @@ func readStream(ctx context.Context, c *Client, offset uint64) (events string, f
 			continue
 		}
 		if e.ID != next {
-			return "", 0, fmt.Errorf("%w: got offset %d, want %d", errDiffer, e.ID, next)
+			return "", 0, fmt.Errorf("%w: the next event has offset %d, want %d", errDiffer, e.ID, next)
 		}
 		b.WriteString(e.Raw)
 		next++
