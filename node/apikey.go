@@ -46,8 +46,8 @@ type apiKeyGuard struct {
 	missing atomic.Bool
 }
 
-// load restores the decision that was saved before the node restarted. hasKey is true if this node requires
-// an API key.
+// load initializes g.missing from keyedFile, which records whether the cluster required an API key before this
+// node restarted. hasKey is true if this node requires an API key.
 func (g *apiKeyGuard) load(hasKey bool) {
 	if hasKey {
 		g.save(true)

@@ -18,20 +18,23 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// Tombstones and idempotency keys are not user data, but they affect the results of writes, so all members
-// must evict them at the same position in the log. Each member reports how much memory it has left for
-// these two tables, and the leader proposes size limits (a record.Bounds) based on the smallest report. The
-// leader sets the limits in advance, because the tables can outgrow the memory between two measurements.
+// Tombstones (the last revisions of deleted keys) and idempotency keys are not user data, but they affect the
+// results of writes, so all members must evict them at the same position in the log. Each member reports how
+// much memory it has left for these two tables, and the leader proposes size limits (a record.Bounds) based on
+// the smallest report. The leader sets the limits in advance, because the tables can outgrow the memory between
+// two measurements.
 
 const (
 	// boundsTimeout is the time limit for proposing one record.
 	boundsTimeout = 5 * time.Second
-	// shortInterval is how often a node that is short of memory adds an entry to an idle log.
+	// shortInterval is how often a node that is short of memory proposes a no-op record to release memory; see
+	// bounder.advance.
 	shortInterval = 5 * time.Second
 )
 
-// boundsFor divides room bytes of memory between tombstones and idempotency keys. It leaves half of room to
-// the caches, except while a burst of large responses is stored in the idempotency table.
+// boundsFor returns the size limits of the tombstone and idempotency tables, given that room bytes of memory are
+// available. The two tables normally get half of room, which leaves the other half to the caches. The
+// idempotency table may grow further, up to Answers, to hold a burst of large responses.
 func boundsFor(room uint64) record.Bounds {
 	return record.Bounds{
 		Tombstones: min(room/6, state.MaxTombstoneBytes),
@@ -47,7 +50,8 @@ func worthChanging(current, wanted record.Bounds) bool {
 		return current != wanted
 	}
 	differs := func(current, wanted uint64) bool { return wanted < current/8*7 || wanted > current/4*5 }
-	// The tombstone bound is compared too, because it lags behind if a leader stopped while lowering it.
+	// Comparing Keys alone is not enough. Lowering the tombstone limit can take several records, so that limit
+	// is still too high if a leader stopped partway through.
 	return differs(current.Keys, wanted.Keys) || differs(current.Tombstones, wanted.Tombstones)
 }
 
@@ -134,16 +138,16 @@ func (b *bounder) state() (bounds record.Bounds, table idempotency.Stats, storeT
 	return bounds, table, storeTime
 }
 
-// set proposes bounds repeatedly until the tables have nothing more to evict. One record evicts only a
-// limited amount.
+// set proposes bounds, and repeats the proposal until the tables have nothing more to evict, because applying
+// one record evicts only a limited amount.
 func (b *bounder) set(ctx context.Context, bounds record.Bounds) {
 	for more := true; more; {
 		more = b.propose(ctx, bounds.Append(nil)).More
 	}
 }
 
-// advance proposes a no-op record that members of all versions understand. Applying it advances the store's
-// time and releases the results of this node's most recent writes.
+// advance proposes a no-op record that members of all versions understand. Applying the record advances the
+// store's time and frees the memory that still holds the results of this node's most recent writes.
 func (b *bounder) advance(ctx context.Context) { b.propose(ctx, new(record.StateExpire).Append(nil)) }
 
 // begin is called before a write with an idempotency key. It ensures that the log contains a record.Bounds,
@@ -174,8 +178,8 @@ func (b *bounder) supported(ctx context.Context) bool {
 	return false
 }
 
-// propose replicates rec and returns its result. An error is only logged, because the next measurement or
-// write retries.
+// propose replicates rec and returns its result. An error is only logged, because the proposal is made again
+// after the next memory measurement or before the next write with an idempotency key.
 func (b *bounder) propose(ctx context.Context, rec []byte) record.Result {
 	ctx, cancel := context.WithTimeout(ctx, boundsTimeout)
 	defer cancel()

@@ -29,8 +29,8 @@ const (
 	clockSaveInterval = 30 * time.Second
 )
 
-// savedClock is the content of clockFile: a reading, and when it was taken according to
-// the machine's monotonic clock.
+// savedClock is the content of clockFile. Reading holds the wall-clock time and the store's time. Steady is the
+// machine's monotonic time at that moment, which is meaningful only during the boot that Boot identifies.
 type savedClock struct {
 	Boot    string        `json:"boot"`
 	Steady  time.Duration `json:"steady"`
@@ -108,8 +108,9 @@ func (c *clock) votersAgree() bool {
 	return all
 }
 
-// load returns the reading that was saved before the node restarted. If the machine has not rebooted since,
-// its monotonic clock shows how much time has passed, and the reading remains reliable.
+// load returns the clock reading that was saved before the node restarted. If the machine has not rebooted
+// since, its monotonic clock shows how much time has passed. A reliable reading (Reading.Sure) is then advanced
+// by that time and remains reliable.
 func (c *clock) load() fsm.Reading {
 	if c.dir == "" {
 		return fsm.Reading{}

@@ -22,7 +22,8 @@ type snapshots interface {
 // compactor takes a snapshot after the vector store has vacuumed a collection or saved a search graph.
 type compactor struct {
 	log *slog.Logger
-	// vacuumed is signaled when a vacuum has replaced files that older snapshots still reference.
+	// vacuumed is signaled when a vacuum has rewritten a vector collection without its deleted vectors. The old
+	// files take up disk space until the snapshots that reference them are removed.
 	vacuumed   task.Signal
 	graphSaved task.Signal
 }

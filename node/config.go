@@ -58,7 +58,8 @@ type Config struct {
 	NonVoter bool
 	// Priority ranks this node as a leader. A leader hands over to a voter with a higher priority.
 	Priority int
-	// Permanent lists the ids of the nodes that remain members while they are down. Empty means all nodes.
+	// Permanent lists the ids of the nodes that remain members while they are down. Any other node leaves the
+	// cluster when it stops. If the list is empty, all nodes are permanent.
 	Permanent []string
 
 	// Credentials returns the credentials for the peer port. It is called for each connection. If it is

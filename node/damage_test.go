@@ -20,7 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
-// corruptions change the content of a file. The end of some files is unused, and all zeros.
+// corruptions holds several ways to damage the content of a file. Some files end in unused space that is filled
+// with zeros, so "middle" and "half" ignore trailing zeros.
 var corruptions = map[string]func([]byte) []byte{
 	"first byte": func(b []byte) []byte { b[0] ^= 0x10; return b },
 	"middle":     func(b []byte) []byte { b[len(bytes.TrimRight(b, "\x00"))/2] ^= 0x10; return b },

@@ -18,10 +18,10 @@ import (
 // is nearly always enough.
 const initialCollections = 32
 
-// indexRoom returns the memory budget for computing index keys in a request for the given number of keys.
-// The budget is a third of the free memory, because caches and other requests need the rest, but at least
-// 1/16 of the memory limit. A request for a single key has no budget (nil), because an index key is smaller
-// than its documents.
+// indexRoom returns how much memory a request may use to compute the values of index ("docidx:") keys. keys is
+// the number of keys that the request reads. The budget is a third of the free memory, because caches and other
+// requests need the rest, but at least 1/16 of the memory limit. A request for a single key is not limited, and
+// gets nil, because the value of one index key is smaller than the documents that it lists.
 func (s *State) indexRoom(keys int) *doc.Room {
 	live, limit := s.memory.Usage()
 	if keys == 1 || limit == 0 {
@@ -48,7 +48,8 @@ func (s *State) list(
 			if scope == nil {
 				items = v.State.List(prefix, after, limit, now, within)
 			} else {
-				// Finding enough items in scope may take long, so search a copy outside the lock.
+				// scope hides the items that the client may not read, so filling a page may take a long scan.
+				// Scan a copy of the store after the lock has been released.
 				stored = v.State.Copy()
 			}
 			if len(items) < limit || limit > 0 && items[limit-1].Key() > doc.KeyPrefix {

@@ -51,7 +51,8 @@ func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Re
 	for n := 0; ; n++ {
 		res, err := d.n.write(ctx, &step, w.part(n))
 		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
-			// An earlier attempt with the same idempotency key may have used the other value of Step.
+			// A retry must send the same record as the earlier attempt with this idempotency key. That attempt
+			// may have chosen the other value of Step, which depends on the collection's size at the time.
 			step.Step = !step.Step
 			res, err = d.n.write(ctx, &step, w.part(n))
 		}
@@ -180,8 +181,9 @@ func (d *Docs) Stats() (documents int, indexBytes int64) {
 	return documents, size()
 }
 
-// scanFault converts an error of a scan. A scan writes nothing, so the end of its
-// context is not reported as fault.Timeout, which means an unknown outcome.
+// scanFault converts the error of a document scan to a *fault.Error. A canceled or expired context becomes
+// fault.Overloaded rather than fault.Timeout, because fault.Timeout tells the client that a write may have taken
+// effect, and a scan writes nothing.
 func scanFault(err error) *fault.Error {
 	var refused *fault.Error
 	if errors.As(err, &refused) {

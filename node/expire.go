@@ -54,7 +54,8 @@ func (e *expirer) run(ctx context.Context) {
 			return
 		case leading = <-e.replica.Leadership():
 			if _, ok := e.store.NextExpiry(); leading && ok {
-				// Advance the store's clock with an entry, because the whole cluster may have been down.
+				// The store's time advances only when a log entry is applied, so it is out of date if the whole
+				// cluster was down. Propose an entry to bring it up to date.
 				e.expireOnce(ctx, 0)
 			}
 		case <-e.store.ExpiryChanged():
@@ -81,18 +82,19 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 	}
 }
 
-// expireOnce proposes the deletion of one batch of expired items, and reports whether to repeat that at
-// once. It returns true if something was deleted, or if the log entry got a time before deadline because it
-// also contained an older write.
+// expireOnce proposes the deletion of one batch of expired items, and reports whether the caller should propose
+// another batch immediately. deadline is the earliest expiry time. again is true if something was deleted, or if
+// the store's time is still before deadline. The latter happens if the record shared its log entry with an older
+// write, which gave the entry an earlier timestamp.
 func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
 	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
 	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })
 	return again
 }
 
-// enableLag puts a record of record.FormatLag into the log once all members understand that format. From
-// then on, an item does not expire while a write that renews it is queued on the leader; see
-// fsm.FSM.EncodeEntry.
+// enableLag puts a record of record.FormatLag into the log once all members understand that format. From then
+// on, the timestamp of an entry may lag behind the leader's clock, so that an item does not expire while a write
+// that renews it is queued on the leader; see fsm.FSM.EncodeEntry.
 func (e *expirer) enableLag(ctx context.Context) {
 	if usedFormat(e.store) >= record.FormatLag || time.Since(e.polledAt) < formatPollInterval {
 		return

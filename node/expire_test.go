@@ -14,7 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// waitingContext reports when a write begins to wait, which is after it was queued.
+// waitingContext calls waits whenever Done is called. A write calls Done when it starts to wait for its result,
+// so the test can tell that the write has been queued.
 type waitingContext struct {
 	context.Context //nolint:containedctx // the type is itself a context
 	waits           func()
@@ -75,7 +76,8 @@ func TestRenewalThatWaitsCounts(t *testing.T) {
 	<-stalled
 	queue(lease("renewed", 1))
 	const wait = 2 * ttl * time.Millisecond
-	<-time.After(wait) // the queue measures real time
+	// Sleep as well, because the write queue measures waiting time with the real clock, not with elapsed.
+	<-time.After(wait)
 	elapsed.Add(int64(wait))
 	queue(lease("late", 0))
 	close(resume)

@@ -28,7 +28,8 @@ const oldestFallbackFormat = 7
 // this node's format.
 const formatPollInterval = 5 * time.Second
 
-// slowPoll is the duration from which a poll of the members is assumed to have timed out.
+// slowPoll is the threshold for detecting a timeout: a poll of the members that takes at least this long is
+// assumed to have timed out.
 const slowPoll = 900 * time.Millisecond
 
 var errStarting = fault.New(fault.NoLeader, "this node has just started, and has not caught up with a leader yet")
@@ -81,8 +82,9 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		return 0, err
 	}
 	if oldest > record.FormatVersioned {
-		// The header raises the format of the log even if a transaction is refused before it reaches
-		// the new record. Otherwise a node that cannot decode the transaction could still join.
+		// Return the format so that it is written to the request's header. The store then records that the log
+		// uses this format, even if a transaction is refused before it reaches the operation that needs the
+		// format. Otherwise a node that cannot decode the transaction could still join.
 		return oldest, nil
 	}
 	needed := record.NeedsVersion(p.encoded)
@@ -95,8 +97,8 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
-	// Wait for recovery, because after a restart only the log shows which format an unreachable member
-	// supports.
+	// Wait until this node has reapplied its log. After a restart, it has no report from a member that is
+	// unreachable, so the formats already used in the log are the only evidence of what that member supports.
 	select {
 	case <-f.recovered:
 	case <-ctx.Done():
@@ -121,9 +123,10 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	return 0, nil
 }
 
-// keepsAsGroup reports whether to write p in record.FormatGroups, which keeps the result of a transaction
-// of small writes for as long as its idempotency key. The members are not polled until the log has reached
-// record.FormatStamps, so that these frequent writes stay fast during a rolling upgrade.
+// keepsAsGroup reports whether to write p in record.FormatGroups. In that format, the stored result of a
+// transaction of many small writes is not evicted early, but is kept for as long as its idempotency key. The
+// members are not polled until the log has reached record.FormatStamps, so that these frequent writes stay fast
+// during a rolling upgrade.
 func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
 	if len(p.operations) < idempotency.MinGroup || f.used() < record.FormatStamps {
 		return false
@@ -131,8 +134,9 @@ func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
 	return f.allSupport(ctx, record.FormatGroups)
 }
 
-// allSupport reports whether all members understand the given record format. It is meant for records that
-// can fall back to an older format, so it returns false without polling if a recent poll timed out.
+// allSupport reports whether all members understand the given record format. If a recent poll timed out, it
+// returns false instead of waiting for another poll. The result can therefore be a false negative, and callers
+// must be able to fall back to an older format.
 func (f *formats) allSupport(ctx context.Context, format uint64) bool {
 	if format <= f.used() {
 		return true

@@ -46,7 +46,8 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	}
 	ctx, cancel := h.replica.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	// Without a known leader, the timeout need not be extended for network latency.
+	// WithTimeout has extended readyTimeout to allow for network latency. If there is no known leader to
+	// contact, cancel after the plain readyTimeout.
 	if h.replica.Status().Leader.ID == "" {
 		defer time.AfterFunc(readyTimeout, cancel).Stop()
 	}
@@ -114,7 +115,7 @@ func (h *Health) checkLeader(status replication.Status) Check {
 			why = append(why, status.Waits)
 		}
 		c.Err = errors.New(strings.Join(why, "; "))
-	} else if status.Joining { // A joining node could not replace a voter that is stopped next.
+	} else if status.Joining { // Reporting ready would let a rolling restart stop the next voter too early.
 		c.Err = fmt.Errorf("this node is not a full member yet: %s", cmp.Or(status.Waits, "it is joining"))
 	}
 	return c
@@ -124,7 +125,8 @@ func (h *Health) checkStore() Check {
 	return Check{Name: "store", Detail: fmt.Sprintf("offset %d", h.store.Offset()), Err: h.failure.err()}
 }
 
-// checkMember fails if this node was removed from its cluster, or must not serve it; see contested.
+// checkMember fails if this node was removed from its cluster, or if contested reports that it must not serve
+// clients.
 func (h *Health) checkMember() Check {
 	c := Check{Name: "member", Warning: h.replica.Trouble()}
 	var removed *fault.Error
@@ -136,9 +138,10 @@ func (h *Health) checkMember() Check {
 	return c
 }
 
-// contested returns an error if this node was restored from a backup and its configured peers may still
-// serve another cluster. Both clusters would accept writes from the same clients, so the restored cluster
-// refuses them. contested also returns the error of Replica.Withheld.
+// contested returns an error if this node was restored from a backup and its configured peers may still serve
+// another cluster. Both clusters would accept writes from the same clients, so the restored cluster refuses
+// writes. contested also returns the error of Replica.Withheld, which is set while a restored node waits for its
+// peers, or if another process has taken over this leader's id.
 func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
 	if withheld := (*fault.Error)(nil); errors.As(replica.Withheld(), &withheld) {
 		return withheld

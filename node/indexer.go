@@ -22,8 +22,9 @@ import (
 )
 
 const (
-	// indexShare limits the update indexes to 1/indexShare of the smallest member's memory. That amount
-	// fits in the memory reserve, so a job queue that has filled the store can still get an index.
+	// indexShare limits the indexes that speed up updates by filter to 1/indexShare of the lowest memory limit
+	// of any member. That amount fits in the memory that nodes keep in reserve. A job queue that has filled the
+	// store can therefore still get the index with which workers claim its jobs.
 	indexShare = 4
 	// indexInUseMS is how long after its last use an index is protected from eviction by a new index.
 	indexInUseMS = 10_000
@@ -90,8 +91,8 @@ func (x *indexer) enabled(collection string, order *filter.Sort) bool {
 	return in != nil && in.Enabled
 }
 
-// request records that an update lacks an index, and waits for the index if it is being built. If this call
-// starts the build, the wait is charged to m.
+// request records that an update needs an index of collection in the given sort order, and waits for the index
+// if it is being built. If this call starts the build, the wait is reported to m as scan time.
 func (x *indexer) request(ctx context.Context, collection string, order *filter.Sort, m Meter) error {
 	done, started := x.enqueue(collection, order)
 	if done == nil {

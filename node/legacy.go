@@ -11,9 +11,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// While any member does not understand record.Versioned, requests are applied with the legacy semantics.
-// Most requests have the same result either way. A request whose result would differ is refused until the
-// upgrade is complete.
+// record.Versioned wraps a request to select the behavior of a newer record format. While any member is too old
+// to understand that wrapper, requests are applied as old releases apply them, with the legacy semantics. Most
+// requests have the same result either way. A request whose result would differ is refused until the upgrade is
+// complete.
 
 // legacyCheck detects requests that the legacy semantics would apply incorrectly.
 type legacyCheck struct {
@@ -38,9 +39,9 @@ func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (
 
 func readsCounters(s record.SQLStatement) bool { return syntax.ReadsCounters(string(s.SQL)) }
 
-// deleteDiffers reports whether a delete with a $text filter would, under the legacy semantics, select
-// different items than a find. It considers the stored items and the items written by earlier, the
-// preceding operations of the transaction.
+// deleteDiffers reports whether a delete with a $text filter would, under the legacy semantics, select different
+// items than a find request with the same filter. earlier holds the operations that precede q in its
+// transaction. The items that they write are checked along with the stored items.
 func (l *legacyCheck) deleteDiffers(ctx context.Context, q *plan.Query, earlier []record.Record) (bool, error) {
 	if q.Update != nil || !q.Filter.HasText() {
 		return false, nil

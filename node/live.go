@@ -17,8 +17,8 @@ import (
 // pageItems is how many items of a snapshot are collected at a time.
 const pageItems = 4096
 
-// LiveSnapshot holds all items that a stream's filter selects at a single offset. The stream sends these
-// items first, and then continues with the events after Offset.
+// LiveSnapshot holds all items that an event stream's filter selects at a single offset. It is unrelated to Raft
+// snapshots. The stream sends these items first, and then continues with the events after Offset.
 type LiveSnapshot struct {
 	Offset uint64
 
@@ -38,8 +38,8 @@ type LiveReader struct {
 	Keys []state.Span
 	// Sees reports whether the client may read the item that e is about.
 	Sees func(e *record.Event) bool
-	// Pacer throttles the CPU time spent on filters and finds. The consumer of a snapshot's events must
-	// call Pacer.Rest before it blocks.
+	// Pacer throttles the CPU time spent on evaluating filters and querying documents. The consumer of a
+	// snapshot's events must call Pacer.Rest, which marks the end of the work, before the consumer blocks.
 	Pacer event.Pacer
 }
 

@@ -37,8 +37,8 @@ func endScan(m Meter) {
 	}
 }
 
-// chargeGrace is how long the cost of a record is still reported to its Meter after the request has timed
-// out.
+// chargeGrace is how long watchCost keeps watching for a record after its request has timed out. The record may
+// still be applied, and its cost is then reported to the request's Meter.
 const chargeGrace = time.Minute
 
 // watchCost arranges that the cost of applying body is reported to m, which may be nil. The caller must

@@ -95,8 +95,9 @@ func (n *Node) ID() string { return n.cfg.ID }
 // joined one.
 func (n *Node) ClusterID() string { return n.replica.Status().Cluster }
 
-// ServedCluster is like ClusterID, but returns "" while a restored node waits for its peers. A client drops
-// its session when it sees a new cluster id, which must not happen before the new cluster serves requests.
+// ServedCluster is like ClusterID, but returns "" while a restored node waits for its peers. A client library
+// forgets the highest offset that it has seen (its session) when it sees a new cluster id. That must not happen
+// before the new cluster serves requests.
 func (n *Node) ServedCluster() string {
 	if n.replica.Withheld() != nil {
 		return ""

@@ -89,7 +89,9 @@ func (b *builder) open() (*Node, error) {
 	b.clock.replica.Store(replica)
 	b.node.Store(n)
 	if b.apiKey.missing.Load() {
-		// Poll right away, or a single node would refuse its first requests.
+		// The saved state says that the cluster requires an API key, which this node lacks. Check that now
+		// instead of in the background. Otherwise a single node that was restarted without its key would refuse
+		// its first requests.
 		b.apiKey.poll(context.Background(), n.Members)
 	}
 	b.start(n)
@@ -219,8 +221,8 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 	}
 }
 
-// rebuild is called when an operator asks this halted node to replace its data with a copy from the other
-// members.
+// rebuild is called when an operator asks this node to replace its data with a copy from the other members,
+// after the node has halted because its data diverged.
 func (b *builder) rebuild(ctx context.Context) error {
 	n := b.node.Load()
 	if n == nil {
@@ -241,8 +243,8 @@ func (b *builder) admit(urgency write.Urgency) error {
 	return n.Reserves.Admit(urgency)
 }
 
-// info returns this node's encoded info. Replication calls it whenever a member asks, and
-// when this node asks to join, which may be before the log is open.
+// info returns the encoded cluster.Info that this node reports about itself. Package replication calls it
+// whenever a member polls this node, and when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
 	sql := b.store.SQLTransactions().Stats()
 	b.disk.Refresh()
@@ -317,7 +319,8 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	return n
 }
 
-// loops returns the background work of n, which ends if n halts.
+// loops returns the background loops of n. They are also stopped if n halts, which it does when it finds that
+// its data has diverged from the cluster's data.
 func (b *builder) loops(n *Node) []func(context.Context) {
 	expirer := &expirer{store: n.fsm, replica: n.replica, formats: n.formats, log: b.log, replicate: n.replicate}
 	loops := []func(context.Context){

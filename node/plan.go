@@ -15,7 +15,8 @@ const (
 	// cheapScanItems is the largest collection for which a write by filter is first tried without a plan (a
 	// precomputed list of matches). Scanning so few items during apply is cheaper than making a plan.
 	cheapScanItems = 2000
-	// unindexedItems is the number of items up to which a collection gets no update index.
+	// unindexedItems is the size threshold for indexing: updates by filter request an index only if their
+	// collection has more items than this.
 	unindexedItems = 32
 	// maxPlans is how many plans are tried for a request.
 	maxPlans = 8
@@ -60,7 +61,8 @@ func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, erro
 	}
 	made, err := p.Plan(ctx, n.fsm.PlanSource())
 	if n.fsm.View(func(v *fsm.View) { after = v.State }); after != before {
-		// A snapshot replaced the stores during the search, which may have seen them empty.
+		// A snapshot was installed during the search. Installing it drops the old data first, so the search may
+		// have seen empty stores and missed matches.
 		return nil, fault.New(fault.Overloaded, installing)
 	}
 	if err != nil {
@@ -69,8 +71,8 @@ func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, erro
 	return made.Append(nil), nil
 }
 
-// looksCheap reports whether each query has an index or few items to examine. It requests the first
-// index that is missing.
+// looksCheap reports whether each query has an index or few items to examine. As a side effect, it asks the
+// indexer for the first missing index, and may wait while that index is built.
 func (n *Node) looksCheap(ctx context.Context, queries []*plan.Query, m Meter) (cheap bool, err error) {
 	cheap = true
 	requested := false

@@ -53,7 +53,7 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 	matching := func(i int) *record.DocDelete {
 		return &record.DocDelete{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, i)}
 	}
-	for range 2 { // The second round gets the stored idempotent results.
+	for range 2 { // The second round reuses the idempotency keys, and gets the stored results.
 		docs, err := n.write(timeout(t), matching(1), withKey(t, "docs"))
 		if err != nil || docs.Count != 1 {
 			t.Fatal(docs, err)
@@ -74,8 +74,10 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 	})
 }
 
-// TestPlanForeseesBatches replaces the chunks of many files in one transaction. Apply would exceed
-// its budget if each delete had to examine the points of all earlier batches.
+// TestPlanForeseesBatches checks that a plan (the precomputed matches of a filter) accounts for vectors written
+// earlier in the same transaction. For each of many files, the transaction deletes the vectors of the file's
+// chunks by filter and writes a new batch. Apply would exceed its work budget if each delete had to examine the
+// vectors of all earlier batches.
 func TestPlanForeseesBatches(t *testing.T) {
 	t.Parallel()
 	n := open(t, func(s *settings) { s.Vectors.NoIndex, s.Events.SegmentBytes = true, 64<<20 })
@@ -91,7 +93,8 @@ func TestPlanForeseesBatches(t *testing.T) {
 		for i := range chunks {
 			batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, file, i), Meta: meta(file), Vector: values(1)})
 		}
-		// The last write of an id counts, so the first chunk no longer belongs to the file.
+		// Write the first chunk again without metadata. The last write of an id wins, so that chunk no longer
+		// matches the file's filter.
 		batch.Items = append(batch.Items, record.VectorPut{ID: batch.Items[0].ID, Vector: values(1)})
 		operations = append(operations, deleteFile(file), batch)
 	}
@@ -161,7 +164,8 @@ func claimBy(sort ...string) record.DocUpdate {
 	}
 }
 
-// claims runs claim once for each of ids, and expects it to take the job with that id.
+// claims runs claim, an update that reserves one job of a queue, once for each element of ids. It checks that
+// the update returns the jobs with these ids in order.
 func claims(t *testing.T, n *Node, claim record.DocUpdate, ids ...string) {
 	t.Helper()
 	for _, id := range ids {

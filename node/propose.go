@@ -91,10 +91,9 @@ func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *W
 	return res, err
 }
 
-// replicate adds an encoded record to the log and returns its result once this node has
-// applied it. The error is a *fault.Error. If the store refused the record, it has the
-// offset of that decision. Among the other errors, only fault.Timeout means an unknown
-// outcome.
+// replicate adds an encoded record to the log and returns its result once this node has applied it. The error is
+// a *fault.Error. If the store refused the record, the error carries the store's offset at the time of the
+// refusal. After fault.Timeout, and only then, it is unknown whether the record took effect.
 //
 // rec must not be changed afterwards: it may still be on its way to the leader after a
 // timeout.

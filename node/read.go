@@ -34,8 +34,8 @@ type Read struct {
 	Meter Meter
 }
 
-// Await waits until this node may answer a read with the conditions of r. The caller
-// then reads data and offset in the same view.
+// Await waits until this node's data is as recent as r requires. The caller then reads the data and its offset
+// within a single fsm.View, so that the two are consistent.
 func (n *Node) Await(ctx context.Context, r Read) error {
 	err := n.awaitLevel(ctx, r)
 	if err = cmp.Or(n.replica.Halter.Err(), err); err != nil { // the node may have halted during the wait
@@ -47,7 +47,8 @@ func (n *Node) Await(ctx context.Context, r Read) error {
 	return beginScan(ctx, r.Meter)
 }
 
-// awaitBackup waits until this node may send a backup. A node that has halted sends the data that it has.
+// awaitBackup waits until this node may send a backup. A node that has halted because its data diverged refuses
+// reads, but may still send a backup of the data that it has.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	err := n.Await(ctx, Read{})
 	if _, halted := n.replica.Halter.Offset(); halted {
@@ -122,8 +123,8 @@ func (n *Node) awaitLevel(ctx context.Context, r Read) error {
 				"this node has just started, and does not know yet which entries it lacks").At(n.fsm.Offset())
 		}
 	}
-	// The client has seen MinOffset, so the entry is probably in the log already and only the commit index
-	// is stale.
+	// The client got MinOffset from another response, so that write is committed. This node probably has the
+	// entry already and only does not know that it is committed. Ask the leader for the commit index now.
 	n.replica.RefreshCommit()
 	if err := n.fsm.WaitOffset(ctx, r.MinOffset); err != nil {
 		now := n.fsm.Offset()
@@ -143,8 +144,9 @@ func (n *Node) caughtUp() bool {
 	}
 }
 
-// readFault converts an error of a read index. A read writes nothing, so its timeout is
-// reported as fault.NoLeader and not as an unknown outcome.
+// readFault converts an error of Replica.ReadIndex to the error for the client. A timeout becomes
+// fault.NoLeader, because fault.Timeout tells the client that a write may have taken effect, and a read writes
+// nothing.
 func (n *Node) readFault(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || fault.Is(err, fault.Timeout) {
 		return fault.New(fault.NoLeader, "no leader confirmed the read in time").At(n.fsm.Offset())

@@ -175,8 +175,8 @@ func DroppedTables(statements []record.SQLStatement) (tables []string) {
 	return tables
 }
 
-// Types returns the declared column types, if any, for the result res of the writing statement sql. Types
-// are not replicated, so it may have to compile the statement.
+// Types returns the declared types, if any, of the columns in res, which is the result of the write statement
+// sql. Replicated results do not include column types, so Types may have to compile sql to find them.
 func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []string {
 	if res.Types != nil {
 		return res.Types
@@ -184,8 +184,8 @@ func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []st
 	return s.store().Types(ctx, sql)
 }
 
-// NamedSQLParams returns the parameters of a statement by position, given their values
-// by name.
+// NamedSQLParams converts values, which is keyed by parameter name, to the list of positional parameters of the
+// statement sql.
 func NamedSQLParams(sql []byte, values map[string]record.SQLValue) ([]record.SQLValue, error) {
 	return syntax.NamedParams(string(sql), values)
 }

@@ -42,9 +42,9 @@ func (s *SQL) Abort(ctx context.Context) (aborted bool, offset uint64, err error
 	return err == nil, res.Offset, err
 }
 
-// Limit sets the limits for the following requests of the transaction, and returns them. own holds the
-// limits that the caller asked for. If the transaction was begun with a timeout, a request gets at most the
-// remaining time.
+// Limit sets the SQL limits for the following requests of the transaction, and returns the limits that are in
+// effect. The parameter own holds the limits that the caller asks for. If the transaction was begun with a
+// timeout, a request gets at most the remaining time.
 func (t *SQLTransaction) Limit(own record.SQLLimits) record.SQLLimits {
 	t.limits = t.local().Limits(own, t.s.n.fsm.Now())
 	return t.limits

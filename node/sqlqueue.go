@@ -22,8 +22,8 @@ import (
 const (
 	// defaultLockWait is how long a request without a deadline waits for the SQL write lock.
 	defaultLockWait = 30 * time.Second
-	// advanceTimeout limits the proposal of a record.SQLAdvance, and advanceRetry is the pause after
-	// one that has failed or had no effect.
+	// advanceTimeout is the time limit for proposing a record that advances the queue for the SQL write lock,
+	// such as a record.SQLAdvance. advanceRetry is the pause after such a proposal has failed.
 	advanceTimeout = 2 * time.Second
 	advanceRetry   = 20 * time.Millisecond
 	// leaderPoll is how often a follower with open transactions checks whether it leads.
@@ -44,9 +44,9 @@ type sqlQueue struct {
 	replicate replicateFunc
 }
 
-// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. The wait is at most
-// limit, if set, and ends shortly before the deadline of ctx, so that the caller still learns that nothing
-// was written.
+// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. The wait is at most limit,
+// if set, and ends shortly before the deadline of ctx, so that the caller gets a lock timeout, which guarantees
+// that nothing was written, instead of a request timeout with an unknown outcome.
 func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
 	wait := defaultLockWait
 	if deadline, ok := ctx.Deadline(); ok {
@@ -79,8 +79,8 @@ func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (r
 		}
 	case <-q.replica.Halter.Context().Done():
 	case <-ctx.Done():
-		// Withdraw the request of a caller that has gone, or it might begin a transaction that holds the
-		// lock unused.
+		// If the caller has canceled, remove its request from the queue. Otherwise the request might later begin
+		// a transaction that holds the write lock although no client uses it.
 		if errors.Is(ctx.Err(), context.Canceled) {
 			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})
 		}
@@ -100,7 +100,8 @@ func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 }
 
 // run drives the queue while this node is the leader. It ends idle transactions, completes or aborts slow
-// requests, and resumes waiting requests.
+// requests (SQL that runs in the background instead of during apply), and resumes the requests that wait for the
+// write lock.
 func (q *sqlQueue) run(ctx context.Context) {
 	table := q.store.SQLTransactions()
 	var term uint64 // the last Raft term in which this node was seen to be the leader
@@ -128,8 +129,9 @@ func (q *sqlQueue) run(ctx context.Context) {
 	}
 }
 
-// lead proposes the timeouts, completions and aborts that are due. since is the store's time at which this
-// node became the leader. It returns how long to sleep, and an optional channel that ends the sleep early.
+// lead does one round of the leader's work on the queue: if an idle transaction has timed out, or background SQL
+// is due to be completed or aborted, it proposes the record that does so. since is the store's time at which
+// this node became the leader. It returns how long to sleep, and an optional channel that ends the sleep early.
 func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan struct{}) {
 	now := q.store.Now()
 	a := q.store.SQLTransactions().Agenda(now, since)
@@ -200,7 +202,8 @@ func awaitMembers(
 	if took < sqlite.LongStep {
 		return nil
 	}
-	// A distant or silent member must not delay short work much.
+	// Scale the time limit of a poll with took, so that a distant or unresponsive member adds little delay to
+	// work that finished quickly.
 	pollTimeout := lanePollTimeout + members.RoundTrip() + took/10
 	ctx, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
 	defer cancel()

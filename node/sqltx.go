@@ -32,8 +32,8 @@ const (
 	beginLinger = 5 * time.Millisecond
 )
 
-// Begin begins a transaction that only owner can use. In mode record.SQLImmediate, it waits for the write
-// lock.
+// Begin begins a transaction that only the client identified by owner can use. timeout is how long the
+// transaction may be idle. In mode record.SQLImmediate, it waits for the write lock.
 func (s *SQL) Begin(
 	ctx context.Context, owner []byte, mode record.SQLMode, timeout time.Duration, w *Write,
 ) (t *SQLTransaction, offset uint64, err error) {
@@ -71,8 +71,9 @@ type SQLTransaction struct {
 	// the log nor this node has that statement. If After is zero, the request runs after the statements in
 	// the log.
 	After record.SQLPosition
-	// MayDraft lets the next Exec answer before its statements are in the log. It needs After, and must not
-	// be set for a retry.
+	// MayDraft allows the next Exec to run its statements on this node and return their results before they are
+	// in the log. It has no effect unless After is set, and it must not be set when the client retries a
+	// request.
 	MayDraft bool
 	// Drafts is the number of recent statements that were answered but may not be in the log yet; see Redo.
 	Drafts int
@@ -131,7 +132,7 @@ func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []b
 	return t.propose(ctx, op, data, w)
 }
 
-// local returns the transaction as this node has applied it.
+// local returns a handle to this node's copy of the transaction's state.
 func (t *SQLTransaction) local() sqltx.Handle { return t.s.n.fsm.SQLTransaction(t.id, t.owner) }
 
 // Exec is like SQL.Exec, but runs within the transaction and also accepts a savepoint statement. If the
@@ -191,9 +192,9 @@ func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []by
 	return t.result(ctx, &step)
 }
 
-// Redo logs a draft, a statement that was answered before it was in the log, so that it keeps its original
-// result. x must be the argument of the original Exec call, and t.After the position that the call set. All
-// earlier drafts must already be in the log.
+// Redo writes a draft to the log. A draft is a statement whose result the client received before the statement
+// was replicated. The logged statement keeps that original result. x must be the argument of the original Exec
+// call, and t.After the position that the call set. All earlier drafts must already be in the log.
 func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (offset uint64, err error) {
 	op, data, err := t.encode(ctx, &x)
 	if err != nil {
@@ -253,8 +254,9 @@ func (t *SQLTransaction) Query(
 	return record.SQLResult{}, offset, f.At(offset)
 }
 
-// announce returns the function that runs a query in the transaction. It first adds a read step to the log,
-// unless this node already has every statement that the query must see.
+// announce returns the function that runs a query in the transaction. It first announces the query to all nodes
+// by adding a record.StepRead to the log. It skips that record if this node already has every statement whose
+// effects the query must see.
 func (t *SQLTransaction) announce(ctx context.Context) (run sqltx.QueryFunc, offset uint64, err error) {
 	if store := t.s.n.fsm; t.mayBypassLog() {
 		if run := t.local().Unannounced(t.After, store.Now()); run != nil {
@@ -337,7 +339,8 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 	}
 	for {
 		if refusal := t.settle(ctx); refusal != nil {
-			// If the rollback fails, an earlier attempt may have committed, which the step below finds out.
+			// Return the refusal only if the rollback succeeds. Otherwise an earlier call of Commit may already
+			// have committed the transaction, and the StepCommit below reports the actual outcome.
 			if offset, err := t.Rollback(ctx, nil); err == nil {
 				return offset, refusal.At(offset)
 			}
@@ -350,8 +353,9 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 	}
 }
 
-// settle lets the members finish the work of the transaction, so that they do not have to wait for
-// it when they apply the commit. It returns a refusal if the transaction has exceeded a limit.
+// settle waits until the members have run the transaction's statements in the background, so that applying the
+// commit does not block on these statements. It returns an error if the commit must be refused, for example
+// because the transaction has exceeded a limit.
 func (t *SQLTransaction) settle(ctx context.Context) (refusal *fault.Error) {
 	if p := t.local().Progress(); p.Busy || p.Unchecked || p.Took >= sqlite.LongStep {
 		refusal = t.awaitWork(ctx)
@@ -367,8 +371,8 @@ func (t *SQLTransaction) awaitWork(ctx context.Context) *fault.Error {
 	running, cancel := t.timed(ctx)
 	defer cancel()
 	local := t.local()
-	// StepCheck also logs the statements that only this node has run, which would otherwise have to be
-	// undone during apply.
+	// StepCheck checks the foreign keys ahead of the commit. Its record also carries the drafts (statements that
+	// only this node has run) into the log. The drafts would otherwise have to be undone during apply.
 	if p, ok := local.Wait(running); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
 		_, _ = t.step(ctx, record.StepCheck, nil, nil) // If this fails, the commit reports the same error.
 	}

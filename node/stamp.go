@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// stampInterval is how often the stamper checks whether the log is idle. A stamp covers the last write
-	// within two intervals.
+	// stampInterval is how often the stamper checks whether the log is idle. At most two intervals after the
+	// last write, the leader proposes an entry whose stamp (a hash of the leader's results) lets the followers
+	// verify that write.
 	stampInterval = 200 * time.Millisecond
 	// stampTimeout is the time limit for proposing one record.
 	stampTimeout = 2 * time.Second
@@ -44,8 +45,8 @@ func (s *stamper) run(ctx context.Context) {
 	}
 }
 
-// stamp proposes a no-op entry if this node is the leader and the latest writes are not yet covered by a
-// stamp.
+// stamp proposes a no-op entry if this node is the leader and the latest writes are not yet followed by a stamp,
+// the hash of the leader's results against which the followers verify their own results.
 func (s *stamper) stamp(ctx context.Context, timeout time.Duration) {
 	var due bool
 	s.store.View(func(v *fsm.View) { due = v.Unstamped })

@@ -43,7 +43,7 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 	}
 	var (
 		items = make([]*state.Item, len(keys))
-		// indexes holds a reader for each collection whose index keys are requested.
+		// indexes holds a reader for each collection whose index is read through a "docidx:" key.
 		indexes = map[string]*doc.Reader{}
 		offset  uint64
 	)

@@ -26,7 +26,7 @@ func (v *Vectors) Drop(ctx context.Context, d record.VectorDrop, w *Write) (reco
 	return v.n.write(ctx, &d, w)
 }
 
-// Put writes a point.
+// Put writes a point, which is a vector together with its id and metadata.
 func (v *Vectors) Put(ctx context.Context, p record.VectorPut, w *Write) (record.Result, error) {
 	return v.n.write(ctx, &p, w)
 }
@@ -58,15 +58,15 @@ func (v *Vectors) DeleteBatch(ctx context.Context, b record.VectorDeleteBatch, w
 	return v.n.write(ctx, &b, w)
 }
 
-// DeleteMatching deletes the points of a collection whose metadata matches a filter. The
-// result has their number, and whether there are more.
+// DeleteMatching deletes the points of a collection whose metadata matches a filter. The result holds the number
+// of deleted points, and reports whether more points match.
 func (v *Vectors) DeleteMatching(ctx context.Context, q *plan.Query, w *Write) (record.Result, error) {
 	return v.n.write(ctx, q, w)
 }
 
-// Vacuum makes every node remove the dead rows of a collection. It returns once this
-// node has done so, and by how many bytes its file has shrunk. If ctx ends first, the
-// error is fault.Timeout and the nodes continue.
+// Vacuum makes every node free the space of the deleted and replaced vectors in collection. It waits until this
+// node has finished, and returns the number of bytes by which this node's vector file has shrunk. If ctx ends
+// first, the error is fault.Timeout, and the vacuum continues on all nodes.
 func (v *Vectors) Vacuum(
 	ctx context.Context, collection string, w *Write,
 ) (reclaimed int64, res record.Result, err error) {
@@ -227,8 +227,8 @@ func (v *Vectors) Search(
 	return hits, offset, nil
 }
 
-// SearchBatch answers several queries at the same offset. An error has the index of its
-// query.
+// SearchBatch answers several queries at the same offset. If a query fails, the error carries the index of that
+// query in queries.
 func (v *Vectors) SearchBatch(
 	ctx context.Context, collection string, queries []*vector.Query, r Read,
 ) ([][]vector.Hit, uint64, error) {
@@ -254,8 +254,9 @@ func (v *Vectors) searchReader(ctx context.Context, collection string, r Read) (
 	return reader, offset, err
 }
 
-// searchFault converts an error of a search. A search writes nothing, so the end of its
-// context is not reported as fault.Timeout, which means an unknown outcome.
+// searchFault converts the error of a vector search to a *fault.Error. A canceled or expired context becomes
+// fault.Overloaded rather than fault.Timeout, because fault.Timeout tells the client that a write may have taken
+// effect, and a search writes nothing.
 func (n *Node) searchFault(err error) *fault.Error {
 	var f *fault.Error
 	switch {

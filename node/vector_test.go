@@ -43,7 +43,7 @@ func TestDamagedVectors(t *testing.T) {
 		t.Fatal(err)
 	}
 	batch := record.VectorPutBatch{Collection: docs}
-	for i := range 1100 { // enough for quantization
+	for i := range 1100 { // Write enough vectors for the collection to be quantized.
 		batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, i), Vector: values(1, float32(i))})
 	}
 	if _, err := n.Vectors.PutBatch(ctx, batch, nil); err != nil {
@@ -174,7 +174,8 @@ func TestVectorsNotFound(t *testing.T) {
 	}
 }
 
-// codeAndMessage describes a fault, and whether it has an offset.
+// codeAndMessage returns the code and message of err if err is a *fault.Error with the given offset. Otherwise
+// it returns a description of the mismatch.
 func codeAndMessage(err error, offset uint64) string {
 	var f *fault.Error
 	switch {
@@ -186,8 +187,8 @@ func codeAndMessage(err error, offset uint64) string {
 	return f.Error()
 }
 
-// TestVectorLimits exceeds the limits that hold in every configuration. Such a record would
-// stop every node, so none may reach the log.
+// TestVectorLimits checks that requests that exceed the fixed, non-configurable limits are refused before they
+// reach the log. Applying such a record would stop every node.
 func TestVectorLimits(t *testing.T) {
 	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
@@ -305,7 +306,8 @@ func TestVectorReadLevels(t *testing.T) {
 			t.Errorf("read %d: %v", i, err)
 		}
 	}
-	// A search that times out writes nothing, so its outcome is never unknown.
+	// A search whose context has ended must not return fault.Timeout, which means that a write may have taken
+	// effect.
 	cancel()
 	if _, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 1}, Read{}); !fault.Is(err, fault.Overloaded) {
 		t.Errorf("search without time: %v", err)

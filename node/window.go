@@ -14,9 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Window tracks the first documents, up to a limit and in a given sort order, that match a stream's filter.
-// It is updated from events, and queries the store again only if a document has left and others may move
-// up, or if a document may have expired. It must not be used concurrently.
+// Window keeps the result of a sorted query with a limit up to date: it holds the first limit documents that
+// match a stream's filter. It is updated from events. It queries the store again only if a document has left the
+// result and another document may take its place, or if a document may have expired. It must not be used
+// concurrently.
 type Window struct {
 	n      *Node
 	filter *event.Filter
@@ -30,8 +31,8 @@ type Window struct {
 	now   int64
 	// rows holds the documents in the window, in sort order.
 	rows []*windowRow
-	// bound is the row up to which rows contains every matching document. It is nil if rows contains all
-	// matches.
+	// bound marks how far rows is known to be complete: every matching document that sorts at or before bound is
+	// in rows. It is nil if rows contains all matching documents.
 	bound *windowRow
 	// shown is a copy of rows as of the last Group that was returned.
 	shown []*windowRow
@@ -40,7 +41,8 @@ type Window struct {
 	changed bool
 	// reasons maps the key of each row that has left since the last Group to the reason why it left.
 	reasons map[string]record.Reason
-	// findTime is the duration of the last find, which serves as the estimate for the next.
+	// findTime is how long the last query of the store took. It is passed to the Pacer as the estimate for the
+	// next query.
 	findTime time.Duration
 }
 
@@ -57,7 +59,8 @@ func (r *windowRow) expired(now int64) bool { return r.expiresAt != 0 && r.expir
 
 // Group is the changes that lead from one state of a Window to the next.
 type Group struct {
-	// Offset is the offset at which a find would return exactly the documents in the Window.
+	// Offset is the store's offset that the Window reflects after these changes. Running the query at that
+	// offset would return exactly the documents in the Window.
 	Offset  uint64
 	Deleted []*event.Event
 	Updated []PlacedEvent // sorted by Position
@@ -80,9 +83,9 @@ func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, 
 	return w, w.group(), nil
 }
 
-// Advance applies the next batch of selected events and returns the resulting changes. It returns nil if
-// nothing has changed or the batch is partial. The Group may be at a later offset than the batch, in which
-// case later calls ignore the events up to that offset.
+// Advance applies the next batch of selected events and returns the resulting changes. It returns nil if nothing
+// has changed or if the batch ends in the middle of a transaction. The Group may be at a later offset than the
+// batch, in which case later calls ignore the events up to that offset.
 func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error) {
 	defer w.reader.Pacer.Rest()
 	for _, e := range batch.Events {
@@ -138,8 +141,9 @@ func (w *Window) apply(e *event.Event) {
 	}
 }
 
-// needsFind reports whether the store must be queried again, because other documents may move up into the
-// window or a row may have expired. Only the store knows whether a touch has extended a row's expiry.
+// needsFind reports whether the store must be queried again, because other documents may move up into the window
+// or a row may have expired. A row that looks expired cannot simply be removed, because only the store knows
+// whether State.Touch has extended its expiry.
 func (w *Window) needsFind() bool {
 	isShort := w.bound != nil && len(w.rows) < w.limit
 	return isShort || slices.ContainsFunc(w.rows, func(r *windowRow) bool { return r.expired(w.now) })
@@ -173,8 +177,8 @@ func (w *Window) insert(r *windowRow) bool {
 	return true
 }
 
-// minFindTime is the minimum estimate for the duration of a find, which can always be slower than the
-// previous find.
+// minFindTime is the lower bound of Window.findTime, the estimated duration of the next query. Even after a very
+// fast query, the next query may be slower.
 const minFindTime = 10 * time.Millisecond
 
 // find replaces w.rows with the first matching documents in s.
@@ -245,8 +249,8 @@ func (w *Window) dropValue(r *windowRow) {
 	r.value = ""
 }
 
-// reason determines why r has left the window although no event removed it. That happens if other rows
-// pushed it out, or if a find saw a change before its event arrived.
+// reason determines why r has left the window although no event removed it. That happens if other rows pushed it
+// out, or if Window.find read a change from the store before the event for that change arrived.
 func (w *Window) reason(r *windowRow) record.Reason {
 	var exists bool
 	w.n.fsm.View(func(v *fsm.View) {

@@ -23,7 +23,8 @@ type Write struct {
 	Meter Meter
 	// LockWaitMS limits the wait for the SQL write lock.
 	LockWaitMS record.Optional
-	// SQLLimits applies once all members understand record.FormatSQLLimits.
+	// SQLLimits holds the limits, such as the timeout, for the SQL in the write. They take effect only once all
+	// members understand record.FormatSQLLimits.
 	SQLLimits record.SQLLimits
 
 	principal []byte
@@ -78,8 +79,8 @@ func (w *Write) header(format uint64, plan []byte) record.Header {
 	return h
 }
 
-// nonce returns a random number for a record. It is the same for each attempt of a write with an
-// idempotency key, because their records must be equal.
+// nonce returns the random part of a generated document id. If w has an idempotency key, the value is derived
+// from that key, because a retry is accepted only if it encodes to the same record as the first attempt.
 func (w *Write) nonce() uint32 {
 	if !w.Idempotent() {
 		return rand.Uint32()

@@ -57,16 +57,16 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 	if err := errors.Join(a.add(ctx, &e, b), b.Close()); err != nil {
 		return nil, 0, err
 	}
-	// An empty backup must not replace a backup with content, because the log before that backup may have
-	// been pruned.
+	// An empty backup can be restored only by replaying the log from its first entry. It must not replace an
+	// existing backup with content, because the log before that backup may have been pruned.
 	if e.Empty() {
 		if exists, err := r.objects.has(ctx, e.name()); exists || err != nil {
 			return &e.Info, 0, err
 		}
 	}
 	if same, err := r.entry(ctx, e.name()); err == nil && same.Cluster == e.Cluster {
-		// Keep the earlier time, so that the new backup covers the restore points of the backup it
-		// replaces.
+		// Keep the earlier time. A restore to a point in time needs a backup from no later than that point, so a
+		// later time could make points unreachable that the replaced backup could restore.
 		e.TimeMS = min(e.TimeMS, same.TimeMS)
 	}
 	text, err := json.Marshal(e)
@@ -79,8 +79,9 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 // addition holds the state of adding one backup to a repository.
 type addition struct {
 	*Repository
-	// starts and ends map a boundary hash to the id of the chunk of the previous backup that starts or ends
-	// there.
+	// starts and ends map the rolling hash at a chunk boundary to the id of the previous backup's chunk that
+	// starts or ends at that boundary. A new chunk with the same boundary probably resembles that chunk, and can
+	// be compressed against it.
 	starts, ends map[uint64]string
 	files        []oldFile       // the files of the previous backup
 	lost         map[string]bool // ids of the previous backup's missing or damaged chunks
@@ -120,7 +121,8 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 	return a, nil
 }
 
-// add reads the backup from, stores the chunks that the repository lacks, and describes the backup in e.
+// add reads the backup given in from, stores the chunks that the repository lacks, and fills in e with the
+// backup's description.
 func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	put, end := a.objects.batch()
 	group, ctx := errgroup.WithContext(ctx)
@@ -183,7 +185,7 @@ func (l *chunkList) read(ctx context.Context, from *Backup) error {
 	return l.cut(ctx, from, func([]byte) {})
 }
 
-// cut splits content into chunks and stores them. It passes every chunk to the callback each first.
+// cut splits content into chunks and stores them. Before it stores a chunk, it calls each(chunk).
 func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
 	l.chunker.r.Reset(content)
 	for ctx.Err() == nil {
@@ -215,7 +217,8 @@ func (l *chunkList) add(sum *string, boundary uint64) {
 	l.entry.Borders = append(l.entry.Borders, boundary)
 }
 
-// store stores a chunk unless an intact copy exists.
+// store stores the chunk in b, whose SHA-256 is sum, unless the repository has an intact copy. similar lists the
+// ids of chunks against which the new chunk may be compressed.
 func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []string, put putFunc) error {
 	id := a.id(sum)
 	a.mu.Lock()
@@ -228,8 +231,9 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 		return nil
 	}
 	if exists || a.lost[id] {
-		// Store the replacement of a damaged chunk without a base. Only then does it take precedence over
-		// the damaged copy, and only then can it serve as a base itself.
+		// This chunk replaces a damaged copy, so store it whole and not as a delta against a base chunk. Only a
+		// whole chunk takes precedence over the damaged copy, and only a whole chunk can be the base of other
+		// chunks.
 		similar = nil
 	}
 	compressed, base, err := a.smallest(ctx, b, similar)
@@ -242,8 +246,8 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 	return put(ctx, chunkName(id, base), compressed)
 }
 
-// smallest compresses the chunk in b against the first readable chunk in similar, and returns the id of
-// that base. If a base saves little, it compresses the chunk on its own and returns an empty id.
+// smallest compresses the chunk in b against the first readable chunk in similar, and returns the id of the
+// chunk that it used as base. If that saves little space, it compresses b on its own, and base is empty.
 func (a *addition) smallest(
 	ctx context.Context, b *buffer, similar []string,
 ) (compressed []byte, base string, err error) {
@@ -283,7 +287,8 @@ const (
 	sampleBytes = 4 << 10
 )
 
-// compress compresses a chunk on its own, unless samples show that it would hardly shrink.
+// compress compresses b.data into b.compressed without a dictionary. If samples of the data hardly shrink, it
+// writes an uncompressed zstd frame instead.
 func (a *addition) compress(b *buffer) error {
 	sample := b.data
 	if len(sample) > 2*samples*sampleBytes {

@@ -56,8 +56,8 @@ func (c *chunker) cut(data []byte) (size int, boundary uint64) {
 	for _, b := range data[max(least-windowBytes, 0):least] {
 		boundary = boundary<<1 + c.gear[b]
 	}
-	// Hash two bytes per iteration. This is faster because each iteration depends on the result of the
-	// previous iteration.
+	// Hash two bytes per iteration. Each iteration has to wait for the hash from the previous iteration, so
+	// halving the number of iterations shortens the CPU's dependency chain.
 	const below = 1 << (64 - boundaryBits)
 	for gear := &c.gear; least+1 < len(data) && boundary >= below; least += 2 {
 		first := gear[data[least]]

@@ -51,7 +51,8 @@ func parseChunk(name string) (id, base string) {
 	return id, base
 }
 
-// inventory maps the id of each available chunk to the id of its base, or to "" if it has no base.
+// inventory maps the id of each available chunk to the id of its base, the chunk against which it was
+// compressed. The value is "" for a chunk that is stored whole.
 type inventory map[string]string
 
 func (r *Repository) inventory(ctx context.Context) (inventory, error) {

@@ -49,9 +49,9 @@ func identityServices(t *testing.T, lifetime time.Duration, issued *atomic.Int64
 	return server.URL
 }
 
-// withIdentity returns a target whose credentials come from these variables, in which $URL
-// expands to services and $DIR to a directory of fixtures. used receives the identity of each
-// request.
+// withIdentity sets AWS environment variables and returns a target that takes its credentials from them.
+// variables lists NAME=value pairs without the AWS_ prefix. In the values, $URL expands to services and $DIR to
+// a directory of fixtures. The access key and session token of each request are stored in used.
 func withIdentity(t *testing.T, services, variables string, used *atomic.Value) Target {
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if !signedWith(r, "secret") {

@@ -193,7 +193,8 @@ func TestBadService(t *testing.T) {
 	}
 }
 
-// serviceFault handles a request in place of the service next.
+// serviceFault is an HTTP handler that injects a fault. It may forward the request to next, the working S3
+// service.
 type serviceFault func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 func testBadService(t *testing.T, fault serviceFault) {

@@ -59,8 +59,8 @@ type Info struct {
 	SQLite string `json:"sqlite,omitempty"`
 	// Continuous is set if the cluster also writes its log to the repository.
 	Continuous bool `json:"continuous,omitempty"`
-	// Parts holds sizes in bytes that add up to the size of the content. It is empty if the size is
-	// unknown.
+	// Parts holds the size of the content in bytes, as a list of numbers to be summed; see Size. It is empty if
+	// the size is unknown.
 	Parts []int64 `json:"parts,omitempty"`
 	// Files lists the files that make up the content. It is set only in backups that are taken for a
 	// repository.

@@ -27,10 +27,11 @@ type StoredFile struct {
 	LastSum uint32 `json:"last_crc32c"`
 }
 
-// Stored is the files in a repository that may be omitted from the next backup.
+// Stored lists the files that a repository already holds. The next backup may omit their stored content.
 type Stored []StoredFile
 
-// From returns how many leading bytes of a file can be omitted.
+// From returns how many leading bytes of a file the next backup can omit because they are already stored. id,
+// size and sum are the file's id, current size and CRC-32C.
 func (s Stored) From(id string, size int64, sum uint32) int64 {
 	i := s.find(id)
 	switch {
@@ -116,7 +117,8 @@ func (n *newFile) add(chunk []byte) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// end checks a file after its last chunk.
+// end is called after the file's last chunk. It checks that the file was read completely and, if the file has an
+// ID, that its size and checksum are as expected.
 func (n *newFile) end() error {
 	if n.rest.N > 0 {
 		return io.ErrUnexpectedEOF

@@ -20,8 +20,8 @@ const (
 	locksPrefix = "locks/"
 	lockRetry   = 2 * time.Second
 	lockRenewal = time.Minute
-	// A holder that cannot renew its lock stops after leaseRenewals renewal intervals. That is well before
-	// lockStale, the age at which other clients ignore the lock.
+	// A client that cannot renew its lock stops using the bucket after leaseRenewals renewal intervals. That is
+	// well before lockStale, the age at which other clients ignore the lock.
 	leaseRenewals = 3
 	lockStale     = 5 * lockRenewal
 )
@@ -31,7 +31,8 @@ const lockText = "somebody uses these backups\n"
 
 var errLockLost = errors.New("the lock on the backups could not be renewed")
 
-// lease is the time in which the holder of a lock may rely on it.
+// lease tracks how long a lock on a bucket remains valid. The lease is lost if the lock is not renewed within
+// term.
 type lease struct {
 	ctx     context.Context // ends when the lease is lost or released
 	end     context.CancelCauseFunc
@@ -39,8 +40,9 @@ type lease struct {
 	renewed atomic.Pointer[time.Time] // when the last successful write of the lock began
 }
 
-// err returns why the lease was lost, or nil. It reads the clocks, because no timer runs while
-// the process is frozen, and the monotonic clock stops while the machine is suspended.
+// err returns why the lease was lost, or nil. It checks both the monotonic clock and the wall clock instead of
+// relying on a timer. No timer fires while the process is frozen, and the monotonic clock stops while the
+// machine is suspended.
 func (l *lease) err() error {
 	if at := *l.renewed.Load(); max(time.Since(at), time.Since(at.Round(0))) > l.term {
 		l.end(fmt.Errorf("%w within %v", errLockLost, l.term))
@@ -152,8 +154,9 @@ func (b *bucket) renew(l *lease, own string) {
 	}
 }
 
-// noConflict reports whether no other client holds a lock that conflicts with mode. Ages are
-// compared by the clock of the service.
+// noConflict reports whether no other client holds a lock that conflicts with mode. own is the name of this
+// client's lock object. Stale locks are ignored. Their age is computed from the S3 service's timestamps, so the
+// clients' clocks do not matter.
 func (b *bucket) noConflict(ctx context.Context, own string, mode lockMode) (bool, error) {
 	// now is the modification time of this client's lock, and newest is the latest modification time of a
 	// conflicting lock.

@@ -44,7 +44,8 @@ type Cluster struct {
 	backups []Entry // sorted by offset
 }
 
-// continues reports whether c was restored from parent, and parent has no later changes.
+// continues reports whether c was restored from parent, and parent has no changes after the offset at which it
+// was restored.
 func (c *Cluster) continues(parent *Cluster) bool {
 	if c == parent || !RestoredFrom(c.ID, parent.ID) {
 		return false
@@ -127,7 +128,7 @@ func (r *Repository) extend(ctx context.Context, c *Cluster) error {
 		}
 		last, err := r.loadRun(ctx, lastRun(runs))
 		if errors.Is(err, fs.ErrNotExist) && readAttempts < runReadAttempts {
-			continue // A longer run has replaced this run since it was listed.
+			continue // Since the listing, this piece of the log was merged into a longer piece.
 		}
 		if err != nil {
 			return fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)

@@ -22,8 +22,9 @@ type Run struct {
 	Cluster string `json:"cluster"`
 	First   uint64 `json:"first"` // index of its first entry
 	Last    uint64 `json:"last"`
-	// Offset and TimeMS are the store's offset and time after some entry whose index is at most Last. In
-	// runs from older versions, whose SQLite field is empty, they may also belong to the entry after Last.
+	// Offset and TimeMS record a state that the store went through, against which a restore checks its replay.
+	// They are the store's offset and time after an unspecified entry whose index is at most Last. In runs from
+	// older versions, whose SQLite field is empty, they may also belong to the entry after Last.
 	Offset  uint64 `json:"offset"`
 	TimeMS  int64  `json:"time_ms"`
 	SQLite  string `json:"sqlite,omitempty"` // the version of the SQL engine, as in Info
@@ -52,8 +53,9 @@ func parseRun(name string) (r Run, ok bool) {
 	return r, isRun && ok && err == nil && n == 2 && name == r.name()
 }
 
-// AddRun stores run. last is the previously stored run, or nil. If run contains all entries of last, last
-// is removed. Like CheckRun, AddRun returns ErrGone if last no longer exists.
+// AddRun stores run, a piece of the log. The parameter last is the previously stored run, or nil. AddRun removes
+// that previous run if the new run contains all of its entries. Like CheckRun, it returns ErrGone if the
+// previous run no longer exists.
 func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 	head, err := json.Marshal(run)
 	if err != nil {
@@ -174,7 +176,7 @@ func chainEnd(runs []Run, after uint64) uint64 {
 // ErrGap means that entries are missing in the middle of the log.
 var ErrGap = errors.New("a part of the log is missing")
 
-// checkGap returns ErrGap if an entry is missing between the index after and the end of runs.
+// checkGap returns ErrGap if runs lack an entry in the range from index after+1 to the end of the last run.
 func checkGap(runs []Run, after uint64) error {
 	if len(runs) > 0 && runs[len(runs)-1].First > chainEnd(runs, after)+1 {
 		return ErrGap
@@ -182,8 +184,8 @@ func checkGap(runs []Run, after uint64) error {
 	return nil
 }
 
-// ReadLog calls fn with each run of the cluster's log, starting at the index after+1. It returns ErrGap if
-// it stops at a gap that further runs follow.
+// ReadLog calls fn with each run of the cluster's log, starting at the index after+1. If entries are missing
+// between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
 	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, cluster)

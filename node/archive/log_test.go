@@ -10,7 +10,7 @@ import (
 
 const testCluster = "0123456789abcdef"
 
-// indexRun returns a run whose entries are their own indexes.
+// indexRun returns a Run for the log indexes first to last. The content of each entry is its index as text.
 func indexRun(first, last uint64) *Run {
 	r := &Run{Cluster: testCluster, First: first, Last: last, Offset: 10 * last, TimeMS: int64(last)}
 	for i := first; i <= last; i++ {
@@ -19,7 +19,7 @@ func indexRun(first, last uint64) *Run {
 	return r
 }
 
-// replacing is a store that changes after it was listed.
+// replacing is a store that calls change after each listing, to simulate a concurrent writer.
 type replacing struct {
 	store
 	change func()

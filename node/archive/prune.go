@@ -81,8 +81,8 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 				removed++
 				continue
 			}
-			// Always keep the last run of the log. If it disappeared, the leader would assume that the
-			// target was emptied.
+			// Always keep the last run (archived piece) of the log. The leader checks that the run it wrote last
+			// still exists, and would otherwise assume that the repository was emptied.
 			kept, obsolete[c.ID] = e, min(obsolete[c.ID], e.Index, max(lastRun(runs).Last, 1)-1)
 			for _, sum := range e.Chunks {
 				id := r.id(sum)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// putEntry stores a backup without content, whose index is its offset.
+// putEntry stores a backup without content. It uses offset as the backup's log index too.
 func putEntry(t *testing.T, r *Repository, cluster string, offset uint64, created time.Time) {
 	t.Helper()
 	e := Entry{Info: Info{Cluster: cluster, Index: offset, Offset: offset, TimeMS: created.UnixMilli()}, Created: created}

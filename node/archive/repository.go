@@ -27,9 +27,9 @@ const (
 // ErrEmpty is wrapped by the error that Open returns for a target that holds no repository yet.
 var ErrEmpty = errors.New("no backups")
 
-// Repository holds many backups. Each is an object backups/OFFSET-CLUSTER.json that lists
-// chunks and is written last. So an interrupted backup leaves the earlier ones as they
-// are, and the next one uses the chunks that were stored.
+// Repository holds many backups. Each backup is described by an object backups/OFFSET-CLUSTER.json, which lists
+// the backup's chunks and is written after them. An interrupted backup therefore leaves the earlier backups
+// intact, and the next attempt reuses the chunks that were already stored.
 type Repository struct {
 	objects    store
 	key        *key // nil if the repository is not encrypted

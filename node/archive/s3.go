@@ -192,8 +192,9 @@ func (b *bucket) has(ctx context.Context, name string) (bool, error) {
 	return err == nil, err
 }
 
-// put implements store. Content-MD5 is the checksum that all services accept, and it satisfies
-// Object Lock. It is signed in place of the payload, so that basePath can sign again.
+// put implements store. It sends Content-MD5, because all S3 services accept that checksum, and it meets the
+// requirement of S3 Object Lock. The request's signature covers that header instead of the payload, so that the
+// basePath transport can sign the request again without reading the body.
 func (b *bucket) put(ctx context.Context, name string, data []byte) error {
 	return b.do(ctx, name, func(ctx context.Context, key string) error {
 		options := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true, DisableMultipart: true}

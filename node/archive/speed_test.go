@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// BenchmarkAdd adds text to an empty directory, as from a node on the same machine.
+// BenchmarkAdd measures adding a backup of text data to an empty directory. The backup arrives through a pipe,
+// which simulates a node on the same machine.
 func BenchmarkAdd(b *testing.B) {
 	var text bytes.Buffer
 	for text.Len() < 128<<20 {

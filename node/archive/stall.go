@@ -15,8 +15,8 @@ import (
 // while a transfer that stops in the middle of an object is retried.
 const stallLimit = time.Minute
 
-// maxUnsent bounds what the kernel queues beyond the bytes in flight. It would otherwise accept
-// megabytes at once, and the time that it takes to send them would look like a stall.
+// maxUnsent limits the unsent bytes in a socket's send buffer (TCP_NOTSENT_LOWAT). The kernel would otherwise
+// accept megabytes at once, and the time that it takes to send them would look like a stall.
 const maxUnsent = 32 << 10
 
 // newTransport returns the default transport of the S3 library, changed so that a connection fails if it

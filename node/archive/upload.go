@@ -27,7 +27,7 @@ func (t uploadGuard) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// upload is the body of a request. It is in memory, so a read never takes long.
+// upload is the body of a request. The body is in memory, so Read never holds mu for long.
 type upload struct {
 	io.ReadCloser
 	mu    sync.Mutex

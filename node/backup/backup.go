@@ -52,8 +52,8 @@ func New(cfg Config, src *Source, log *slog.Logger) *Service {
 	return s
 }
 
-// Run keeps the continuous backup up to date and serves Start until ctx ends. It returns at
-// once if the continuous backup is disabled.
+// Run keeps the continuous backup up to date, and takes the full backups that Start requests, until ctx ends. It
+// returns at once if the continuous backup is disabled.
 func (s *Service) Run(ctx context.Context) {
 	if s.continuous == nil {
 		return
@@ -95,7 +95,8 @@ func (s *Service) Checks() []host.Check {
 	return s.continuous.checks()
 }
 
-// Full returns the data as it is now, or a moment later. The backup must be closed.
+// Full returns a complete backup of the node's data as of the call or slightly later. The caller must close the
+// backup.
 func (s *Service) Full(ctx context.Context) (*archive.Backup, error) { return s.src.backup(ctx, nil) }
 
 // Changes is like Full, but omits the data that a repository already holds according to stored.

@@ -29,7 +29,8 @@ func changes(t *testing.T, target string, s offline.Selection) (all []offline.Ch
 	return all
 }
 
-// TestDropsInLog checks that each drop is marked once, with the offset before its first change.
+// TestDropsInLog checks that offline.Log reports each dropped table or collection exactly once, together with
+// the offset just before the drop began.
 func TestDropsInLog(t *testing.T) {
 	t.Parallel()
 	target, ctx := t.TempDir(), t.Context()

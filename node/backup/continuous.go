@@ -26,7 +26,8 @@ const (
 	signatureTimeout = 2 * time.Second       // the time limit for checkShared
 )
 
-// continuous is one node's part in the continuous backup.
+// continuous runs the continuous backup on one node. It writes the backup while the node is the leader, and
+// tracks the leader's progress otherwise.
 type continuous struct {
 	cfg      Config
 	src      *Source
@@ -48,7 +49,8 @@ type Progress struct {
 	Error string    `json:"error,omitempty"`
 
 	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
-	// Writer is the name that the leader has passed to archive.Repository.Sign.
+	// Writer is the name of the marker that the leader has stored with archive.Repository.Sign. Followers look
+	// for the marker to check that they use the same repository.
 	Writer string `json:"writer,omitempty"`
 }
 
@@ -61,8 +63,8 @@ func newContinuous(cfg Config, src *Source, log *slog.Logger) *continuous {
 // Age returns how far the backup lags.
 func (p *Progress) Age() time.Duration { return max(0, time.Since(p.Time)) }
 
-// tracker publishes the progress. Updates need no lock, because only continuous.run writes it, and
-// continuous.flush after run has returned.
+// tracker holds the current Progress for concurrent readers. Updates need no lock, because there is only one
+// writer at a time: continuous.run, and then continuous.flush after run has returned.
 type tracker struct{ atomic.Pointer[Progress] }
 
 func (t *tracker) update(change func(*Progress)) {
@@ -168,7 +170,8 @@ func (c *continuous) takeOver(ctx context.Context) (*writer, error) {
 	return w, nil
 }
 
-// follow adopts the leader's progress.
+// follow copies the leader's backup progress, and protects the log entries that the backup still lacks from
+// compaction, so that this node can continue the backup if it becomes the leader.
 func (c *continuous) follow(ctx context.Context) {
 	if p := c.src.LeaderProgress(ctx); p != nil {
 		c.progress.Store(p)
@@ -200,8 +203,9 @@ func (c *continuous) checkShared(ctx context.Context) {
 	c.unshared.Store(&warning)
 }
 
-// Every node that shuts down writes the rest of its log to the backup, even a follower. If all nodes stop
-// at once there may be no leader, but each write was applied by the node that acknowledged it.
+// Every node that shuts down writes the rest of its log to the backup, even a follower. If all nodes stop at
+// once there may be no leader to do so. The backup still gets every acknowledged write, because each write was
+// applied at least by the node that acknowledged it.
 const (
 	flushTimeout = 3 * time.Second
 	// flushReserve is the part of the shutdown time that is kept for closing the log and the stores.

@@ -135,8 +135,8 @@ type readCloser struct {
 	io.Closer
 }
 
-// Unpack returns the first file of a backup without its compression, so that consecutive
-// backups differ only where the data does.
+// Unpack decompresses content, the first file of a backup. Without compression, consecutive backups differ only
+// where the data has changed, so a repository can deduplicate the rest.
 func Unpack(content io.Reader) (io.ReadCloser, error) {
 	var header bytes.Buffer
 	if err := replication.SkipHeader(io.TeeReader(content, &header)); err != nil {

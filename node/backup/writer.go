@@ -18,11 +18,13 @@ const (
 	stepTimeout = 5 * time.Minute
 	// fullRetryDelay is the pause before a failed full backup is retried.
 	fullRetryDelay = time.Minute
-	// appliedPoll is how often writeLog checks whether the Raft log counts the newest entry as applied.
+	// appliedPoll is the pause before writeLog tries again to read an entry that the store has applied, but that
+	// the replication layer does not report as applied yet.
 	appliedPoll = time.Millisecond
 	// logPartBytes limits how much of the log is read for one archive.Run.
 	logPartBytes = 4 << 20
-	// smallRun is the size below which the last archive.Run is extended instead of followed by a new run.
+	// smallRun is the size below which an archive.Run, a stored piece of the log, is rewritten with the new
+	// entries appended. Once a run has reached this size, new entries start a new run.
 	smallRun = 256 << 10
 	// keepAllFull is the age up to which all full backups are kept. Beyond it, one backup per day is kept.
 	keepAllFull = 48 * time.Hour
@@ -56,7 +58,8 @@ type writer struct {
 	nextFull time.Time
 }
 
-// locate finds the end of the log in the repository.
+// locate initializes w from the repository's content. In particular, it sets w.at to the index after which the
+// archived log has to be continued.
 func (w *writer) locate(ctx context.Context) error {
 	newest, err := w.repository.Newest(ctx, w.cluster)
 	if err != nil {
@@ -77,8 +80,9 @@ func (w *writer) locate(ctx context.Context) error {
 	return err
 }
 
-// rewind moves w.at back to the end of the archived log if that log ends before the newest full backup and
-// this node still has the missing entries. These entries are needed to restore the moments in between.
+// rewind moves w.at back to the end of the archived log if that log ends before the newest full backup and this
+// node still has the missing entries. These entries are needed to restore a point in time between the end of the
+// archived log and that backup.
 func (w *writer) rewind(ctx context.Context) error {
 	last, err := w.repository.LastIndex(ctx, w.cluster)
 	if err == nil && last > 0 && last < w.at {
@@ -110,8 +114,9 @@ func (w *writer) step(ctx context.Context) (err error) {
 		w.src.KeepLog(w.at + 1)
 	}
 	if err != nil && w.origin != nil {
-		// Do not save the initial state without the log: it would be restored as if nothing had ever been
-		// written.
+		// Writing the log has failed, so do not start the full backup, which would first save the cluster's
+		// initial state (w.origin). A restore from that state without the log would look as if nothing had ever
+		// been written.
 		return err
 	}
 	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull)) {
@@ -123,7 +128,8 @@ func (w *writer) step(ctx context.Context) (err error) {
 // position returns the store's offset and time, and a log index that covers all changes up to that offset.
 func (w *writer) position() (offset uint64, storeTime int64, index uint64) {
 	w.src.Store.View(func(v *fsm.View) { offset, storeTime, index = v.Offset, v.Time, v.Index })
-	// The store shows an entry a moment before the log counts it as applied.
+	// An entry's changes become visible in the store slightly before Status().AppliedIndex advances, so take the
+	// larger index.
 	return offset, storeTime, max(index, w.src.Status().AppliedIndex)
 }
 
@@ -146,7 +152,9 @@ func (w *writer) writeLog(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if part == nil { // the log does not count the last entry as applied yet
+		// ReadLog returns only entries that the replication layer reports as applied, which lags slightly behind
+		// the store. Try again shortly.
+		if part == nil {
 			if !task.Sleep(ctx, appliedPoll) {
 				return ctx.Err()
 			}

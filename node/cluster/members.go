@@ -78,7 +78,7 @@ func (ms *Members) WithTimeout(ctx context.Context) (context.Context, context.Ca
 	return ms.replica.WithTimeout(ctx, localTimeout)
 }
 
-// RoundTrip returns the measured time in which this node hears from a majority of the voters.
+// RoundTrip returns the measured round-trip time from this node to a majority of the voters.
 func (ms *Members) RoundTrip() time.Duration { return ms.replica.RoundTrip() }
 
 // Poll asks every member for its status, and caches each member's Info for LastInfo.
@@ -175,7 +175,7 @@ func (ms *Members) URLs(ctx context.Context) map[string][]string {
 	return urls
 }
 
-// Add adds a member that listens at address, or will soon.
+// Add adds the node id to the cluster. address is its peer address, at which the node need not be listening yet.
 func (ms *Members) Add(ctx context.Context, id, address string, voter bool) error {
 	return fault.From(ms.replica.Members.Add(ctx, id, address, voter))
 }
@@ -185,7 +185,8 @@ func (ms *Members) Remove(ctx context.Context, id string) error {
 	return fault.From(ms.replica.Members.Remove(ctx, id))
 }
 
-// Rebuild makes a member that has halted set its data aside and copy the data of the others.
+// Rebuild makes the member id, which has halted because its data diverged, move its data to another directory
+// and copy the data of the other members.
 func (ms *Members) Rebuild(ctx context.Context, id string) error {
 	return ms.replica.Halter.Rebuild(ctx, id)
 }

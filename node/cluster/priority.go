@@ -17,8 +17,9 @@ const (
 	// probation is how long a voter must stay healthy and caught up, without restarting, before it gets the
 	// leadership.
 	probation = 15 * time.Second
-	// After freeHandovers handovers to the same voter, its probation doubles with each further handover, up
-	// to maxDoublings times. The count is reset when handoverTTL passes without a handover.
+	// These constants back off handovers to a voter that keeps losing the leadership. After freeHandovers
+	// handovers to the same voter, the time for which it must stay healthy (probation) doubles with each further
+	// handover, up to maxDoublings times. The count is reset when handoverTTL passes without a handover.
 	freeHandovers = 2
 	maxDoublings  = 5
 	handoverTTL   = 20 * time.Minute
@@ -52,14 +53,15 @@ func (c *contender) observe(start uint64, fit bool, now time.Time) bool {
 	return now.Sub(c.fitSince) >= probation<<doublings
 }
 
-// contest decides when a leader hands over because of the priorities.
+// contest holds the state with which a leader decides whether to transfer the leadership to a voter of higher
+// priority.
 type contest struct {
 	priority   int // this node's priority
 	contenders map[string]*contender
 }
 
-// winner returns the voter that should lead instead of this node, or "". A voter counts as caught up if it has
-// applied the index that the leader had applied at the previous poll.
+// winner returns the voter that should lead instead of this node, or "". applied is the leader's applied index
+// as of the previous poll. A voter counts as caught up if it has reached that index.
 func (c *contest) winner(members []replication.MemberStatus, applied uint64, now time.Time) (id string) {
 	highest := c.priority
 	for _, m := range members {
@@ -82,8 +84,8 @@ func (c *contest) winner(members []replication.MemberStatus, applied uint64, now
 	return id
 }
 
-// suspend resets the time for which each voter has been fit. It is called when this node stops observing
-// the members.
+// suspend restarts every voter's probation, the period for which the voter must be seen healthy before it may
+// lead. It is called when this node stops observing the members.
 func (c *contest) suspend() {
 	for _, other := range c.contenders {
 		other.fitSince = time.Time{}

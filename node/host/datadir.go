@@ -84,8 +84,8 @@ func acquireDataDir(path string, flag, how int) (*DataDir, error) {
 	return &DataDir{path: path, lock: f}, nil
 }
 
-// Close releases the lock. It does so explicitly, because a child process holds a copy of the
-// descriptor between fork and exec.
+// Close releases the lock. It unlocks the file before closing it, because closing releases a flock only once all
+// copies of the descriptor are closed, and a child process holds a copy between fork and exec.
 func (d *DataDir) Close() error {
 	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
 }
@@ -93,8 +93,8 @@ func (d *DataDir) Close() error {
 // ErrNotEmpty is wrapped by the error of CreateDataDir for a directory that has data.
 var ErrNotEmpty = errors.New("is not empty")
 
-// CreateDataDir locks the destination of a restore, and marks it as incomplete until
-// FinishRestore. It must be empty, or hold an interrupted restore, which is removed.
+// CreateDataDir locks the destination of a restore, and marks it as incomplete until FinishRestore. The
+// directory must be empty, or hold only an interrupted restore, whose files are then removed.
 func CreateDataDir(path string) (*DataDir, error) {
 	if checkRestored(path) != nil {
 		d, err := lockDataDir(path)

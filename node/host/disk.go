@@ -24,8 +24,8 @@ const (
 	// space first.
 	trimReserve = 192 << 20
 	trimTime    = 2 * time.Second
-	// deleteReserve is the free space below which deletes are refused too. The part of the reserve above it
-	// is kept for writes that free space, and for the background work that they cause.
+	// deleteReserve is the free space below which deletes are refused too. The space between deleteReserve and
+	// DiskReserve is kept for writes that free space, and for the background work that they cause.
 	deleteReserve = 96 << 20
 	// HardReserve is the free space below which a follower accepts no more entries. It still serves reads,
 	// and catches up once there is space again.
@@ -134,7 +134,8 @@ func (d *Disk) NeedsCleanup() bool { return d.Below(cleanupThreshold) }
 // RefusesDeletes reports whether even writes that free space must be refused.
 func (d *Disk) RefusesDeletes() bool { return d.Below(deleteReserve) }
 
-// Full reports whether even a follower must not write.
+// Full reports whether the free space is below HardReserve, so that the node must not append log entries even as
+// a follower.
 func (d *Disk) Full() bool { return d.Below(HardReserve) }
 
 // Free returns the free bytes at the last measurement, or 0 if they are unknown.

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Thresholds of the memory that data may use, in percent of the limit. The rest is for
-// running requests and searches and their garbage, for snapshots, which hold on to data
-// that changes meanwhile, and for the next start, which holds a snapshot and the newest
+// These thresholds limit the memory that stored data may use, in percent of the memory limit. The rest is a
+// reserve with three uses. Running requests and searches allocate memory and leave garbage. A snapshot that is
+// being written keeps old versions of changed data alive. A starting node holds both a snapshot and the newest
 // log entries. Data outside of Go's heap causes no garbage, so it needs no reserve.
 const (
 	// memoryWarning is the usage above which operators are warned.
@@ -22,7 +22,7 @@ const (
 	// memoryResume is the usage below which writes are accepted again. Caches may fill the memory up to
 	// this level.
 	memoryResume = 65
-	// memoryTables is the share that tombstones and idempotency keys get even if the data leaves less.
+	// memoryTables is the minimum share for tombstones and idempotency keys, however much memory the data uses.
 	memoryTables = 3
 	// Vectors that can be reloaded from files stay in memory while the usage is below memoryVectors. At
 	// startup they are loaded before the size of the other data is known, so the smaller share
@@ -31,12 +31,13 @@ const (
 	memoryVectorsAtStart = 12
 )
 
-// Refusing writes does not reduce the memory of running requests. Memory is therefore declared low only if
-// the stored data has grown since memory was last sufficient. In addition, while requests make the heap
-// size fluctuate, memory other than stored data counts only up to an allowance. The shares below are in
-// percent of the limit.
+// A node declares its memory low so that writes are refused, but that does not help if running requests are what
+// fills the memory. Memory is therefore declared low only if the stored data has grown since memory was last
+// sufficient. In addition, while requests make the heap size fluctuate, memory other than stored data counts
+// toward the usage only up to memoryAllowance. The shares below are in percent of the limit.
 const (
-	// memoryGrowth is how much the stored data may still grow while the usage is above memoryReserve.
+	// memoryGrowth is how much the stored data may grow after the usage has exceeded memoryReserve, before
+	// writes are refused.
 	memoryGrowth = 2
 	// memorySwing is the change in heap size between two measurements above which the heap counts as
 	// fluctuating.
@@ -56,8 +57,8 @@ const (
 // collectPause is the minimum time between two forced garbage collections.
 const collectPause = 5 * time.Second
 
-// Memory measures the memory that this process uses for data. Usage, ForTables, Shortage and Check
-// are safe for concurrent use; the other methods belong to one goroutine.
+// Memory measures the memory that this process uses for data. Usage, ForTables, Shortage and Check are safe for
+// concurrent use; the other methods must be called from a single goroutine.
 type Memory struct {
 	probe     func() (live, limit uint64)
 	live      atomic.Uint64 // bytes in use, without garbage and cached indexes
@@ -82,7 +83,8 @@ type Memory struct {
 	swung    time.Time // when the heap size last changed by more than memorySwing
 }
 
-// storeState changes whenever the store may have released memory.
+// storeState holds the store's offset and the size of its tombstones and idempotency keys. If neither value has
+// changed, the store has released no memory that a garbage collection could free.
 type storeState struct{ offset, tables uint64 }
 
 // NewMemory returns a Memory that measures with probe, which is HeapMemory except in tests.
@@ -188,7 +190,9 @@ func (m *Memory) short() bool {
 	return m.above(memoryReserve) && growth > memoryGrowth && !m.transient()
 }
 
-// transient reports whether a shortage is attributed to running requests.
+// transient reports whether high memory usage is probably caused by running requests rather than by stored data.
+// That is assumed if the heap size has fluctuated recently, the usage is at most memoryCeiling, and the stored
+// data plus memoryAllowance stays within memoryReserve.
 func (m *Memory) transient() bool {
 	if time.Since(m.swung) >= settleTime || m.above(memoryCeiling) {
 		return false
@@ -215,9 +219,10 @@ func (m *Memory) exceeds(bytes uint64, percent int) bool {
 	return limit > 0 && int64(bytes)-offHeap > (limit-offHeap)/100*int64(percent)
 }
 
-// Headroom returns how many more bytes can be allocated outside of Go's heap before writes are refused. The
-// result is positive unless memory is low, because until then the heap may contain caches and running
-// requests, which are no reason to drop a vector index.
+// Headroom returns how many more bytes can be allocated outside of Go's heap before writes are refused. A vector
+// collection drops its index if there is no headroom. The result is therefore at least 1 until memory is
+// declared low, because until then the heap may be filled by caches and running requests, whose memory will be
+// freed.
 func (m *Memory) Headroom() int64 {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
 	if limit == 0 {
@@ -252,9 +257,10 @@ func (m *Memory) ForVectorsAtStart() int64 {
 	return int64(limit / 100 * memoryVectorsAtStart)
 }
 
-// ForVectors returns how many bytes of vectors may stay in memory. resident is how many bytes are in memory
-// now. Indexes have priority, because a scan costs more than reading some vectors from disk. ok is false if
-// the result has hardly changed.
+// ForVectors returns how many bytes of vectors may stay in memory. resident is how many bytes are in memory now.
+// Cached indexes take priority over vectors, because a scan without an index costs more than reading some
+// vectors from disk. ok is false if the caller should keep the previous budget, because the budget has hardly
+// changed.
 func (m *Memory) ForVectors(resident int64) (bytes int64, ok bool) {
 	limit := int64(m.limit.Load())
 	if limit == 0 || m.heap == m.budgeted {

@@ -173,7 +173,8 @@ func collect[T any](n int64, item func(i int64) T) (all []T) {
 	return all
 }
 
-// Without headroom, a vector collection drops its index and is slow until the index is rebuilt.
+// TestHeadroomLastsUntilMemoryIsLow checks that Headroom stays positive until memory is declared low. Without
+// headroom, a vector collection drops its index and is slow until the index is rebuilt.
 func TestHeadroomLastsUntilMemoryIsLow(t *testing.T) {
 	for used, want := range map[uint64]bool{memoryResume + 1: true, memoryCeiling + 1: false} {
 		m := NewMemory(func() (live, limit uint64) { return used << 20, 100 << 20 })

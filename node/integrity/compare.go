@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// checksumShare is the ratio between the pause after a checksum and the time it
-	// took: a large store uses at most one percent of a core for checksums.
+	// checksumShare throttles checksums: the time between two checksums is at least checksumShare times as long
+	// as computing a checksum takes. Even a large store thus uses at most one percent of a core for checksums.
 	checksumShare = 100
 	// comparePause is the initial pause before the other members are asked again for a checksum that they
 	// have not computed yet. It doubles each time.
@@ -84,8 +84,8 @@ func (c *comparer) compare(ctx context.Context) {
 	}
 }
 
-// compareWithVoters asks the voters for their hashes until a majority is known, a newer
-// checksum exists, or compareRounds are over.
+// compareWithVoters compares sum with the voters' hashes at the same log index. It polls the voters until a
+// majority agrees on a hash, this node has a newer checksum, or compareRounds polls have been made.
 func (c *comparer) compareWithVoters(ctx context.Context, sum fsm.Checksum) comparison {
 	pause, result := comparePause, unknownHashes
 	for range compareRounds {

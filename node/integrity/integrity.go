@@ -147,7 +147,8 @@ func (in *Monitor) watchDamagedFiles(ctx context.Context) {
 	}
 }
 
-// ScheduleRebuild calls Rebuilder.Schedule with the current members as contacts.
+// ScheduleRebuild calls Rebuilder.Schedule with the addresses of the other current members, through which this
+// node will rejoin the cluster.
 func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
 	others := contacts(in.cfg.Members.Poll(ctx), in.cfg.Members.Self())
 	return in.cfg.Rebuilder.Schedule(others, staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter), reason)
@@ -182,8 +183,9 @@ func contacts(members []replication.MemberStatus, self string) (addresses []stri
 	return addresses
 }
 
-// staysNonVoter reports whether the node should rejoin as a non-voter after a rebuild. It returns
-// configured if the node's membership is not settled yet.
+// staysNonVoter reports whether the node should rejoin as a non-voter after a rebuild. The node normally keeps
+// its current role. While it is still joining or changing its role (s.Settled is false), that role may be
+// temporary, so the result is configured, the node's NonVoter setting.
 func staysNonVoter(s replication.Status, configured bool) bool {
 	if !s.Settled {
 		return configured

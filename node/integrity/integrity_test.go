@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// TestRebuildNeedsOthers checks that a node discards its data only if the other members can admit it again,
-// and that damaged events alone never stop a cluster.
+// TestRebuildNeedsOthers checks that a node discards its data only if the other members can admit it again, and
+// that a node with only a damaged event log is not stopped for a rebuild if the cluster would lose its quorum.
 func TestRebuildNeedsOthers(t *testing.T) {
 	member := func(id string, voter, reachable bool) replication.MemberStatus {
 		return replication.MemberStatus{Member: replication.Member{ID: id, Address: id + ":1"}, Voter: voter, Reachable: reachable}

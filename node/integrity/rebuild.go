@@ -87,7 +87,8 @@ func NewRebuilder(dir string, log *slog.Logger) *Rebuilder { return &Rebuilder{d
 // Running returns the plan of the rebuild in progress, or nil if there is no rebuild.
 func (r *Rebuilder) Running() *Plan { return r.plan.Load() }
 
-// FreeSpace removes the damaged data of earlier rebuilds, unless one is in progress.
+// FreeSpace removes the directories to which earlier rebuilds have moved damaged data. It does nothing while a
+// rebuild is in progress.
 func (r *Rebuilder) FreeSpace() error {
 	if r.Running() != nil {
 		return nil
@@ -95,8 +96,9 @@ func (r *Rebuilder) FreeSpace() error {
 	return r.removeSetAside("")
 }
 
-// Schedule arranges that the next start replaces the damaged data of this node, and returns
-// the error to stop with. A node without contacts keeps its data.
+// Schedule arranges that the next start replaces the damaged data of this node, and returns the error with which
+// the node should stop. contacts lists the peer addresses of the members to copy from. If contacts is empty, no
+// rebuild is scheduled and the node keeps its data.
 func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) error {
 	if len(contacts) == 0 {
 		return fmt.Errorf("no other voter has a copy, so nothing was changed: "+
@@ -167,8 +169,8 @@ func (r *Rebuilder) removeSetAside(keep string) error {
 	return err
 }
 
-// finish removes the rebuild file once this node has all data and its vote
-// again.
+// finish removes the rebuild file once this node has caught up with the cluster and, unless it is a read
+// replica, has become a voter again.
 func (r *Rebuilder) finish(ctx context.Context, replica *replication.Replica) {
 	p := r.plan.Load()
 	if p == nil {

@@ -67,8 +67,8 @@ func (s *scrubber) checkFiles(ctx context.Context) error {
 	return s.Replica.Disk.Check(throttle)
 }
 
-// renewSnapshot replaces a damaged snapshot with a new one, since its content is still
-// in memory. A snapshot needs a new entry, which Checksum writes.
+// renewSnapshot replaces a damaged snapshot by taking a new snapshot of the data in memory. Raft takes a
+// snapshot only if the log has a new entry, so renewSnapshot first calls Checksum, which appends an entry.
 func (s *scrubber) renewSnapshot(ctx context.Context) {
 	_, err := s.Checksum(ctx)
 	if err == nil {

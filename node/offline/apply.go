@@ -32,7 +32,9 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if err != nil || !r.overshot() {
 		return results, err
 	}
-	for _, end := range r.RequestOffsets()[1:] { // each request ends where the next begins
+	// This entry has gone past the restore point. Count its requests that end at or before that point.
+	// RequestOffsets holds the offset before each request, which is also the end of the preceding request.
+	for _, end := range r.RequestOffsets()[1:] {
 		if end <= r.to.Offset {
 			r.cutRequests++
 		}
@@ -74,7 +76,9 @@ func (r *restore) applyWhole(index, term uint64, entry []byte) ([][]byte, error)
 	return results, err
 }
 
-// endLog makes the checks that are due at the end of a log, or at a gap. err is the error of the replay.
+// endLog is called when the replay has reached the end of the log or a gap in it. It checks that the replay has
+// reached the offsets recorded in the backup, and has left no background SQL request unfinished. err is the
+// error with which the replay ended.
 func (r *restore) endLog(p *replay.Replay, err error) error {
 	if err != nil && !errors.Is(err, archive.ErrGap) {
 		return err
@@ -83,7 +87,9 @@ func (r *restore) endLog(p *replay.Replay, err error) error {
 	if cause == nil {
 		cause = r.checkCompleted()
 	} else if r.SQLTransactions().MeteredSince() != 0 {
-		// The missing changes are queued behind a slow SQL request that never completed.
+		// The replay has not reached a recorded offset, and it still has an SQL request running in the
+		// background that the log never completes. The missing changes are queued behind that request, so the
+		// mismatch is real.
 		certain = true
 	}
 	switch {

@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
-// rapidWindowMS is how long a cluster counts as busy after it has written two entries in the same
-// millisecond. See offsetCheck.end.
+// rapidWindowMS is how long a cluster counts as busy after it has written two entries in the same millisecond.
+// Only for a busy cluster does offsetCheck.end consider that an entry that was not archived may have the same
+// timestamp as the last archived entry.
 const rapidWindowMS = 1000
 
 // A position is the offset and the time of a store after some entry. Neither ever decreases.
@@ -38,8 +39,8 @@ type offsetCheck struct {
 	expected []position // the recorded positions that the replay has yet to reach
 	verified position   // the last position that matched, initially the snapshot's position
 
-	// loose is true if the current run's position may belong to the entry after the run; see
-	// archive.Run.Offset.
+	// loose is true if an older version wrote the archive.Run that is being replayed. The offset and time
+	// recorded in such a run may belong to the first entry after the run; see archive.Run.Offset.
 	loose bool
 	// rapidMS is the latest timestamp that two consecutive entries had in common.
 	rapidMS int64
@@ -71,10 +72,11 @@ func (c *offsetCheck) advance(to position) error {
 	return nil
 }
 
-// end is called at the end of the log, and returns an error if an expected position was not reached.
-// certain is false if that position may belong to a following entry that was written in the same
-// millisecond but not archived. This explanation is ruled out if the replay may have lost SQL changes since
-// the last matching position; see sqltx.Audit.LastRiskMS.
+// end is called at the end of the log, and returns an error if an expected position was not reached. certain
+// reports whether the error proves that the replay went wrong. It is false if the position may belong to a
+// following entry that was written in the same millisecond but not archived. That harmless explanation is ruled
+// out if lastRiskMS is later than the last matching position. lastRiskMS is the time of the last SQL request
+// whose changes the replay may have lost; see sqltx.Audit.LastRiskMS.
 func (c *offsetCheck) end(lastRiskMS int64) (certain bool, err error) {
 	if len(c.expected) == 0 {
 		return false, nil

@@ -17,7 +17,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// alterLog rewrites each run in a repository.
+// alterLog calls alter for each archived piece of the log in the repository source, and stores the changed
+// piece.
 func alterLog(t *testing.T, source string, alter func(*archive.Run)) {
 	t.Helper()
 	r, err := archive.Create(t.Context(), archive.Target{Name: source})

@@ -64,9 +64,9 @@ func (c *contradiction) Unwrap() error { return c.cause }
 // lastVerified returns the last offset up to which the replay has agreed with its source.
 func (r *restore) lastVerified() uint64 { return max(r.Verified(), r.beforeStamps) }
 
-// noteVerified updates r.beforeStamps after the snapshot and after each entry. A matching offset says
-// nothing about the stored values, so it counts as verification only until the log has stamps (the leader's
-// checksums).
+// noteVerified updates r.beforeStamps after the snapshot and after each entry. Matching a recorded offset shows
+// that the replay made the right number of changes, but not that it stored the right values. Such a match
+// therefore counts as verification only in the part of the log that has no stamps (the leader's checksums).
 func (r *restore) noteVerified() {
 	r.View(func(v *fsm.View) {
 		if v.Format < record.FormatStamps {

@@ -13,11 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// This file is needed only for logs from before record.FormatScheduled. Such logs do not record whether an
-// SQL request was quick (run within its entry) or slow (run in the background and completed by a later
-// entry). A replay has to guess this from SQLite's step count, the meter, and may decide differently than
-// the leader did. The later log reveals a wrong guess: it completes a request that is not running, never
-// completes a running request, or has different offsets.
+// This file is needed only for logs from before record.FormatScheduled. Such logs do not record whether an SQL
+// request was quick (run within its entry) or slow (run in the background and completed by a later entry). A
+// replay has to guess this from the number of steps that SQLite's virtual machine takes for the request, and may
+// decide differently than the leader did. The later log reveals a wrong guess: it completes a request that is
+// not running, never completes a running request, or has different offsets.
 //
 // A restore therefore stops at its first guess and probes the log with trial replays. After a
 // contradiction, it replays the log again with one recent guess reversed, and keeps the reversal that gets
@@ -27,7 +27,8 @@ import (
 // order either way, so the restore continues with a warning. It fails if the requests used random numbers,
 // because these would all differ.
 
-// maxSuspects limits how many guesses findings.suspects returns. Each suspect costs one trial replay.
+// maxSuspects limits how many guesses findings.suspects returns as possible causes of a mismatch with the log.
+// Testing each of these guesses costs one trial replay.
 const maxSuspects = 6
 
 // errGuessed aborts a replay that had to guess whether an SQL request was slow, so that trial replays can
@@ -38,8 +39,8 @@ var errGuessed = errors.New("the replay has guessed whether an SQL request was s
 type corrections struct {
 	// overrides maps the id of a request (its record.Header.Waiter) to the decision to use for it.
 	overrides map[uint64]sqlite.Override
-	// excused is the index of the last entry for which the log may complete a slow request that the replay
-	// never began.
+	// excused is a log index up to which one kind of mismatch is tolerated: the log may complete a slow request
+	// that the replay does not know as slow, if that request began at or before this index.
 	excused uint64
 	// doubts lists the offsets after which the log does not show which request was slow.
 	doubts []uint64
@@ -50,7 +51,9 @@ type findings struct {
 	corrections
 	remaining *contradiction // the contradiction that remains despite the corrections, or nil
 	guesses   []sqltx.Guess  // the most recent guesses before the contradiction
-	stuckAt   uint64         // the number of the slow request that the log never completes, or 0
+	// stuckAt is the sequence number (see sqltx.Audit.Requests) of the request that the replay guessed to be
+	// slow but that the log never completes. It is zero if there is no such request.
+	stuckAt uint64
 	// lastRandom is the index of the last entry in which an SQL request used random numbers.
 	lastRandom uint64
 }
@@ -110,8 +113,8 @@ func (f *findings) doubt() (offset uint64, ok bool) {
 	return 0, false
 }
 
-// A prober is the state machine for trial replays. It applies the log until it has verified a position
-// after the restore point.
+// A prober is the state machine for trial replays, which test the guesses about which SQL requests were slow. It
+// applies the log past the restore point, up to the first recorded offset and time that the replay matches.
 type prober struct {
 	*restore
 	until RestorePoint
@@ -165,8 +168,9 @@ func (p *prober) improve(f *findings) (*findings, error) {
 }
 
 // bestReversal replays the log once for each suspect guess in f, with that guess reversed. It returns the
-// findings of the replay that gets furthest, or nil if none gets further than f. In a tie, unique is false
-// and the earliest request wins, because the requests behind it can still be marked slow later.
+// findings of the replay that gets furthest, or nil if none gets further than f. In a tie, unique is false and
+// the earliest request wins, because a later round of trial replays can still mark the requests that follow it
+// as slow.
 func (p *prober) bestReversal(f *findings) (best *findings, unique bool, err error) {
 	for _, cold := range []bool{true, false} {
 		for _, g := range f.suspects(cold) {
@@ -214,7 +218,8 @@ func (p *prober) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return p.applyWhole(index, term, entry)
 }
 
-// newAudit returns the audit for the next replay.
+// newAudit returns the sqltx.Audit for the next replay. The audit records the replay's guesses about which SQL
+// requests were slow, and applies the corrections that trial replays have found so far.
 func (r *restore) newAudit() *sqltx.Audit {
 	if r.findings == nil {
 		return sqltx.NewAudit(nil)
@@ -240,9 +245,10 @@ func (r *restore) checkFindings() error {
 	return nil
 }
 
-// checkCompleted returns an error if the log ends while a slow SQL request is running, unless a recorded
-// position confirms that state. Either the request was quick on the leader, or the leader stopped before it
-// could complete the request.
+// checkCompleted returns an error if the log ends while a slow SQL request is running, unless the replay's
+// current offset and time match a position recorded in the backup. The error has two possible causes: the leader
+// ran the request as a quick request, so the replay guessed wrong, or the leader stopped before it could
+// complete the request.
 func (r *restore) checkCompleted() error {
 	index := r.SQLTransactions().MeteredSince()
 	if index == 0 || r.offsets.verified == r.offsets.at {

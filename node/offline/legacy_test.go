@@ -13,8 +13,10 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// sample returns a copy of a continuous backup that version 0.4.0 wrote. In each, an UPDATE scans 2,000 rows with a
-// long parameter at offset 4. It runs again with a short parameter, and inserts follow. All store random numbers.
+// sample returns a copy of testdata/name, a continuous backup that version 0.4.0 wrote. In each sample, an
+// UPDATE scans 2,000 rows with a long parameter at offset 4. The UPDATE runs again with a short parameter, and
+// inserts follow. The log does not record whether the node treated the second UPDATE as slow, that is, ran it in
+// the background. In the following samples, all statements store random numbers:
 //
 //	quick       the node restarted between the updates, so only a replay treats the second update as slow
 //	slow        a full backup lies between the updates, so only the node treated the second update as slow

@@ -130,7 +130,8 @@ func (l *lister) listOnce(play func(*replay.Replay) error) error {
 func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	start := l.Offset()
 	if l.To.Offset != 0 && start >= l.To.Offset {
-		// The error can be ignored, because an entry that cannot be decoded has no stamp to check.
+		// The error can be ignored, because the entry is needed only for its stamp (the leader's checksum), and
+		// an entry that cannot be decoded has no stamp to check.
 		next, _ := record.DecodeEntry(entry)
 		return nil, l.stopBefore(&next)
 	}
@@ -189,10 +190,12 @@ type docDrop struct {
 	timeMS int64  // the time of the drop's latest record
 }
 
-// dropTimeoutMS is the pause after which a drop counts as abandoned.
+// dropTimeoutMS is the longest time between two records of the same drop. After a longer pause the drop counts
+// as abandoned, and the next record starts a new drop.
 const dropTimeoutMS = 60_000
 
-// markCollections marks the drops of collections among the changes of an entry.
+// markCollections sets Dropped in the changes with which entry begins to drop a vector or document collection.
+// For each document that a drop deletes, it also sets Before to the offset before the whole drop.
 func (l *lister) markCollections(changes []Change, entry []byte, results [][]byte) error {
 	e, err := record.DecodeEntry(entry)
 	if err != nil {

@@ -30,7 +30,8 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil && !gap {
 		return err
 	}
-	// If the cluster archived its log, the log must reach the next backup.
+	// A later backup can reveal a gap. If the cluster archived its log, the replay should have reached the
+	// offset of that backup, so ending before that offset means that a part of the log is missing.
 	if next != nil {
 		gap = next.Offset > r.Offset() && (gap || e.Continuous || p.Index() > base)
 	}

@@ -110,8 +110,8 @@ type pass struct {
 
 	applied uint64 // the index of the entry that was applied in part, if any
 	cluster string // id of the source's cluster
-	// chosen is true if the snapshot was selected from a repository, so it need not be checked against the
-	// restore point.
+	// chosen is true if the snapshot comes from a repository. The backup was then already selected to lie at or
+	// before the restore point, so Restore need not check that again.
 	chosen     bool
 	incomplete bool // a part of the log is missing
 
@@ -177,7 +177,9 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 		}
 		err = r.try(finish)
 	}
-	if errors.Is(err, errCutEntry) { // cutIndex and cutRequests are set now
+	// If the restore point lies within an entry, the last attempt has set cutIndex and cutRequests. Restore
+	// again, applying only the first part of that entry.
+	if errors.Is(err, errCutEntry) {
 		err = r.try(finish)
 	}
 	var early *tooEarlyError

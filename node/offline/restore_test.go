@@ -182,7 +182,7 @@ func TestDamagedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if lines := bytes.SplitAfterN(good, []byte("\n"), 3); i%2 == 1 && at >= len(lines[0]) && at < len(lines[0])+len(lines[1]) {
-			continue // This byte is only metadata.
+			continue // The flipped bit is in the JSON header, which only describes the backup.
 		}
 		if _, err := offline.Restore(t.Context(), offline.Config{Dir: dir}, archive.Target{Name: path}, offline.RestorePoint{}); err == nil {
 			t.Fatalf("byte %d of %d, cut %v: it was restored", at, len(good), i%2 == 0)
@@ -248,7 +248,8 @@ func TestRestoreUpToAGap(t *testing.T) {
 	}
 	refused()
 
-	// Only the next full backup reveals the gap.
+	// Remove the whole archived log. The gap can then be detected only from the higher offset of the next full
+	// backup.
 	if err := os.RemoveAll(filepath.Join(target.Name, "log")); err != nil {
 		t.Fatal(err)
 	}

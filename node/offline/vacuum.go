@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// Vacuum removes the dead rows of a collection from the data directory of a node
-// that is not running. It returns by how many bytes the file shrank. It fails if a
-// process uses the directory. Entries after the newest snapshot are not affected.
+// Vacuum removes the deleted and replaced vectors of collection from the data directory of a node that is not
+// running. It returns by how many bytes the file shrank. It fails if a process uses the directory. Entries after
+// the newest snapshot are not affected.
 func Vacuum(ctx context.Context, cfg Config, collection string) (reclaimed int64, err error) {
 	cfg.setDefaults()
 	if cfg.Dir == "" {

@@ -19,7 +19,7 @@ import (
 //	idle SQL connections   fsm/sqlite  a fraction of the budget for read indexes
 //	quantized vectors      fsm/vector  Memory.ForVectors, for their full-precision values
 //
-// Only the indexes are subtracted from the memory in use. The other caches reduce the budget that is
+// The indexes do not count as memory in use. The other caches do count, so their size reduces the budget that is
 // left for indexes.
 
 const (
@@ -79,8 +79,9 @@ func (c *caches) balance() {
 	vectors.SetHeadroom(c.memory.Headroom())
 }
 
-// followCollections is like task.Sleep, but under a memory limit it calls limit after each
-// garbage collection, so that the caches shrink as fast as the data grows.
+// followCollections sleeps for d, and returns false if ctx ends first. If the process has a memory limit, it
+// recomputes the cache limits after each garbage collection during the sleep, so that the caches shrink as fast
+// as the data grows.
 func (c *caches) followCollections(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -17,8 +17,8 @@ const (
 	// cleanupPause is the minimum time after any snapshot before the cleaner takes a snapshot to free
 	// space.
 	cleanupPause = time.Second
-	// cleanupShare extends the pause after the cleaner's own snapshot by this multiple of the snapshot's
-	// duration.
+	// cleanupShare throttles the cleaner's snapshots. After a snapshot that took the time d, the cleaner's next
+	// snapshot is due after cleanupPause + cleanupShare*d.
 	cleanupShare = 10
 	// cleanupRetry is the pause after a failure.
 	cleanupRetry = 10 * time.Second
@@ -62,7 +62,8 @@ func (c *cleaner) clean(ctx context.Context) error {
 	}
 	events := c.Store.Events()
 	if saved := events.Saved(); saved > c.saved {
-		// Measure again, because the new snapshot no longer holds the events that were removed earlier.
+		// A new snapshot has been taken. Unlike the previous snapshot, it has no hard links to the event files
+		// that were removed earlier, so their space may be free now. Measure again before removing more events.
 		c.Disk.Measure()
 		c.saved = saved
 		c.heldBySnapshot = events.Shrink(int64(host.DiskWarning)-int64(c.Disk.Free())) > 0
@@ -77,7 +78,7 @@ func (c *cleaner) clean(ctx context.Context) error {
 		return nil
 	}
 	if !written {
-		// A snapshot needs a new log entry, which Checksum adds.
+		// Raft takes a snapshot only if the log has a new entry. Checksum is called just to append an entry.
 		_, _ = c.Checksum(ctx)
 	}
 	err := c.Replica.Snapshots.Trim(ctx)

@@ -22,7 +22,8 @@ type memoryPart struct {
 	// advice tells an operator how to shrink the part. It is empty for caches, which are evicted
 	// automatically.
 	advice string
-	// outside is true if the part is subtracted from the memory limit instead of being counted as in use.
+	// outside is true if the part is allocated outside of Go's heap and lowers the heap's memory limit, instead
+	// of being counted as memory in use.
 	outside bool
 	// index is true for indexes, which are evicted in favor of data and are not counted as in use.
 	index   bool

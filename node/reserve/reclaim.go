@@ -11,8 +11,8 @@ import (
 // replacePause is the minimum time between two snapshots that are taken because the SQL database has shrunk.
 const replacePause = 30 * time.Second
 
-// ReclaimSQL returns the space of deleted rows to the file system until ctx ends. That includes their copies in
-// snapshots.
+// ReclaimSQL returns the space of deleted rows to the file system until ctx ends. It also replaces the snapshots
+// that still hold a copy of the larger database.
 func (r *Reserves) ReclaimSQL(ctx context.Context) {
 	reclaimer := r.cfg.Store.NewSQLReclaimer()
 	var replaced time.Time
@@ -34,9 +34,9 @@ func (r *Reserves) ReclaimSQL(ctx context.Context) {
 	}
 }
 
-// replaceSnapshots takes a snapshot and removes the older snapshots. A snapshot needs a new log entry, so
-// it first proposes a record.Noop. A database shrinks only in clusters whose members all understand that
-// record.
+// replaceSnapshots takes a snapshot and removes the older snapshots. Raft takes a snapshot only if the log has a
+// new entry, so replaceSnapshots first proposes a record.Noop. It need not check that all members understand
+// that record, because the SQL database shrinks only once they do.
 func (r *Reserves) replaceSnapshots(ctx context.Context) error {
 	proposing, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()

@@ -1,10 +1,9 @@
 // Package reserve keeps the disk and the memory of a node from filling up.
 //
-// A node stops accepting writes before its disk or memory is full. Each member measures
-// its own and reports it to the others; the leader decides which writes to accept.
-// Writes that make the store larger need memory on all members, because each holds all
-// data, and disk space on a majority. Writes that free space are accepted for longer: a
-// part of the reserve is kept for them.
+// A node stops accepting writes before its disk or memory is full. Each member measures its own disk space and
+// memory and reports them to the others; the leader decides which writes to accept. Writes that make the store
+// larger need memory on all members, because each holds all data, and disk space on a majority. Writes that free
+// space are accepted for longer: a part of the reserve is kept for them.
 //
 //	reserve.go       measuring, and deciding which writes the leader refuses
 //	memoryparts.go   the memory use of each component
@@ -32,11 +31,12 @@ import (
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
-// Interval is how often disk and memory are measured. A node cannot write 256
-// MiB to its log in this time, even if it takes a moment to find a new leader.
+// Interval is how often disk and memory are measured. It is short enough that a node cannot use up
+// host.DiskReserve (256 MiB) by writing to its log before the next measurement, even if handing over to a new
+// leader then takes a moment.
 const Interval = time.Second
 
-// reactionPause is the minimum time between two updates by React.
+// reactionPause is the minimum time that React waits before it reevaluates again which writes to refuse.
 const reactionPause = 25 * time.Millisecond
 
 // UrgencyOf classifies rec for Reserves.Admit: it either ends running SQL, frees space, or may make the
@@ -51,7 +51,8 @@ func UrgencyOf(rec []byte) write.Urgency {
 	return write.Growing
 }
 
-// refusals holds, for each urgency, the error that the leader returns. It is nil while such writes are accepted.
+// refusals holds the error with which the leader refuses each class of write; see UrgencyOf. An element is nil
+// while the writes of its class are accepted.
 type refusals [write.Ending + 1]atomic.Pointer[fault.Error]
 
 func (r *refusals) admit(urgency write.Urgency) error {
@@ -127,7 +128,8 @@ type Config struct {
 	Memory    *host.Memory
 	Logger    *slog.Logger
 
-	// Checksum is called to add an entry to the log when a snapshot needs a new entry.
+	// Checksum is called only for its side effect of appending a log entry, because Raft takes a snapshot only
+	// if the log has a new entry.
 	Checksum func(context.Context) (fsm.Checksum, error)
 	// OnMeasured is called after each measurement. Its argument is nil unless this node has polled the
 	// members.
@@ -199,7 +201,8 @@ func (r *Reserves) Run(ctx context.Context) {
 		if low && leads {
 			r.cfg.Members.HandOver(ctx, "low disk")
 		}
-		// If members stays empty, no writes are refused.
+		// Only the leader and nodes with a low disk poll the members. On other nodes the list stays empty, which
+		// makes update clear all refusals.
 		var members []replication.MemberStatus
 		if low || leads {
 			members = r.cfg.Members.Poll(ctx)
@@ -217,7 +220,8 @@ func (r *Reserves) measureDiskUse() {
 	r.diskUse.Store(use)
 }
 
-// DiskUse returns host.Disk.Explain as of the last measurement, or "" if the disk has room.
+// DiskUse describes what takes up the disk space as of the last measurement; see host.Disk.Explain. It returns
+// "" if at least host.DiskWarning bytes were free.
 func (r *Reserves) DiskUse() string {
 	use, _ := r.diskUse.Load().(string)
 	return use
