@@ -32,7 +32,7 @@ func (r *Raft) ForceTransfer(to peer.Member) error {
 	return r.transport.TimeoutNow(raft.ServerID(to.ID), raft.ServerAddress(to.Address), req, &raft.TimeoutNowResponse{})
 }
 
-// VoteRequests delivers the requests for this node's vote, until stop is called.
+// VoteRequests returns a channel that receives the RequestVote messages that reach this node, until stop is called.
 func (r *Raft) VoteRequests() (requests <-chan raft.Observation, stop func()) {
 	return observe[raft.RequestVoteRequest](r.core.Raft)
 }
@@ -75,7 +75,7 @@ func (r *Raft) injectSoon(command any) {
 	r.transport.call(ctx, command, nil)
 }
 
-// anonymous returns the header of a message without a sender.
+// anonymous returns an RPC header that has the protocol version, but neither the id nor the address of a sender.
 func anonymous() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }
 
 // voteGate wraps raft's stable store and refuses to store a vote until Config.Confirmed allows this node to

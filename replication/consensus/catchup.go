@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Raft sends a lagging member a fixed number of entries at a time, whatever their size. That is too little
-// for a high-latency link if the entries are small, and too much for a low-bandwidth link if they are
-// large. The transport therefore keeps a send window in bytes for each member, and adds entries to a
+// Raft sends a lagging member a fixed number of entries at a time, whatever their size. If the entries are small,
+// such a message leaves a high-latency link mostly idle. If the entries are large, the message takes too long on a
+// low-bandwidth link. The transport therefore keeps a send window in bytes for each member, and adds entries to a
 // message or splits it to fit.
 
 const (
@@ -43,7 +43,8 @@ func (t *transport) sendAll(
 		sent, err := t.sendWindow(id, target, rest, &answer, window)
 		if err != nil || !answer.Success {
 			if stored > 0 {
-				// Report the partial progress to raft, whose next message will run into the failure again.
+				// Report success for the entries that the member has stored. If the failure persists, raft will see
+				// it when it sends the remaining entries.
 				break
 			}
 			*resp = answer

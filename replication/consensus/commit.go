@@ -12,9 +12,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// A follower normally learns that an entry is committed from the next AppendEntries message. Raft sends
-// that message with the next entry, or after Timeouts.CommitRepeat, which is long because every message
-// wakes several threads on two nodes. This file adds two faster ways.
+// A follower normally learns that an entry is committed from the next AppendEntries message. Raft sends that
+// message with the next entry, or after Timeouts.CommitRepeat, which is long because every message wakes several
+// threads on two nodes. This file adds two faster ways for a follower to learn the commit index.
 //
 // First, the leader's replies to forwarded writes and read index requests name a committed entry. The
 // follower then injects an empty AppendEntries into its own raft, just as the leader could have sent it at
@@ -50,13 +50,14 @@ func (c Commit) message() *raft.AppendEntriesRequest {
 // the entry is in its log. It does not block.
 func (r *Raft) LearnCommit(c Commit) { r.commits.note(c) }
 
-// AssumeCommitted makes a node without a leader apply its log up to the given position. The caller must
-// have proof that this position is committed. The call has no effect if raft is busy.
+// AssumeCommitted makes a node without a leader apply its log up to the given position. The caller must have proof
+// that this position is committed. The call has no effect if raft's main loop stays busy for injectTimeout.
 func (r *Raft) AssumeCommitted(at session.Position) {
 	r.injectSoon(Commit{Term: r.CurrentTerm(), At: at}.message())
 }
 
-// ResendCommit makes a leader announce the commit index again to a member that may have restarted.
+// ResendCommit makes the leader send the commit index again to the member with the given id. Raft does not persist
+// the commit index, so a member that has restarted no longer knows it.
 func (r *Raft) ResendCommit(id string) { r.transport.followers.resetNotified(raft.ServerID(id)) }
 
 // commits propagates the commit index sooner than raft would. On a follower it passes known commits to
@@ -87,7 +88,8 @@ func (s *commits) note(c Commit) {
 	s.updated.Notify()
 }
 
-// deliver injects the newest commit as soon as its entry is in this node's log.
+// deliver passes the commit in s.newest to the local raft instance, as an empty AppendEntries message, as soon as
+// the committed entry is in this node's log. It runs until s.tasks is canceled.
 func (s *commits) deliver() {
 	for {
 		select {
@@ -105,10 +107,10 @@ func (s *commits) deliver() {
 	}
 }
 
-// announce runs on the leader and tells members that the entries they have stored are committed. It waits
-// first, because the next entry would carry the same information. After an idle period the wait is short,
-// since no further entry is likely and event streams on followers would lag. The wait doubles while entries
-// keep coming.
+// announce runs on the leader and tells members that the entries they have stored are committed. It waits before it
+// sends a separate message, because the message with the next entry would carry the commit index anyway. After an
+// idle period the wait is short, since no further entry is likely and event streams on followers would lag. The
+// wait doubles while entries keep coming.
 func (s *commits) announce() {
 	for {
 		select {

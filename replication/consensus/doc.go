@@ -1,5 +1,5 @@
-// Package consensus runs hashicorp/raft. Everything that steers raft from the inside, by making
-// or changing its messages or by wrapping its stores, is in this package.
+// Package consensus runs hashicorp/raft. All code that changes raft's behavior by injecting or modifying its
+// messages, or by wrapping its stores, is in this package.
 //
 //	raft.go        starting and stopping raft, and appending entries
 //	snapshot.go    taking snapshots
@@ -24,33 +24,36 @@
 //  1. Without a heartbeat handler, all messages go through the main loop, one at a time and in
 //     order (transport.SetHeartbeatHandler; TestHeartbeatsGoThroughTheMainLoop). A heartbeat has
 //     neither entries nor indexes (isHeartbeat).
-//  2. An AppendEntries without entries compares the previous entry and advances the commit index
-//     (commit.go, transport.hasEntry; TestFollowerLearnsCommitAtOnce). With PrevLogEntry 0 nothing
-//     is compared (transport.skipApplied; TestEntriesBeforeTheLog).
-//  3. A follower commits up to the end of its own log, not of the message (clampCommit;
-//     TestOldSuffixIsNotCommitted).
-//  4. A leader stores entries before it sends them, and takes a follower's progress from
-//     args.Entries after the call, so the transport may shorten or extend them (sendahead.go, catchup.go;
-//     TestEntryIsSentWhileTheLeaderWrites). Pipelining is off: it can block after a refusal.
-//  5. Failed calls to a follower back off for up to 10 s (transport.waitReachable;
+//  2. An AppendEntries without entries checks that the follower's log has the entry PrevLogEntry, and advances the
+//     commit index (commit.go, transport.hasEntry; TestFollowerLearnsCommitAtOnce). If PrevLogEntry is 0, the check
+//     is skipped (transport.skipApplied; TestEntriesBeforeTheLog).
+//  3. A follower limits the leader's commit index to the last entry in its own log, not to the last entry in the
+//     message (clampCommit; TestOldSuffixIsNotCommitted).
+//  4. A leader stores entries before it sends them, and takes a follower's progress from args.Entries after the
+//     call, so the transport may shorten or extend them (sendahead.go, catchup.go;
+//     TestEntryIsSentWhileTheLeaderWrites). Pipelining is disabled, because it can block after a follower has
+//     rejected entries.
+//  5. After failed calls to a follower, the leader backs off for up to 10 s (transport.waitReachable;
 //     TestPeerThatWasDownIsNotBackedOff).
 //  6. TimeoutNow makes a follower a candidate without a pre-vote, but a candidate ignores it. A
 //     RequestVote with LeadershipTransfer and an empty log raises the term and is refused
 //     (campaign.go; TestCrashedLeadersAreReplaced, TestLoserOfAnElectionTakesOver).
-//  7. A RequestVote without an ID is decided by the logs alone (transport.filterIncoming;
-//     TestNewVoterIsElected). A vote is stored as the bytes of EncodePeer (TestVoteNamesTheNode).
+//  7. A RequestVote without an ID is decided by comparing the logs, without checking that the candidate is a member
+//     (transport.filterIncoming; TestNewVoterIsElected). A vote is stored as the bytes of EncodePeer
+//     (TestVoteNamesTheNode).
 //  8. Every snapshot that a leader sends is installed, and read on the main loop without a deadline
 //     (install.go; TestOlderSnapshot, TestStalledInstallIsCutOff). Afterwards raft empties the log
 //     but keeps its last index (storage.Log.Installed; TestInstallOverOtherEntries).
-//  9. Once it runs, raft lists snapshots only to send one, and not on its main loop (wholeSnapshots;
-//     TestOthersGetWholeSnapshots). It sends SnapshotMeta.Peers unread (storage/layout.go).
-//  10. No-op entries do not reach the state machine, configurations do (Leadership.openTerm).
+//  9. After startup, raft calls SnapshotStore.List only to send a snapshot, and never from its main loop
+//     (wholeSnapshots; TestOthersGetWholeSnapshots). Raft sends SnapshotMeta.Peers without interpreting the field
+//     (storage/layout.go).
+//  10. No-op entries do not reach the state machine, but configuration entries do (Leadership.openTerm).
 //  11. Only the errors in Definite mean that nothing was written (TestDefiniteErrors). A future may
 //     never complete after a shutdown (core.await).
 //  12. The term is stored under the key "CurrentTerm" (replay.Found). Log lines (logger.go) and one
 //     error (snapshotDeferred; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
-//  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and survives an
-//     error there (voteGate; TestUnconfirmedSoleVoterIsNotElected).
+//  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and keeps running if that write
+//     fails (voteGate; TestUnconfirmedSoleVoterIsNotElected).
 //  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
 package consensus

@@ -12,8 +12,8 @@ import (
 var (
 	// ErrNotLeader means that nothing was written, and that another node should be asked.
 	ErrNotLeader = fault.New(fault.NoLeader, "this node is not the leader")
-	// ErrNotConfirmed is returned by a node that may not vote yet, because a majority has not confirmed
-	// since its start that its data directory is current.
+	// ErrNotConfirmed is returned by a node that may not vote yet. After each start, a node must wait until a
+	// majority of the voters has confirmed that its data directory was not wiped or replaced by an old copy.
 	ErrNotConfirmed = errors.New("replication: this start is not confirmed by a majority yet")
 
 	// errVoid means that an entry was committed but skipped, because it contains a duplicate batch.

@@ -45,8 +45,8 @@ type follower struct {
 	logLimit   uint64    // the log size in bytes above which entries are no longer kept for the member
 }
 
-// catchUpTimeout is how long the log keeps entries for a member that got a snapshot and
-// no longer answers.
+// catchUpTimeout is how long the leader keeps log entries for a member that has installed a snapshot but has
+// stopped answering before it caught up.
 const catchUpTimeout = 10 * time.Second
 
 // of returns the progress of the member with the given id, and resets it if term has changed. The caller
@@ -110,7 +110,8 @@ func (f *followers) answered(id raft.ServerID, term, index, committed, newest ui
 	}
 }
 
-// resetNotified records that a member may have lost the commit index.
+// resetNotified forgets which commit index was sent to the member with the given id, so that the index is sent
+// again.
 func (f *followers) resetNotified(id raft.ServerID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -139,8 +140,9 @@ func (f *followers) toNotify(term, committed uint64) (to map[raft.ServerID]uint6
 	return to, later
 }
 
-// beginInstall records that a snapshot up to index is being sent to a member. end must be
-// called afterwards.
+// beginInstall records that a snapshot up to index is being sent to the member with the given id, so that the log
+// is kept from that index on. The caller must call end afterwards, with done set to whether the member has
+// installed the snapshot.
 func (f *followers) beginInstall(id raft.ServerID, term, index uint64) (end func(done bool)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -156,9 +158,9 @@ func (f *followers) beginInstall(id raft.ServerID, term, index uint64) (end func
 	}
 }
 
-// needed returns the first log index that members still need to catch up after a snapshot, or
-// math.MaxUint64 if they need none. bytes is the current size of the log and limit its configured maximum.
-// A member that keeps falling behind, or stops answering, no longer counts.
+// needed returns the first log index that members still need to catch up after a snapshot, or math.MaxUint64 if
+// they need none. bytes is the current size of the log and limit its configured maximum. No entries are kept for a
+// member that has stopped answering, or that lags so far that the log outgrows follower.logLimit.
 func (f *followers) needed(term, bytes, limit uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,11 +12,11 @@ import (
 )
 
 // Raft 1.7.3 installs every snapshot that a leader sends, which is correct only if the local log lacks the
-// snapshot's last entry. Otherwise the state machine would lose entries that it has applied or is about to
-// apply, and raft would forget the configurations in the rest of its log. A leader sends such a redundant
-// snapshot when answers were lost, for example while this node's disk was stalled.
+// snapshot's last entry. Otherwise the state machine would lose entries that it has applied or is about to apply,
+// and raft would forget the configurations in the rest of its log. A leader sends such a redundant snapshot when it
+// has missed the follower's responses, for example while this node's disk was stalled.
 
-// installStall is how long an incoming snapshot may make no progress.
+// installStall is how long an incoming snapshot may make no progress before its sender is disconnected.
 const installStall = 10 * time.Second
 
 // install passes a snapshot from the leader to raft, or discards it if the log already has the snapshot's
@@ -24,8 +24,8 @@ const installStall = 10 * time.Second
 // arrive between the check and the restore.
 func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	present := t.hasEntry(req)
-	// Check again if the entry is applied: it may have been compacted while the first check was waiting for
-	// raft.
+	// If the snapshot's last entry is already applied, the first check may have missed the entry because it was
+	// compacted while the check was waiting for raft. Check again in that case.
 	if !present && req.LastLogIndex <= t.applied() {
 		present = t.hasEntry(req)
 	}
@@ -69,8 +69,8 @@ func (t *transport) refuseWaiting(ctx context.Context) {
 	}
 }
 
-// refuse answers a message with errInstalling. The content of a snapshot is skipped first, because raft would take
-// it for the next message on the connection.
+// refuse answers rpc with errInstalling. If rpc carries a snapshot, the snapshot's bytes are discarded first,
+// because raft would otherwise try to decode them as the next message on the connection.
 func refuse(rpc raft.RPC) {
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // An error means that the connection has already ended.
@@ -90,7 +90,9 @@ func (t *transport) hasEntry(req *raft.InstallSnapshotRequest) bool {
 	return ok && answer.Success
 }
 
-// call injects a message and returns raft's answer. ctx limits only the wait until raft accepts it.
+// call passes command to the local raft instance as if a peer had sent it, and returns raft's response. content
+// holds the bytes of a snapshot, and is nil for other commands. ctx limits only the wait until raft accepts the
+// command.
 func (t *transport) call(ctx context.Context, command any, content io.Reader) raft.RPCResponse {
 	answer := make(chan raft.RPCResponse, 1)
 	if t.inject(ctx, raft.RPC{Command: command, Reader: content, RespChan: answer}) {

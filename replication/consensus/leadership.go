@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// Leadership tracks who leads. When this node is elected, it opens the term: it commits a first
-// entry, after which everything that earlier leaders committed is applied here. Only then does
-// the node count as leading.
+// Leadership tracks which node is the leader. When this node is elected, it opens its term by committing a first
+// entry, called the opening entry. Once that entry is applied, this node has also applied everything that earlier
+// leaders committed. Only then does the node count as the leader.
 type Leadership struct {
 	core      *core
 	ctx       context.Context
@@ -23,7 +23,7 @@ type Leadership struct {
 	clusterID func() peer.ClusterID
 	onChange  func()
 
-	opened atomic.Uint64 // the term that this node has opened as the leader, or 0
+	opened atomic.Uint64 // the term whose opening entry this node has committed as the leader, or 0
 	gained chan bool     // the channel that Changes returns
 
 	mu      sync.Mutex
@@ -100,7 +100,8 @@ func (l *Leadership) WaitChange(ctx context.Context) {
 	}
 }
 
-// WaitOpen is like Leads, but if this node was just elected, it waits until the term is open.
+// WaitOpen is like Leads, but if this node was just elected, it waits until the node has committed the opening
+// entry of its term.
 func (l *Leadership) WaitOpen(ctx context.Context) bool {
 	for !l.Leads() {
 		if l.core.State() != raft.Leader || ctx.Err() != nil || l.ctx.Err() != nil {

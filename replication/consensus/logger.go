@@ -18,7 +18,7 @@ import (
 // that a peer did not answer, so errors are logged as warnings. Info messages are logged at the debug
 // level.
 type raftLogger struct {
-	hclog.Logger // a null logger: whatever is not overridden does nothing
+	hclog.Logger // a null logger, so that the methods that raftLogger does not override do nothing
 	base, to     *slog.Logger
 	name         string
 	warnings     *peer.LogLimiter
@@ -36,7 +36,8 @@ func NewLogger(base *slog.Logger, name string) hclog.Logger {
 // second while a peer is down.
 const repeatWarningAfter = 30 * time.Second
 
-// isNew reports whether no warning with this message and first argument was logged recently.
+// isNew reports whether a warning may be logged, which is the case unless the same warning was logged recently. Two
+// warnings are the same if they have the same msg and the same value in the first key-value pair of args.
 func (l *raftLogger) isNew(msg string, args []any) bool {
 	if len(args) > 1 {
 		msg = fmt.Sprint(msg, args[1])

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// overdueAfter is how long an entry may wait for a majority without a warning.
+// overdueAfter is how long an entry may remain uncommitted before Raft.Overdue reports it.
 const overdueAfter = 3 * time.Second
 
 // A transfer counts the bytes of a snapshot that have been sent or received.
@@ -64,8 +64,8 @@ func (r *Raft) Overdue() string {
 		"check the links to the voters and their disks", e.bytes, time.Since(e.since).Round(time.Second))
 }
 
-// VoterRoundTrips returns the measured round trips to the other voters: how long it takes to hear from a majority,
-// and from all of them. A voter that has been silent for long does not count.
+// VoterRoundTrips returns two measured round-trip times: how long this node needs to hear from a majority of the
+// voters, and how long it needs to hear from all voters. Voters without a recent measurement are ignored.
 func (r *Raft) VoterRoundTrips() (majority, all time.Duration) {
 	others := r.Roster.OtherVoters()
 	var known []time.Duration

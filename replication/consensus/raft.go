@@ -19,7 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Timeouts are the timers of a replica.
+// Timeouts holds the timeouts and intervals that a replica uses.
 type Timeouts struct {
 	// Request limits how long a batch of writes is forwarded and retried. The default is 30 s.
 	Request time.Duration
@@ -157,7 +157,8 @@ func (r *Raft) Start() (err error) {
 // Started reports whether Start has succeeded.
 func (r *Raft) Started() bool { return r.started.Load() }
 
-// CloseTransport ends raft's connections. It is called before Shutdown, which would wait for them.
+// CloseTransport closes raft's connections. It must be called before Shutdown, which would otherwise wait for the
+// calls on those connections.
 func (r *Raft) CloseTransport() error { return r.transport.Close() }
 
 // Shutdown stops raft. Config.Tasks must have been canceled.

@@ -119,7 +119,8 @@ func (r *Roster) AddVoter(ctx context.Context, m peer.Member) error {
 	return r.core.await(ctx, change.Error)
 }
 
-// AddNonvoter adds a member or changes its address. A voter keeps its vote.
+// AddNonvoter adds m as a non-voter. If m is already a member, only its address is updated, so a voter is not
+// demoted.
 func (r *Roster) AddNonvoter(ctx context.Context, m peer.Member) error {
 	change := r.core.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout)
 	return r.core.await(ctx, change.Error)

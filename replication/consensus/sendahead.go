@@ -46,7 +46,8 @@ func (r *Raft) sendAhead(logs []*raft.Log) {
 	entry := *logs[0]
 	args := Commit{
 		Leader: peer.Member{ID: r.cfg.ID, Address: string(r.transport.LocalAddr())},
-		// The previous entry has the same term, because the term's opening entry is already committed.
+		// At is the previous entry. That entry belongs to the current term too, because Leading succeeds only after
+		// the first entry of the term is committed.
 		Term: term, At: session.Position{Index: entry.Index - 1, Term: term},
 	}.message()
 	args.Entries, args.LeaderCommitIndex = []*raft.Log{&entry}, r.CommitIndex()
@@ -73,9 +74,9 @@ func (f *followers) beginAhead(id raft.ServerID, args *raft.AppendEntriesRequest
 	return m.ahead
 }
 
-// takeAhead returns the call that was sent ahead to the member with the given id, if args begins with the
-// same entry, and nil otherwise. Only raft's next message with entries may use that call, because its
-// answer would be stale later.
+// takeAhead returns the call that sendAhead has made to the member with the given id, if that call carried the
+// first entry of args. Otherwise it returns nil. The call's response may stand in only for the very next message
+// with entries that raft sends to the member, because the response would be stale for any later message.
 func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest) *sentAhead {
 	f.mu.Lock()
 	defer f.mu.Unlock()

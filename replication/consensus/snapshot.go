@@ -13,7 +13,7 @@ import (
 
 const (
 	snapshotBackoff      = 100 * time.Millisecond // the pause after a failed snapshot
-	snapshotRetryTimeout = 5 * time.Second        // how long a deferred snapshot is retried
+	snapshotRetryTimeout = 5 * time.Second        // how long Snapshot retries while raft refuses temporarily
 )
 
 // Snapshot takes a snapshot of at least everything that was applied before the call, and returns
@@ -51,8 +51,9 @@ func (r *Raft) WholeSnapshot(ctx context.Context) error {
 	return r.Snapshot(ctx)
 }
 
-// ensureWhole takes a snapshot that other nodes can restore if the newest snapshot is private to this node.
-// It does nothing while raft is starting, because raft then lists snapshots only to restore its own state.
+// ensureWhole takes a snapshot that other nodes can restore if the newest snapshot is private, which means that it
+// must not be sent to them. It does nothing while raft is starting, because raft then lists snapshots only to
+// restore its own state.
 func (r *Raft) ensureWhole() error {
 	if r.Started() && r.cfg.Storage.NewestIsPrivate() {
 		return r.WholeSnapshot(r.cfg.Tasks)

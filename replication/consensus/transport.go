@@ -21,15 +21,18 @@ import (
 // maxPool is how many idle connections to a member raft keeps.
 const maxPool = 4
 
-// transport stands between raft and its network transport.
+// transport wraps raft's network transport, and changes its behavior in the following ways:
 //
 //   - Heartbeats go through raft's main loop like every other message. raft's fast path
 //     could change the term while a leader writes entries.
 //   - A peer that was down gets entries as soon as it is back. raft backs off for up to ten
 //     seconds between attempts, so an attempt waits here until the peer answers.
-//   - A node takes no part in elections until a majority has confirmed that its boot number is current.
-//   - A node whose disk is full accepts only the entries that let it serve reads.
-//   - Entries that a snapshot has replaced count as present. See also install.go.
+//   - A node takes no part in elections until a majority has confirmed that its boot number is current, which shows
+//     that its data directory is not an old copy (see package identity).
+//   - A node whose disk is full accepts only the first entries of a new leader, without which the node could not
+//     serve reads after a restart.
+//   - Entries that were applied and then compacted pass the consistency check of AppendEntries as if they were
+//     still in the log. See also install.go.
 //   - Messages have a size that suits the link (catchup.go), and a snapshot that makes no progress is aborted.
 type transport struct {
 	*raft.NetworkTransport
@@ -52,7 +55,8 @@ type transport struct {
 	read      func(index uint64) *raft.Log       // see Raft.readEntry
 	compacted func(index uint64) bool            // see storage.Log.Compacted
 	expect    func(*raft.InstallSnapshotRequest) // called before raft stores another node's snapshot
-	// endCandidacy is called before raft gets a TimeoutNow, which a candidate would ignore.
+	// endCandidacy turns a candidate back into a follower. It is called before a TimeoutNow message is passed to
+	// raft, because a candidate would ignore that message.
 	endCandidacy func()
 }
 
@@ -68,7 +72,8 @@ func (t *transport) DecodePeer(b []byte) raft.ServerAddress {
 	return raft.ServerAddress(b[bytes.LastIndexByte(b, '=')+1:])
 }
 
-// SetHeartbeatHandler implements raft.Transport by declining the fast path.
+// SetHeartbeatHandler implements raft.Transport. It ignores the handler, which disables raft's fast path for
+// heartbeats, so that heartbeats go through the main loop like all other messages.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // Consumer implements raft.Transport.
@@ -125,11 +130,11 @@ func asksForVote(command any) bool {
 	return false
 }
 
-// errNoRoom refuses entries before they reach the log, where a failed write ends the
-// process.
+// errNoRoom is the response to entries that arrive while the disk is full. The entries are refused before they
+// reach the log store, because a failed write to the log ends the process.
 var errNoRoom = errors.New("replication: no room for entries on this node's disk")
 
-// maxOpeningBytes is the largest message that a node accepts with a full disk.
+// maxOpeningBytes limits the total size of a new leader's first entries that a node accepts even with a full disk.
 const maxOpeningBytes = 256 << 10
 
 // needsRoom reports whether command carries entries that a node with a full disk must refuse. The first
@@ -225,9 +230,9 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
 }
 
-// waitReachable waits until a peer that did not answer the last message answers a
-// handshake, or until this node no longer leads in term. It tries both the address at which the
-// peer was last reached and the configured one.
+// waitReachable returns immediately unless the last message to the peer with the given id has failed. In that case
+// it waits until the peer answers a handshake, or until this node no longer leads in term. It tries both the
+// address at which the peer was last reached and the configured address, target.
 func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, term uint64) error {
 	for try := 0; t.followers.isUnreachable(id, term) && t.term() == term; try++ {
 		address := string(target)

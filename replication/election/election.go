@@ -24,8 +24,8 @@ type View struct {
 	LastIndex  uint64 `json:"index"`    // index of the node's last log entry
 	LastTerm   uint64 `json:"last_term"`
 	Stalled    bool   `json:"stalled"` // whether the node has been waiting too long for its disk
-	// Distance is the node's round-trip time to a majority, as graded by the function Distance. It is zero
-	// for nodes of version 0.4, which do not send it.
+	// Distance is the node's round-trip time to a majority, on the logarithmic scale of the function Distance. It
+	// is zero for nodes of version 0.4, which do not send it.
 	Distance int `json:"distance,omitempty"`
 }
 
@@ -36,8 +36,8 @@ const nearby = 10 * time.Millisecond
 // seldom changes the order of the nodes.
 func Distance(roundTrip time.Duration) int { return 1 + bits.Len64(uint64(roundTrip/nearby)) }
 
-// compareDistance orders a and b by Distance. They compare equal if either has no Distance, so that both
-// nodes compute the same order.
+// compareDistance orders a and b by Distance. They compare equal if either view has no Distance, because a node
+// that sends no Distance also ignores the field, and both nodes must compute the same order.
 func compareDistance(a, b View) int {
 	if a.Distance == 0 || b.Distance == 0 {
 		return 0
@@ -102,7 +102,8 @@ func (w *Watch) Ask() bool { return w.signs > 1 || w.asked > checksPerPing }
 // Asked records that a ping was sent.
 func (w *Watch) Asked() { w.asked = 0 }
 
-// Silent reports whether the leader is silent. Its latency extends the timeout.
+// Silent reports whether the leader has been silent for too many checks, according to w.Messages or w.Signs. The
+// latency of the last ping is added to w.Signs.
 func (w *Watch) Silent() bool { return w.messages >= w.Messages || w.signs >= w.Signs+w.delay }
 
 // Survey collects the views of the other voters on behalf of a node that sees no leader.
@@ -131,8 +132,9 @@ func (s *Survey) Led() bool { return s.led }
 // Agreed reports whether a majority, including the caller, sees no leader.
 func (s *Survey) Agreed() bool { return !s.led && len(s.leaderless)+1 >= Majority(s.voters) }
 
-// Turn returns how many of the leaderless voters are better candidates than the caller, whose view is mine.
-// It also returns the highest term of the caller and all leaderless voters.
+// Turn returns the caller's place in the order of candidates: the number of voters that see no leader and are
+// better candidates than the caller. mine is the caller's own view. term is the highest term among the caller and
+// all voters that see no leader.
 func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	term = mine.Term
 	for _, v := range s.leaderless {
@@ -170,7 +172,8 @@ func Successors(voters int, answers []View) []View {
 // chosen.
 const fewEntries = 16
 
-// FirstPause is the initial backoff: how long an election may run undisturbed.
+// FirstPause is the initial backoff: the time that an election is given to finish before another election may
+// start.
 const FirstPause = 150 * time.Millisecond
 
 // Backoff enforces a pause between elections. The pause doubles up to Longest, so that candidates on slow
@@ -186,8 +189,8 @@ type Backoff struct {
 	next  time.Time     // the earliest start of the next election
 }
 
-// Due reports whether an election may start now. A new term counts as an election that
-// another node has started.
+// Due reports whether an election may start at time now. If term differs from the last term that b has seen, Due
+// assumes that another node has just started an election, and returns false.
 func (b *Backoff) Due(now time.Time, term uint64) bool {
 	over := !now.Before(b.next)
 	if term == b.term {

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// stallThreshold is how long a write to the log may take before the disk counts as
-	// stalled, and its node cannot become the leader.
+	// stallThreshold is how long a write to the log may take before the disk counts as stalled. A node with a
+	// stalled disk is not chosen as the leader's successor.
 	stallThreshold = 500 * time.Millisecond
-	// successorTimeout is how long to wait for the views of possible successors, on a local network.
+	// successorTimeout is how long the leader waits for the other voters to report whether they could take over. It
+	// suits a local network, and is extended according to the measured round-trip time.
 	successorTimeout = 250 * time.Millisecond
 )
 

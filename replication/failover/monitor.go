@@ -1,17 +1,17 @@
-// Package failover replaces a leader: when it has failed (monitor.go, survey.go), or at its own
-// request (handover.go).
+// Package failover replaces a leader that has failed (monitor.go, survey.go), or that wants to give up its
+// leadership (handover.go).
 //
-// An election stops all writers for a moment, and a disk that stalls briefly is no reason for
-// one. So raft's own timers are long, and a node looks for evidence that nobody leads:
+// An election stops all writers for a moment, so a brief disk stall should not cause an election. Raft's own
+// timeouts are therefore long, and each node instead looks for one of these signs that there is no leader:
 //
-//   - The connection to the leader has ended, and its port refuses new ones.
-//   - The leader gives no sign of life, not even an answer that needs no disk.
-//   - Its raft has been silent for the election timeout.
-//   - No leader is known, as after a start.
+//   - The connection to the leader has ended, and the leader's port refuses new connections.
+//   - The leader sends nothing, and does not even answer a ping, which needs no disk access.
+//   - The leader has sent no raft message for the election timeout.
+//   - No leader is known, for example because this node has just started.
 //
-// Then it asks the other voters. Only if a majority sees no leader either does a node
-// stand for election, so a single broken link or slow disk causes none. The node with
-// the longest log stands first (package election), and the others give it time.
+// The node then asks the other voters whether they see a leader. Only if a majority sees no leader either does a
+// node stand for election, so a single broken link or slow disk causes no election. The node with the longest log
+// stands first (package election), and the other nodes delay their own candidacy.
 package failover
 
 import (
@@ -51,17 +51,17 @@ const (
 	leaderSilenceTimeout = 300 * time.Millisecond
 	// watchPeriod is the interval between checks for a sign of life from the leader.
 	watchPeriod = 50 * time.Millisecond
-	// turnTime is the pause between surveys, on a local network, while this node waits for a better
-	// candidate to start an election. Each better candidate is given two such pauses.
+	// turnTime is the pause, on a local network, before this node polls the other voters again while it waits for a
+	// better candidate to start an election. This node waits two such pauses for each better candidate.
 	turnTime = 20 * time.Millisecond
 	// electionTrips is the number of round trips that an election needs: a vote request on a new
 	// connection, and the winner's first message.
 	electionTrips = peer.CallTrips + 2
 )
 
-// Monitor watches the leader, and makes this node stand for election when a majority finds that
-// it has failed. It decides only when an election begins, so a mistake costs time but not safety.
-// Its methods are safe for concurrent use.
+// Monitor watches the leader, and makes this node stand for election when a majority finds that the leader has
+// failed. The Monitor decides only when an election begins and leaves the voting to raft, so a wrong decision can
+// cause a delay but cannot violate safety. Its methods are safe for concurrent use.
 type Monitor struct {
 	cfg      *Config
 	handover *Handover
@@ -158,7 +158,8 @@ func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time
 	return last
 }
 
-// ping reports whether the leader answers a call that needs no disk.
+// ping reports whether leader answers a call whose handler does not access the disk. An error reply counts as an
+// answer.
 func (m *Monitor) ping(leader peer.Member) bool {
 	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
@@ -206,8 +207,8 @@ func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 		if !s.Agreed() {
 			return
 		}
-		// Use a fresh view of this node, because more entries may have arrived. With a stale view, two
-		// nodes could each wait for the other.
+		// Use a fresh view of this node, because more entries may have arrived. With a stale view, two nodes could
+		// each regard the other as the better candidate, and both would wait.
 		if turn, term = s.Turn(m.View()); waited >= 2*turn {
 			break
 		}

@@ -21,7 +21,8 @@ type Query struct {
 	Leader string `json:"leader"`
 }
 
-// View returns this node's view, without checking whether a known leader still runs.
+// View returns this node's view of the leadership. It does not probe whether the process of the known leader is
+// still running.
 func (m *Monitor) View() election.View {
 	state, term, last := m.cfg.Raft.State(), m.cfg.Raft.CurrentTerm(), m.cfg.Raft.LastEntry()
 	_, known := m.cfg.Leadership.Leader()
@@ -51,8 +52,8 @@ func (m *Monitor) ServeView(ctx context.Context, from string, q Query) (election
 	return v, nil
 }
 
-// leaderGone reports whether the leader's process has exited, on behalf of another voter. It returns true
-// early if this node notices during the probe that there is no leader.
+// leaderGone probes whether the process of leader has exited. It is called when another voter suspects that leader.
+// It returns true early if this node notices during the probe that there is no leader.
 func (m *Monitor) leaderGone(ctx context.Context, leader peer.Member) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,8 +101,8 @@ func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool
 	return false
 }
 
-// surveyGrace is how long to wait for the remaining voters once a majority has answered,
-// because their logs may be longer.
+// surveyGrace is how long to wait for the remaining voters once a majority has answered, because one of the
+// remaining voters may have a longer log and thus be a better candidate.
 const surveyGrace = 30 * time.Millisecond
 
 // survey asks the other voters whether they see a leader. suspect is the id of the leader that may have

@@ -57,7 +57,7 @@ const (
 	VoteGranted Name = "vote-granted"
 )
 
-// Point is one execution of a step. The comment of its Name says which fields are set.
+// Point describes one execution of a step. The comment on each Name constant says which other fields are set.
 type Point struct {
 	Name    Name
 	Entries []*raft.Log // must not be modified

@@ -61,15 +61,17 @@ type State struct {
 	// CopyOf is set if the data directory was refused as a copy of a running member. It is that member's
 	// address.
 	CopyOf string `json:"copy_of,omitempty"`
-	// RenewedAt is the leader's commit index at the last call of Renew.
+	// RenewedAt is the leader's commit index at the last call of Renew. Until its log has reached this index, the
+	// node does not trust the configuration in that log.
 	RenewedAt uint64 `json:"renewed_at,omitempty"`
 	// RenewedIn is the leader's term at the last call of Renew.
 	RenewedIn uint64 `json:"renewed_in,omitempty"`
 	// Joining is true if the node has joined without current data, and is not a full member yet.
 	Joining bool `json:"joining,omitempty"`
-	// Joined holds the join addresses that were configured when the node was last a member.
+	// Joined holds the join addresses (CLUSTER_JOIN), separated by commas, that were configured when the node was
+	// last a member.
 	Joined string `json:"joined,omitempty"`
-	// Vote is the voter or non-voter setting that was last put into effect.
+	// Vote is the role, "voter" or "non-voter", that the node's settings asked for when they last took effect.
 	Vote string `json:"vote,omitempty"`
 	// Admitted is the leader's commit index at the time when the node last joined.
 	Admitted uint64 `json:"admitted,omitempty"`
@@ -77,14 +79,15 @@ type State struct {
 	Configured uint64 `json:"configured,omitempty"`
 	// Members maps the id of each member in the last committed configuration to its address.
 	Members map[string]string `json:"members,omitempty"`
-	// Removed maps the ids of former members to their tombstones.
+	// Removed maps the id of each former member to its tombstone, which is the record of its removal.
 	Removed map[string]Removal `json:"removed,omitempty"`
 	// Rulings records, by member id, why a member has lost or regained its vote.
 	Rulings map[string]Ruling `json:"rulings,omitempty"`
 }
 
-// Start identifies one run of a node. It has a random nonce in addition to the boot number, because an
-// older copy of a data directory can reach the same boot number.
+// Start identifies one run of a node, from the start of its process to the exit. It has a random nonce in addition
+// to the boot number, because a process that runs on an older copy of the data directory can reach the same boot
+// number.
 type Start struct {
 	Boot  uint64 `json:"boot"`
 	Nonce uint64 `json:"nonce"`
@@ -219,7 +222,7 @@ func (id *Store) MarkCopy(address string) error {
 	})
 }
 
-// SetRestored stores whether the node waits for its peers after a restore.
+// SetRestored sets State.Restored, which is true while a node that was restored from a backup waits for its peers.
 func (id *Store) SetRestored(restored bool) error {
 	return id.update(func(s *State) bool {
 		changed := s.Restored != restored
@@ -232,9 +235,9 @@ func (id *Store) SetRestored(restored bool) error {
 // higher boot number of that node than the leader has, but the difference is far less than this gap.
 const renewalGap = 1 << 16
 
-// Renew gives a node that has lost its data a boot number above all that it has used before. floor is the
-// node's highest boot number known to the leader. index and term are the leader's commit index and term
-// after it has demoted the node.
+// Renew gives a node that has lost its data a boot number that is higher than any boot number that the node has
+// used before. floor is the node's highest boot number known to the leader. index and term are the leader's commit
+// index and term after it has demoted the node.
 func (id *Store) Renew(floor, index, term uint64) error {
 	return id.update(func(s *State) bool {
 		s.Lost, s.Fresh, s.CopyOf, s.Joining = false, false, "", true
@@ -263,9 +266,9 @@ func (id *Store) Rejoined() error {
 	})
 }
 
-// Observe records the boot number and nonce s that peer has announced. It returns false if s is outdated,
-// which means that another run of peer has already reached that boot number. It also records others, the
-// starts of other nodes that peer has seen.
+// Observe records the boot number and nonce s that peer has announced. It returns false if s is outdated, which
+// means that another run of peer has already reached that boot number. The map others holds the boot numbers and
+// nonces that peer has seen of other nodes, and Observe records these too.
 func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool, err error) {
 	err = id.update(func(now *State) (changed bool) {
 		for name, theirs := range others {
@@ -283,7 +286,7 @@ func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool
 // maxPeers limits how many nodes are remembered, because a peer can make up ids.
 const maxPeers = 1000
 
-// raise records theirs as the latest start of peer if its boot number exceeds the known number. It reports
+// raise stores theirs in s.Peers[peer] if theirs.Boot exceeds the boot number that is stored for peer. It reports
 // whether the state has changed.
 func (s *State) raise(peer string, theirs Start) bool {
 	seen, known := s.Peers[peer]

@@ -10,11 +10,11 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A removed member stays out until an operator adds it again. Every node compares each committed
-// configuration with the previous one, keeps a tombstone for each member that was removed, and gossips the
-// tombstones to its peers. So every leader refuses a removed node that starts with its old settings, and
-// the node itself learns of its removal even if it was down. A tombstone carries the log index of a
-// configuration that lacks the node, so it never overrides a later admission.
+// A removed member stays out until an operator adds it again. Every node compares each committed configuration with
+// the previous one, keeps a tombstone for each member that was removed, and gossips the tombstones to its peers. So
+// every leader refuses a removed node that starts with its old settings, and the node itself learns of its removal
+// even if it was down. A tombstone carries the log index of a configuration that lacks the node, so the tombstone
+// has no effect once the node has been added again at a later index.
 
 // Removal is the tombstone of a removed member.
 type Removal struct {
@@ -22,11 +22,12 @@ type Removal struct {
 	Address string `json:"address,omitempty"` // the member's last address
 }
 
-// maxRemovals limits the tombstones; the oldest are evicted.
+// maxRemovals limits the number of tombstones. At the limit, the oldest tombstone is evicted.
 const maxRemovals = 256
 
-// Configured stores a committed configuration. Older ones are ignored, because the log
-// is replayed after a start.
+// Configured stores servers as the configuration that was committed at index, and creates a tombstone for each
+// member that is no longer listed. It ignores a configuration that is not newer than the stored configuration,
+// because old configurations are applied again when the log is replayed after a restart.
 func (id *Store) Configured(index uint64, servers []raft.Server) error {
 	return id.update(func(s *State) bool {
 		if index <= s.Configured {
@@ -47,7 +48,7 @@ func (id *Store) Configured(index uint64, servers []raft.Server) error {
 	})
 }
 
-// Learn stores the tombstones of another node.
+// Learn merges removed, the tombstones that another node has sent, into the stored tombstones.
 func (id *Store) Learn(removed map[string]Removal) error {
 	return id.update(func(s *State) (changed bool) {
 		for name, r := range removed {
@@ -68,7 +69,7 @@ func (id *Store) Admitted(index uint64, join, vote string) error {
 	})
 }
 
-// remove stores a tombstone, and reports whether it is new.
+// remove stores r as the tombstone of the named node unless r is outdated, and reports whether it has stored r.
 func (s *State) remove(name string, r Removal) bool {
 	if r.Index <= s.Removed[name].Index {
 		return false

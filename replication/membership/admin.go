@@ -33,9 +33,9 @@ func NewAdmin(cfg *Config, gossip *Gossip) *Admin {
 	return &Admin{cfg: cfg, gossip: gossip, changing: make(chan struct{}, 1)}
 }
 
-// Run makes the automatic membership changes while this node leads. It promotes members that were demoted
-// for losing data once they have caught up, and removes transient members that have stopped. It returns
-// when Config.Tasks ends.
+// Run makes the automatic membership changes while this node leads. It promotes members that were demoted for
+// losing data once they have caught up, and removes the members of an elastic cluster that have stopped and are not
+// listed in Settings.Permanent. It returns when Config.Tasks ends.
 func (a *Admin) Run() {
 	var missed map[string]int // the number of consecutive missed probes, by member id
 	for task.Sleep(a.cfg.Tasks, a.cfg.Timeouts.Heartbeat) {
@@ -69,8 +69,9 @@ type adminRequest struct {
 	Voter  bool        `json:"voter,omitempty"`
 }
 
-// Add adds a node, or changes its address or its vote. A new voter is a
-// non-voter until it has caught up; Add waits for that as long as ctx allows.
+// Add adds the node with the given id and address to the cluster, or changes the address or the voting role of an
+// existing member. If voter is true, a new member starts as a non-voter and is promoted once it has caught up. Add
+// waits for the promotion as long as ctx allows.
 func (a *Admin) Add(ctx context.Context, id, address string, voter bool) error {
 	if id == "" || len(id) > peer.MaxNodeID {
 		return fault.New(fault.InvalidArgument, "a member's id must have 1 to %d bytes", peer.MaxNodeID)
@@ -115,7 +116,8 @@ func (a *Admin) Appoint(ctx context.Context, id string) error {
 // Appointed reports whether an operator has chosen this node as the leader of the current term.
 func (a *Admin) Appointed() bool { return a.appointedIn.Load() == a.cfg.Raft.CurrentTerm() }
 
-// onLeader runs req on the leader, wherever it is.
+// onLeader executes req locally if this node is the leader, and otherwise sends req to the leader. While no leader
+// accepts req, it retries until ctx ends.
 func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
 	for {
 		if err := a.cfg.Halted(); err != nil {
@@ -140,8 +142,8 @@ func (a *Admin) onLeader(ctx context.Context, req adminRequest) error {
 	}
 }
 
-// adminFault converts err to an error for the operator that tells a refused change from a change with an
-// unknown outcome.
+// adminFault converts err to an error for the operator. The result says either that the membership change was
+// refused or that its outcome is unknown.
 func adminFault(err error) error {
 	var f *fault.Error
 	switch {
@@ -224,7 +226,7 @@ func (a *Admin) addUnpromoted(ctx context.Context, m peer.Member, voter bool) (p
 	return false, a.withdraw(m.ID)
 }
 
-// waitCaughtUp waits until a non-voter has applied nearly everything.
+// waitCaughtUp waits until the non-voter m has applied enough of the log to be promoted.
 func (a *Admin) waitCaughtUp(ctx context.Context, m peer.Member) error {
 	for {
 		in, err := a.askInfo(ctx, m)
@@ -256,14 +258,15 @@ func (a *Admin) remove(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	// Wait until the removal is applied, so that the hello below carries the removed node's tombstone.
+	// Wait until the removal is applied, which creates the node's tombstone. The hello message below then carries
+	// that tombstone, and so tells the node that it was removed.
 	_ = a.cfg.Applied.Wait(ctx, index)
 	a.cfg.Tasks.Go(func() { _, _ = a.gossip.sayHello(a.cfg.Roster.Member(gone)) })
 	return nil
 }
 
-// exclusively runs change while no other change of the members runs, so that what it has
-// checked still holds when raft gets the new configuration.
+// exclusively calls change while no other membership change is running, so that the conditions that change has
+// checked still hold when it passes the new configuration to raft.
 func (a *Admin) exclusively(ctx context.Context, change func() error) error {
 	select {
 	case a.changing <- struct{}{}:
@@ -295,7 +298,7 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	probing, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue/2, peer.NestedTrips)
 	defer cancel()
 	left, up := a.countVoters(probing, id)
-	// A busy voter may be slow to answer.
+	// Count again until the timeout, because a busy voter may be too slow to answer the first time.
 	for up < election.Majority(left) && left > 0 && task.Sleep(probing, retryPause) {
 		left, up = a.countVoters(probing, id)
 	}

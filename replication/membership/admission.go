@@ -50,8 +50,8 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 	}
 	stored := a.cfg.Identity.State()
 	if stored.Restored && len(a.gossip.holders()) > 0 {
-		// A restored node admits nobody while another cluster exists, so that an empty node joins that
-		// cluster instead.
+		// This node was restored from a backup, and knows of a node that belongs to another cluster. Admit nobody,
+		// so that a node without data joins that other cluster instead.
 		return joinReply{}, consensus.ErrNotLeader
 	}
 	twin, err := a.gossip.isTwin(ctx, req.Member, req.Start, req.Fresh)
@@ -125,8 +125,9 @@ func (a *Admin) caughtUp(id string, applied uint64) bool {
 	return applied+maxLag+inTransit >= a.cfg.Applied.Index()
 }
 
-// refuseRemoved refuses a removed node that asks to join with its old settings. It may
-// join if the operator has changed them, or if another machine uses the same id.
+// refuseRemoved returns an error if req comes from a removed node that still has its old settings. The node may
+// join if the operator has changed its settings (req.Again), or if it is a different machine that reuses the id.
+// Such a machine is recognized by having a new address and no current data.
 func (a *Admin) refuseRemoved(req joinRequest) error {
 	known := a.cfg.Identity.State()
 	was, out := known.RemovalOf(req.Member.ID)

@@ -7,12 +7,13 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A Reading is a sample of a member's clocks. This package only transports readings for the state machine.
+// A Reading is a sample of a member's clocks. This package only exchanges readings between members, and leaves
+// their interpretation to the state machine.
 type Reading struct {
 	// Wall is the member's wall clock in Unix microseconds.
 	Wall int64 `json:"wall"`
-	// Store is the member's estimate of the replicated store's time in Unix microseconds, or 0 if it has
-	// none.
+	// Store is the member's estimate of the store time in Unix microseconds, or 0 if it has no estimate. The store
+	// time is the cluster's own clock, which decides when items expire.
 	Store int64 `json:"store,omitempty"`
 	// After is the store time from which Store was extrapolated, in Unix microseconds.
 	After int64 `json:"after,omitempty"`

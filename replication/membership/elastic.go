@@ -11,15 +11,17 @@ import (
 
 // In an elastic cluster, starting and stopping nodes changes the members:
 //
-//   - A node that runs keeps asking for the role that its settings name, even after a removal.
+//   - A running node keeps asking the leader for its configured role, voter or non-voter, even after it was
+//     removed.
 //   - A transient node, which Settings.Permanent does not list, gives up its vote before it stops.
 //   - The leader removes transient members that do not answer.
 //
-// Each is an ordinary change of one member, which is refused if it would cost the majority. Nothing
-// is stored, and nodes need not agree on the settings: a removal by mistake is undone by the first rule.
+// Each of these steps is an ordinary configuration change that affects one member, and is refused if the remaining
+// voters would have no quorum. The mechanism keeps no state on disk, and nodes need not agree on the settings,
+// because a running node that was removed by mistake asks to join again.
 
-// maxMissedProbes is how many probes in a row a transient member may miss. The leader sends
-// one per Timeouts.Heartbeat.
+// maxMissedProbes is the number of consecutive unanswered probes after which the leader removes a transient member.
+// The leader sends one probe per Timeouts.Heartbeat.
 const maxMissedProbes = 5
 
 func (s Settings) elastic() bool { return len(s.Permanent) > 0 }

@@ -64,16 +64,17 @@ func (f *founders) has(id string) bool {
 	return seen
 }
 
-// AwaitsAdmission reports whether this node must refuse log entries from the given leader. An empty node
-// accepts no entries until the leader has admitted it, which demotes any voter with the same id. Otherwise
-// its acknowledgments could commit entries that the member would lack if it restarted on its original data
-// directory.
+// AwaitsAdmission reports whether this node must refuse log entries from the given leader. A node without data
+// accepts no entries until the leader has handled its join request, which demotes any voter with the same id.
+// Otherwise the node's acknowledgments would count as that voter's and could commit entries. If the voter were
+// later restarted on its original data directory, it would lack those entries.
 func (g *Gossip) AwaitsAdmission(leader peer.Preface) bool {
 	return leader.Cluster.Known() && g.undecided() && !g.founders.has(leader.Node)
 }
 
-// found is the step for an empty node. If another node already has a cluster's data, found joins that
-// cluster. Otherwise it bootstraps a new cluster, once all founders answer and have no data either.
+// found makes one attempt to get a node without data into a cluster. If another node already has a cluster's data,
+// found joins that cluster. Otherwise it bootstraps a new cluster, once all founders answer and have no data
+// either.
 func (j *Joiner) found() error {
 	others := j.cfg.contacts()
 	var missing []string
@@ -133,8 +134,9 @@ func (j *Joiner) joinHolder(holder, restored string) error {
 		"To begin an empty cluster instead, stop it and remove its data", holder, holder)
 }
 
-// listenTime is how long the nodes of an elastic cluster wait to be contacted before they found a new
-// cluster. A cluster may already exist whose voters are mostly nodes that their settings do not list.
+// listenTime is how long the nodes of an elastic cluster wait to be contacted before they found a new cluster. A
+// cluster may already exist in which most voters are nodes that the founders' settings do not list. The founders
+// learn of such a cluster only when one of its members calls them.
 const listenTime = gossipPeriod + time.Second
 
 var errListening = errors.New("listening for a few seconds, in case the members of an existing cluster call")
@@ -151,9 +153,9 @@ func (j *Joiner) listens() bool {
 // startAlone is the advice that a restored node appends to its messages while it waits for its peers.
 const startAlone = "To start this node alone, leave out CLUSTER_PEERS, CLUSTER_JOIN and CLUSTER_ELASTIC"
 
-// openRestored is the step for a node that was restored from a backup. The node becomes the leader once a
-// majority of the configured peers answer, and accepts writes once a majority have joined. It does neither
-// while it knows of a node with another cluster's data.
+// openRestored makes one attempt to start the new cluster of a node that was restored from a backup. The node
+// becomes the leader once a majority of the configured peers answer, and accepts writes once a majority have
+// joined. It does neither while it knows of a node with another cluster's data.
 func (j *Joiner) openRestored() error {
 	others, listed := j.cfg.contacts(), j.cfg.listed()
 	present := 0
@@ -208,9 +210,9 @@ func (j *Joiner) Withheld() error {
 	return nil
 }
 
-// gaveUpFounding reports whether this node bootstrapped as a founder, but was reconfigured to join before
-// it learned the cluster id. With neither that id nor the list of founders it cannot open raft connections,
-// so it joins like an empty node.
+// gaveUpFounding reports whether this node bootstrapped as a founder, but was reconfigured to join before it
+// learned the cluster id. The handshake of a raft connection requires either the cluster id or the list of
+// founders. Such a node has neither, so it must join like a node without data.
 func (j *Joiner) gaveUpFounding() bool {
 	return len(j.cfg.Join) > 0 && !j.cfg.Identity.Cluster().Known() && len(j.cfg.Roster.Servers()) > 1
 }

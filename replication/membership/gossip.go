@@ -61,15 +61,15 @@ type helloReply struct {
 	Restored bool       `json:"restored,omitempty"` // whether the responder awaits its peers after a restore
 	Holders  []sighting `json:"holders,omitempty"`  // the nodes of other clusters that the responder knows of
 	Recorded string     `json:"recorded,omitempty"` // the caller's address in the responder's configuration
-	// Copy is the address of a process that runs on a refused copy of the caller's data directory, if there
-	// is one.
+	// Copy is the address of another process that runs on a copy of the caller's data directory and was refused for
+	// that reason. It is empty if there is no such process.
 	Copy string `json:"copy,omitempty"`
 }
 
 const (
 	helloTimeout = 300 * time.Millisecond // how long a shutdown waits for its last round of hellos
 	gossipPeriod = 5 * time.Second        // the normal interval between rounds of hellos
-	searchPeriod = time.Second            // the interval while there is no leader, or too few peers are members
+	searchPeriod = time.Second            // the interval while there is no leader, or Gossip.outnumbered is true
 )
 
 // Gossip periodically exchanges hello messages with other nodes. The messages spread boot numbers,
@@ -87,8 +87,9 @@ type Gossip struct {
 // NewGossip returns a Gossip, which sends nothing by itself until Run.
 func NewGossip(cfg *Config) *Gossip { return &Gossip{cfg: cfg, urgent: task.NewSignal()} }
 
-// Run gossips until Config.Tasks ends. The boot number is raised whenever the log has grown, so
-// that an older copy of the data directory is recognized when it is started.
+// Run gossips until Config.Tasks ends. Before each round, it increments this node's boot number if the log has
+// grown. An earlier copy of the data directory then has a lower boot number than the peers have seen, so they
+// recognize a process that starts on that copy as outdated.
 func (g *Gossip) Run() {
 	announced := g.cfg.Raft.LastIndex()
 	for {
@@ -263,7 +264,9 @@ func (g *Gossip) helloReply(caller string) helloReply {
 // sayHello sends a hello to m and acts on the reply. If the reply says that another process runs with this
 // node's id, sayHello returns both the reply and an error.
 func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
-	if g.cfg.Self.IsCopy() { // A refused copy sends no hello, which would claim the real member's place.
+	// A process that was refused for running on a copy of a member's data directory sends no hello, because a hello
+	// would claim that member's place.
+	if g.cfg.Self.IsCopy() {
 		return helloReply{Duplicate: true}, errCopy(g.cfg.ID, g.cfg.Identity.State().CopyOf)
 	}
 	ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.NestedTrips)
@@ -280,7 +283,9 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 	if !g.undecided() {
 		g.cfg.Self.learn(reply.Removed, reply.Rulings)
 	}
-	if reply.Copy != "" { // A copy of this node cannot call it directly, so peers report the copy.
+	// A process that runs on a copy of this node's data directory has the same node id, and so cannot connect to
+	// this node. The peers report that process instead.
+	if reply.Copy != "" {
 		g.twins.noteCopy(g.cfg.ID, reply.Copy)
 	}
 	if m.ID != "" { // Without an id, any node at that address may have answered.
@@ -291,8 +296,8 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 		founder := (reply.Empty || reply.Blank) && reply.Founding == g.foundingHash()
 		g.founders.note(m.ID, reply.Start, founder, reply.Joined)
 	}
-	// If the boot number has changed during the call, this node may have rejoined, and the verdict may be
-	// stale.
+	// If this node's boot number has changed during the call, the node may have rejoined. reply.Duplicate and
+	// reply.Behind may then be stale, and must not mark the data directory as a copy or as outdated.
 	switch current := h.Start == g.cfg.Identity.Start(); {
 	case reply.Duplicate && current:
 		return reply, errors.Join(errTwin(g.cfg.ID), g.yield(reply.Recorded))

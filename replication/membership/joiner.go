@@ -41,12 +41,12 @@ type Joiner struct {
 	gossip *Gossip
 	admin  *Admin
 
-	// keepsVote is true if the voter setting is unchanged since this node was last a full member. The node
-	// then keeps its current role, even if an operator has promoted or demoted it.
+	// keepsVote is true if the configured role, voter or non-voter, is unchanged since this node was last a full
+	// member. The node then keeps its current role, even if an operator has promoted or demoted it.
 	keepsVote  atomic.Bool
 	resigned   atomic.Bool // set by Resign
 	blockedBy  reason
-	quietSince time.Time // when the wait in listens began; accessed only by Run's goroutine
+	quietSince time.Time // when Joiner.listens began to wait for callers; accessed only by Run's goroutine
 }
 
 // NewJoiner returns a Joiner, which does nothing until Run.
@@ -108,7 +108,9 @@ func (j *Joiner) settle() {
 		why := err.Error()
 		j.blockedBy.set(why)
 		if errors.Is(err, errListening) {
-			tries = 0 // Do not back off, so that all founders stop listening at about the same time.
+			// Do not back off, so that all founders finish waiting for calls from an existing cluster at about the
+			// same time.
+			tries = 0
 		}
 		if tries >= 10 && (why != logged || tries%50 == 0) {
 			logged = why
@@ -118,7 +120,7 @@ func (j *Joiner) settle() {
 	}
 }
 
-// state returns the first state that applies to this node.
+// state returns this node's current state. If the conditions of several states hold, the first case below wins.
 func (j *Joiner) state() state {
 	self, stored := j.cfg.Self, j.cfg.Identity.State()
 	switch {
@@ -176,9 +178,10 @@ func (j *Joiner) step(from state) error {
 	return j.cfg.Identity.Admitted(0, j.cfg.joinSetting(), j.cfg.voteSetting())
 }
 
-// confirmMembership asks the leader whether this node is still a member. The voters that confirmed the boot
-// number may not have heard of a removal yet. A changed join setting must override such a removal, so it is
-// stored only after this check.
+// confirmMembership asks the leader whether this node is still a member. The voters that confirmed the boot number
+// may not have heard of a removal yet. A removed node may rejoin if its configured join addresses differ from the
+// stored addresses. The new addresses are therefore stored only after this check, or the node would lose that
+// chance to rejoin.
 func (j *Joiner) confirmMembership() error {
 	if j.cfg.Leadership.Leads() {
 		return nil
@@ -241,7 +244,9 @@ var errCatchingUp = errors.New("this node copies the data of the cluster, and ha
 // confirmStart sends this node's boot number to the voters, and allows the node to vote once a majority has
 // confirmed that the number is current. A reply may instead show that the node is outdated or was removed.
 func (j *Joiner) confirmStart() error {
-	stale := j.staleLog() // Check the log first, so that the list of voters is at least as new as the result.
+	// Check the log before reading the voters. In the opposite order, the log could catch up in between, and an
+	// outdated list of voters would be taken for current.
+	stale := j.staleLog()
 	voters := j.cfg.Roster.Voters()
 	if len(voters) == 0 {
 		return errors.New("the leader has not sent the configuration yet")
@@ -321,8 +326,8 @@ func (j *Joiner) requestRole() error {
 	return errors.New("the leader has not sent the last change of the configuration yet")
 }
 
-// join sends one join request to the leader, and records whether this node was admitted or has been
-// removed.
+// join sends one join request to the leader, and records whether this node was admitted or has been removed. fresh
+// tells the leader that this node has no current data.
 func (j *Joiner) join(fresh bool) (joinReply, error) {
 	reply, asked, err := j.askJoin(joinRequest{
 		Member:  peer.Member{ID: j.cfg.ID, Address: j.cfg.Address},
@@ -346,9 +351,9 @@ func (j *Joiner) join(fresh bool) (joinReply, error) {
 	return reply, j.cfg.Identity.Admitted(reply.Index, j.cfg.joinSetting(), "")
 }
 
-// askJoin sends req to the known nodes in turn, following their redirects to the leader. If none accepts
-// it, askJoin returns the first refusal that concerns this node, and the node that refused. The error
-// satisfies consensus.NotWritten only if no node knows a leader.
+// askJoin sends req to the known nodes in turn, following their redirects to the leader. If none accepts it,
+// askJoin returns the first error other than a missing or unreachable leader, together with the node whose call
+// failed with that error. The error satisfies consensus.NotWritten only if no node knows a leader.
 func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ error) {
 	if j.cfg.Leadership.Leads() {
 		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
@@ -384,7 +389,8 @@ func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ err
 	return joinReply{}, asked, fmt.Errorf("join: %w", cmp.Or(refused, unreached, last))
 }
 
-// candidates returns the nodes that may lead, or know who does.
+// candidates returns the nodes to which a join request can be sent: those that may be the leader or know the
+// leader.
 func (j *Joiner) candidates() []peer.Member {
 	var all []peer.Member
 	if l, ok := j.cfg.Leadership.Remote(); ok {

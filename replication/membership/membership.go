@@ -46,7 +46,7 @@ type Settings struct {
 	// those fields for this run. Otherwise it is nil.
 	Configured *JoinSetting
 
-	// Info returns the Status.Info of this node.
+	// Info returns the opaque bytes that this node reports to the other members as Status.Info.
 	Info func() []byte
 	// AdmitMember is called with the Info of a node that wants to join; an error refuses it.
 	AdmitMember func(info []byte) error

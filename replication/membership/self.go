@@ -61,8 +61,8 @@ func (s *Self) Confirmed() bool { return s.confirmed.Load() && !s.identity.State
 // data.
 func (s *Self) Joining() bool { return !s.Confirmed() || s.identity.State().Joining }
 
-// IsCopy reports whether the data directory was refused as a copy of a running member's directory. The
-// refusal does not apply if this process runs at that member's address.
+// IsCopy reports whether the peers have refused this node's data directory because it is a copy of a running
+// member's directory. The refusal does not apply if this process runs at that member's address.
 func (s *Self) IsCopy() bool {
 	stored := s.identity.State()
 	return stored.CopyOf != "" && s.address != stored.CopyOf && s.address != stored.Members[s.id]
@@ -101,8 +101,8 @@ func (s *Self) Configured(index uint64, servers []raft.Server) error {
 	return s.identity.Configured(index, servers)
 }
 
-// learn stores the tombstones and rulings that a peer has sent. It ignores write errors, which the stable
-// store reports itself.
+// learn stores what a peer has reported about removed members (removed) and about the reasons why members were
+// demoted or promoted (rulings). It ignores write errors, which the stable store reports itself.
 func (s *Self) learn(removed map[string]identity.Removal, rulings map[string]identity.Ruling) {
 	if len(removed) > 0 && s.identity.Learn(removed) == nil {
 		s.update()

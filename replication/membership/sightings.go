@@ -13,9 +13,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A holder is a node that has the data of a cluster to which this node does not belong. This node learns of
-// a holder when the holder calls it or answers at a configured address, or when a peer reports it. An empty
-// node joins the holder's cluster. A node that already has data regards the holder as a rival.
+// A holder is a node that has the data of a cluster to which this node does not belong. This node learns of a
+// holder when the holder calls it or answers at a configured address, or when a peer reports it. An empty node
+// joins the holder's cluster. A node that already has data regards the holder as a rival, and warns the operator
+// (see Gossip.Rivals).
 
 // sightingTTL is how long a node is remembered after it was last heard from. A running member calls the
 // voters and its configured peers at least once per gossipPeriod.
@@ -48,7 +49,7 @@ type sightings struct {
 	byNode map[string]sighting
 }
 
-// note stores a sighting, unless a newer one is known.
+// note stores s, unless a newer sighting of the same node is already stored.
 func (all *sightings) note(s sighting) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -132,8 +133,9 @@ func (g *Gossip) learnSightings(reported []sighting, sent time.Time) {
 	}
 }
 
-// holders returns the recently seen nodes that have the data of a cluster to which this node does not
-// belong. While this node has no cluster id, its fellow founders are omitted.
+// holders returns the recently seen nodes that have the data of a cluster to which this node does not belong. While
+// this node has no cluster id, the nodes with which it is founding a cluster are omitted, since they may merely
+// have learned the id first.
 func (g *Gossip) holders() []sighting {
 	cluster := g.cfg.Identity.State().Cluster
 	return slices.DeleteFunc(g.sightings.outside(cluster), func(s sighting) bool {
@@ -161,8 +163,8 @@ func (g *Gossip) Rivals() string {
 		"To keep both clusters, give them different addresses in CLUSTER_PEERS", names(rivals))
 }
 
-// Contested returns the warning of Rivals if the other cluster may be serving clients too, because this
-// cluster's members are not a majority of the configured peers. Otherwise it returns "".
+// Contested returns the same warning as Rivals, but only if this cluster's members are not a majority of the
+// configured peers. In that case the other cluster may be serving clients too. Otherwise Contested returns "".
 func (g *Gossip) Contested() string {
 	if rivals := g.Rivals(); rivals != "" && g.outnumbered() {
 		return rivals
@@ -179,9 +181,10 @@ func (g *Gossip) outnumbered() bool {
 // configuredPeers returns the other nodes of CLUSTER_PEERS and CLUSTER_JOIN, omitting the ids for which
 // except returns true.
 func (g *Gossip) configuredPeers(except func(id string) bool) []peer.Member {
-	// Addresses from CLUSTER_JOIN have no id to pass to except. They are included only while this node is
-	// the sole member, since it has otherwise joined them already, or while it is an empty node of an
-	// elastic cluster, which has no other way to learn of its removal.
+	// Addresses from CLUSTER_JOIN have no id to pass to except, and are included in only two cases. The first case
+	// is that this node is the sole member; with more members, it has already joined the nodes at those addresses.
+	// The second case is that this node has no configuration and the cluster is elastic, because the node then has
+	// no other way to learn that it was removed.
 	members := len(g.cfg.Roster.Servers())
 	joining := members == 1 || members == 0 && g.cfg.elastic()
 	return slices.DeleteFunc(g.cfg.contacts(), func(m peer.Member) bool {

@@ -26,7 +26,7 @@ type Status struct {
 	DisplayInfo []byte
 }
 
-// RoleHalted is the role of a member that has halted because its data differs.
+// RoleHalted is the role of a member that has halted because its data has diverged from the other members' data.
 const RoleHalted = "halted"
 
 // info is the reply of peer.MethodInfo.

@@ -40,8 +40,7 @@ func errCopy(id, recorded string) error {
 		"DATA_DIR", id, recorded)
 }
 
-// twins remembers the processes that have called in the name of each member. It is safe for
-// concurrent use.
+// twins remembers the processes that have called this node with each member's id. It is safe for concurrent use.
 type twins struct {
 	mu      sync.Mutex
 	callers map[string]*callers // keyed by member id
@@ -59,13 +58,13 @@ type callers struct {
 	// silentSince is when the member's address first failed to answer while mover was waiting.
 	silentSince time.Time
 
-	// copyAddress is the address of a process that runs on a refused copy of the member's data directory,
-	// and copyHeard is when that process was last reported.
+	// copyAddress is the address of a process that was refused because it runs on a copy of the member's data
+	// directory. copyHeard is when that process was last reported.
 	copyAddress string
 	copyHeard   time.Time
 }
 
-// with calls f, under the lock, with the callers of the member with the given id.
+// with calls f with t.callers[id], which it creates if necessary. It holds t.mu during the call.
 func (t *twins) with(id string, f func(*callers)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,13 +111,14 @@ func (t *twins) silence(id string, mover uint64) (d time.Duration) {
 	return d
 }
 
-// noteCopy records that a process at address runs on a refused copy of the data directory of member id.
+// noteCopy records that the process at address was refused because it runs on a copy of the data directory of
+// member id.
 func (t *twins) noteCopy(id, address string) {
 	t.with(id, func(c *callers) { c.copyAddress, c.copyHeard = address, time.Now() })
 }
 
-// copies returns, by member id, the addresses of the processes that were recently reported to run on a
-// refused copy of a data directory.
+// copies returns, by member id, the address of each recently reported process that was refused because it runs on a
+// copy of that member's data directory.
 func (t *twins) copies() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -185,8 +185,8 @@ func (g *Gossip) yield(recorded string) error {
 	return g.cfg.Self.markCopy(recorded)
 }
 
-// reportCopy tells the voters that this process runs on a refused copy of a data directory. It always
-// returns the error that explains the refusal.
+// reportCopy tells the voters that this process was refused because it runs on a copy of a member's data directory,
+// so that the voters can warn the operator. It always returns the error that explains the refusal.
 func (g *Gossip) reportCopy() error {
 	helloAll(g.cfg.Roster.OtherVoters(), func(v peer.Member) (helloReply, error) {
 		ctx, cancel := g.cfg.Port.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe, peer.CallTrips)
@@ -202,8 +202,8 @@ func (g *Gossip) ServeCopy(_ context.Context, from, address string) (struct{}, e
 	return struct{}{}, nil
 }
 
-// Copies returns a warning about the processes that run on a refused copy of a member's data directory, or
-// "" if there are none.
+// Copies returns a warning about the processes that were refused because they run on a copy of a member's data
+// directory, or "" if there are none.
 func (g *Gossip) Copies() string {
 	copies := g.twins.copies()
 	if len(copies) == 0 {

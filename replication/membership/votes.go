@@ -15,8 +15,8 @@ import (
 // Raft's configuration does not say why a member is a non-voter. The leader therefore records the reason as
 // an identity.Ruling when it demotes a member, and gossip spreads the ruling to the other nodes.
 
-// suspend demotes the member with the given id because it has lost data. The reason is stored first, so
-// that such a demotion is never left without its ruling.
+// suspend demotes the member with the given id because it has lost data. The reason is stored before the demotion,
+// because the leader promotes a member again by itself only if it finds that reason.
 func (a *Admin) suspend(ctx context.Context, id string) error {
 	a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", id)
 	if err := a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex() + 1, Vote: identity.Suspended}); err != nil {
