@@ -1,4 +1,4 @@
-// Package logpart is the format in which a continuous backup stores the log.
+// Package logpart implements the format in which a continuous backup stores the log.
 package logpart
 
 import (
@@ -109,5 +109,6 @@ func cutEntry(b []byte, l *raft.Log) (size int, err error) {
 	return n + int(length), nil
 }
 
-// checksum returns the checksum of an encoded entry. The result is never 0.
+// checksum returns the checksum of an encoded entry. The result is never 0, because 0 stands for an unknown
+// checksum.
 func checksum(entry []byte) uint32 { return max(1, crc32.Checksum(entry, castagnoli)) }

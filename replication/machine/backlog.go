@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// Backlog measures what was applied since the last snapshot began.
+// Backlog measures the log entries that were applied since the last snapshot began.
 type Backlog struct {
 	grown task.Signal
 
@@ -27,13 +27,14 @@ type Growth struct {
 // Reaches reports whether g has reached limit in either Bytes or Replay.
 func (g Growth) Reaches(limit Growth) bool { return g.Bytes >= limit.Bytes || g.Replay >= limit.Replay }
 
-// entryOverhead is about what an entry takes in the log in addition to its data.
+// entryOverhead is the approximate number of bytes that an entry occupies in the log in addition to its data.
 const entryOverhead = 64
 
 // cooldownFactor is the pause after a snapshot, as a multiple of the time that the snapshot took.
 const cooldownFactor = 3
 
-// add counts an entry that was applied.
+// add adds an applied entry to the backlog. data is the size of the entry's data in bytes, and took is the time
+// that applying the entry took.
 func (b *Backlog) add(data int, took time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

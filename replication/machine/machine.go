@@ -1,5 +1,6 @@
-// Package machine applies the log to a StateMachine. It applies no batch twice, tracks the
-// applied position, and prefixes snapshots with the state of replication itself.
+// Package machine applies the log to a StateMachine. It ensures that a resent batch of writes is not applied twice,
+// and tracks the position of the last applied entry. It also prefixes each snapshot with a header that holds that
+// position, the cluster id and the table of applied batches.
 package machine
 
 import (
@@ -42,9 +43,10 @@ type StateMachine interface {
 	Snapshot(whole bool) (
 		persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 	)
-	// Restore replaces the state by what persist wrote and attached. If it fails, the
-	// state is unchanged, or else Apply and Snapshot fail until a Restore succeeds.
-	// It need not read all of r, which may be storage.Files.
+	// Restore replaces the state with the content of r, which is what the persist function of Snapshot wrote and
+	// attached. If Restore fails, either the state is unchanged, or Apply and Snapshot fail until a later Restore
+	// succeeds. Restore need not read all of r. r may implement storage.Files, which allows the snapshot's files to
+	// be hard-linked.
 	Restore(r io.Reader) error
 }
 
@@ -72,8 +74,8 @@ type Config struct {
 // Machine adapts a StateMachine to raft.BatchingFSM, whose methods must be called from one
 // goroutine. The exported fields are safe for concurrent use.
 //
-// It needs no raft.ConfigurationStore: a batching FSM gets configuration
-// entries through ApplyBatch, and raft advances its snapshot index by them.
+// Machine need not implement raft.ConfigurationStore. A batching FSM receives configuration entries through
+// ApplyBatch, and raft counts those entries when it determines the index of a snapshot.
 type Machine struct {
 	Applied  Watermark
 	Sessions session.Table
@@ -160,8 +162,8 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// Finish applies the entries of log up to index last, after raft has been shut down. It first forgets an earlier
-// failure, so the state machine decides whether it can continue.
+// Finish applies the entries of log up to index last, after raft has been shut down. It does so even if an earlier
+// entry has failed, and leaves it to the state machine to return an error if it cannot continue.
 func (m *Machine) Finish(log raft.LogStore, last uint64) error {
 	m.failed = false
 	for index := m.Applied.Index() + 1; index <= last; index++ {
@@ -185,8 +187,8 @@ func (m *Machine) fail(err error) {
 	}
 }
 
-// assertOrder stops the node if raft passes an entry that is not after the previous one: applying
-// it would change the data of this node alone.
+// assertOrder reports a fatal error unless index is greater than the index of the previous entry that raft has
+// passed. Applying an entry twice or out of order would make this node's data diverge from the other nodes' data.
 func (m *Machine) assertOrder(index uint64) {
 	if index <= m.last && !m.failed {
 		m.fail(fmt.Errorf("apply entry %d: entry %d is applied already", index, m.last))
@@ -239,8 +241,8 @@ func (m *Machine) applyBatches(at session.Position, data []byte) (results [][]by
 	return results, false, nil
 }
 
-// open applies the opening entry of a term. The first such entry sets the cluster id, and later opening
-// entries only repeat it.
+// open applies an opening entry, which is the entry that each leader writes at the beginning of its term. data
+// holds the cluster id. The first opening entry in the log sets the id, and later opening entries only repeat it.
 func (m *Machine) open(data []byte) error {
 	var id peer.ClusterID
 	if len(data) != len(id) {

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// RequireWhole forces all snapshots to be whole, so that other nodes can restore them, until release is
-// called. It may be called from any goroutine.
+// RequireWhole forces all snapshots to be whole until release is called. A whole snapshot is one that other nodes
+// can restore, whatever their version. RequireWhole may be called from any goroutine.
 func (m *Machine) RequireWhole() (release func()) {
 	m.whole.Add(1)
 	return func() { m.whole.Add(-1) }

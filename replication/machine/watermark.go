@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// Watermark is how far the log was applied. Any number of goroutines can wait for it.
+// Watermark holds the position of the last applied log entry. Any number of goroutines can wait for the watermark
+// to reach an index.
 type Watermark struct {
 	index watermark.Mark
 

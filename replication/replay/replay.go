@@ -54,7 +54,8 @@ func (p *Replay) entry(l *raft.Log) error {
 	return p.failed
 }
 
-// ErrOtherHistory is returned for a part of the log that does not follow what was applied.
+// ErrOtherHistory is returned for a logpart.Part that comes from a diverged log, and so does not continue the
+// entries that were already applied.
 var ErrOtherHistory = errors.New("this part of the log does not follow the one before")
 
 // Log applies the entries of part that are not applied yet. It returns ErrOtherHistory if the checksums
@@ -80,9 +81,9 @@ func (p *Replay) Log(part *logpart.Part) error {
 	})
 }
 
-// Folder applies the data directory of a stopped replica: the newest snapshot, and the whole log
-// after it. That includes entries that are not known to be committed, because they may have been
-// acknowledged. It works on a copy in the empty directory work.
+// Folder applies the data directory of a stopped replica: the newest snapshot, and the whole log after it. That
+// includes entries that are not known to be committed, because they may have been acknowledged. Folder leaves dir
+// unchanged: it copies dir into work, which must be an empty directory, and opens the copy.
 func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	if err := storage.Copy(dir, work); err != nil {
 		return fmt.Errorf("copy the log: %w", err)

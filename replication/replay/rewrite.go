@@ -8,13 +8,14 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// RewriteSnapshot changes the newest snapshot in a data directory that no process uses. It
-// restores the newest intact snapshot into sm, calls change, writes the result as a
-// snapshot of the same entry, and removes all others.
+// RewriteSnapshot changes the newest snapshot in a data directory that no process uses. It restores the newest
+// intact snapshot into sm, calls change, writes the result as a new snapshot with the same index and term, and
+// removes all other snapshots.
 //
-// Later entries of the log are then applied to the result, so the change must allow that.
-// After a crash or an error, the old snapshots remain, or the new one is complete. The
-// error is storage.ErrNoSnapshot if there is none, and wraps storage.ErrDamaged if none is intact.
+// When the node starts, it applies the later log entries to the changed state, so change must leave a state to
+// which these entries can be applied. After a crash or an error, either the old snapshots remain or the new
+// snapshot is complete. The error is storage.ErrNoSnapshot if dir has no snapshot, and wraps storage.ErrDamaged if
+// no snapshot is intact.
 func RewriteSnapshot(dir string, sm machine.StateMachine, log *slog.Logger, change func() error) error {
 	s, err := storage.OpenSnapshots(dir, log)
 	if err != nil {

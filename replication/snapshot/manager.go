@@ -23,7 +23,8 @@ import (
 type Retention struct {
 	// LogBytes limits the size of the log on disk. The default is 1 GiB.
 	LogBytes uint64
-	// KeepLog keeps all entries that LogBytes allows, until the first call of Manager.KeepLog.
+	// KeepLog, if true, keeps as many log entries as LogBytes allows, until the first call of Manager.KeepLog says
+	// which entries are needed.
 	KeepLog bool
 	// TrailingLogs is the maximum number of entries to keep before a snapshot's index. By default only
 	// LogBytes limits them.
@@ -77,8 +78,8 @@ func (r Retention) firstWanted() uint64 {
 	return math.MaxUint64
 }
 
-// CompactAtStart shrinks the log before raft starts. The newest snapshot is not verified yet, so all
-// entries after the older snapshot are kept.
+// CompactAtStart shrinks the log before raft starts. The newest snapshot is not verified yet, so all entries after
+// the older of the two retained snapshots are kept, in case raft has to fall back to that snapshot.
 func CompactAtStart(store *storage.Store, r Retention) error {
 	_, older, err := store.SnapshotIndexes()
 	if err != nil {
@@ -96,13 +97,13 @@ func (m *Manager) Start() {
 // Take takes a snapshot; see consensus.Raft.Snapshot.
 func (m *Manager) Take(ctx context.Context) error { return m.cfg.Raft.Snapshot(ctx) }
 
-// Trim takes a snapshot and removes the older ones, which can hold files that the state
-// machine has deleted. It verifies the new snapshot before it removes any. A snapshot
-// that is being sent to a follower is removed afterwards.
+// Trim takes a snapshot and removes the older snapshots, whose hard links can keep files on disk that the state
+// machine has deleted. It verifies the new snapshot before it removes any older snapshot. A snapshot that is being
+// sent to a follower is removed when the transfer ends.
 func (m *Manager) Trim(ctx context.Context) error {
 	take := m.Take
 	if m.cfg.DiskNearlyFull() {
-		take = m.cfg.Raft.WholeSnapshot // A whole snapshot holds no deleted data.
+		take = m.cfg.Raft.WholeSnapshot // Unlike an ordinary snapshot, this kind never holds deleted data.
 	}
 	if err := take(ctx); err != nil {
 		return err
@@ -127,7 +128,8 @@ func (m *Manager) keepNewest(ctx context.Context) error {
 	return m.cfg.Storage.Trim(ctx)
 }
 
-// compactPeriod is how often the size of the log is checked if no segment is added.
+// compactPeriod is the interval between checks of the log's size. The size is also checked whenever a segment is
+// added.
 const compactPeriod = time.Second
 
 // limitLog keeps the log within its limit.
@@ -150,7 +152,8 @@ func (m *Manager) limitLog() {
 // compactLog removes entries that no member needs, until the log takes at most limit bytes.
 func (m *Manager) compactLog(limit uint64) error {
 	needed := m.cfg.Raft.FirstNeeded(m.cfg.LogBytes)
-	// Keep all unapplied entries too, because the newest snapshot may not have been restored.
+	// Keep all unapplied entries too. The newest snapshot on disk may cover them, but the state machine may not
+	// have restored that snapshot.
 	needed = min(needed, m.cfg.Machine.Applied.Index()+1)
 	return m.cfg.Storage.CompactLog(limit, needed, m.wanted.Load())
 }

@@ -26,10 +26,11 @@ const (
 	retryPause = time.Second
 )
 
-// threshold returns two sizes of the backlog for a snapshot that would write cost bytes. At due, the
-// snapshot should be taken. At urgent, it can no longer wait for other members to finish theirs. The sizes
-// leave room in the log for the entries of two snapshot intervals, plus the entries that arrive while the
-// third snapshot is written.
+// threshold returns two limits for the backlog, which is the part of the log that was applied since the last
+// snapshot. cost is the number of bytes that a snapshot would write. When the backlog reaches due, a snapshot
+// should be taken. When the backlog reaches urgent, this node no longer waits for other members to finish their
+// snapshots. The limits leave room in the log for the entries of two snapshot intervals, plus the entries that
+// arrive while the third snapshot is written.
 func (r Retention) threshold(cost int64) (due, urgent machine.Growth) {
 	urgent = machine.Growth{Bytes: r.LogBytes / 4, Replay: maxReplay}
 	due = machine.Growth{Bytes: urgent.Bytes / 3 * 2, Replay: urgent.Replay / 3 * 2}
@@ -51,7 +52,8 @@ func (m *Manager) threshold() (due, urgent machine.Growth) {
 	return m.cfg.threshold(cost)
 }
 
-// schedule takes a snapshot whenever one is due. raft itself takes none.
+// schedule takes a snapshot whenever a snapshot is due, until Config.Tasks ends. Raft's own snapshot schedule is
+// disabled.
 func (m *Manager) schedule() {
 	count, idle := time.NewTimer(m.cfg.nextCount()), time.NewTicker(idlePeriod)
 	defer count.Stop()
@@ -59,8 +61,8 @@ func (m *Manager) schedule() {
 	var last machine.Growth // the backlog at the previous tick of the idle ticker
 	for backlog := &m.cfg.Machine.Backlog; ; {
 		limit, urgent := m.threshold()
-		// During the cooldown, only the size of the backlog can trigger a snapshot. A long replay time may
-		// just mean that the machine is busy, which more snapshots would not help.
+		// During the cooldown that follows each snapshot, only the backlog's size in bytes can trigger a snapshot.
+		// A long replay time may just mean that the machine is busy, which more snapshots would not help.
 		var cooled <-chan time.Time
 		if cooldown := backlog.Cooldown(); cooldown > 0 {
 			limit.Replay, cooled = math.MaxInt64, time.After(cooldown)
@@ -87,7 +89,8 @@ func (m *Manager) schedule() {
 	}
 }
 
-// takeInTurn takes a snapshot once it is this member's turn, or once the backlog has reached urgent.
+// takeInTurn takes a snapshot. Members take their snapshots one at a time, so takeInTurn first waits for this
+// member's turn, unless the disk is nearly full or the backlog reaches the limit urgent.
 func (m *Manager) takeInTurn(urgent machine.Growth) {
 	take := m.Take
 	if m.cfg.DiskNearlyFull() {

@@ -43,8 +43,9 @@ func (m *Manager) awaitTurn(limit machine.Growth) {
 	}
 }
 
-// hasTurn reports whether this member may write a snapshot now: no other member is writing one, and no
-// member with a higher priority is waiting.
+// hasTurn reports whether this member may write a snapshot now: no other member is writing one, and no member with
+// a higher priority is waiting. Followers have priority over the leader, and among followers the lowest id has
+// priority.
 func (m *Manager) hasTurn() bool {
 	leads := m.cfg.Raft.Leadership.Leads()
 	for _, other := range m.cfg.Members(m.cfg.Tasks) {

@@ -8,9 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Applied is a file with the position of the newest entry that was applied, and so is certainly
-// committed. It is never synced: it outlives the process, and after a power failure it may have
-// an older position or none.
+// Applied is a file that holds the position of the last applied entry, which is therefore known to be committed.
+// The file is never synced. Its content survives a crash of the process, but after a power failure the file may
+// hold an older position or no position.
 type Applied struct {
 	file        *os.File // nil if the storage is in memory
 	index, term uint64
@@ -32,7 +32,8 @@ func openApplied(dir string) (*Applied, error) {
 // Position returns the last stored position, or zero.
 func (a *Applied) Position() (index, term uint64) { return a.index, a.term }
 
-// Note stores a position, unless a later one is known. It is called from one goroutine.
+// Note stores index and term as the position of the last applied entry, unless a later position is already stored.
+// It must be called from one goroutine.
 func (a *Applied) Note(index, term uint64) {
 	if a.file == nil || index <= a.index {
 		return

@@ -19,7 +19,8 @@ func (s *Snapshots) outdated(n snapshotName) bool {
 	return n.compare(s.oldestKept) < 0
 }
 
-// check verifies the newest snapshot, even if it is so damaged that it is not listed.
+// check verifies the checksums of the newest snapshot, even if the snapshot is so damaged that List omits it. See
+// Store.Check for the meaning of pace.
 func (s *Snapshots) check(pace func() error) error {
 	names, err := s.names()
 	if err != nil || len(names) == 0 {
@@ -58,7 +59,8 @@ func (s *Log) check(pace func() error) error {
 	return nil
 }
 
-// checkEntry verifies an entry. It tries twice, because the end of the log may be changing.
+// checkEntry verifies the entry at index. It tries twice, because a read can fail spuriously while the end of the
+// log is being truncated or rewritten.
 func (s *Log) checkEntry(index uint64) (err error) {
 	for range 2 {
 		var l raft.Log

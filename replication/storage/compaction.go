@@ -14,8 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// Compaction does not delete every entry before a snapshot. Such entries are still needed by lagging
-// members, and by the older snapshot if the newest is damaged:
+// Compaction does not delete every entry that the newest snapshot covers. Lagging members still need such entries,
+// and so does this node if the newest snapshot is damaged and it must fall back to the older snapshot. The rules
+// are:
 //
 //   - entries after the older snapshot, and entries that are not in the continuous backup yet,
 //     are kept, up to the log's size limit;
@@ -152,8 +153,9 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	return snapshots[0].Index, older, err
 }
 
-// CompactLog deletes old entries so that the log takes at most logBytes. Entries from index needed on are
-// always kept, and entries from index wanted on are kept if logBytes allows it.
+// CompactLog deletes old entries so that the log takes at most logBytes. The parameters needed and wanted are log
+// indexes. Entries at or after needed are always kept, and entries at or after wanted are kept if logBytes allows
+// it.
 //
 // The last entry of the newest snapshot is kept too. A follower that installs this snapshot continues from
 // that entry, and once a later snapshot exists, raft can find the entry's term only in the log.
@@ -173,11 +175,12 @@ func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	return s.Log.compact(min(last, needed-1))
 }
 
-// SmallLog returns the size up to which a log that is limited to logBytes keeps entries that no snapshot or
-// backup needs.
+// SmallLog returns the log size in bytes below which compaction keeps even the entries that no snapshot or backup
+// needs. logBytes is the configured size limit of the log.
 func SmallLog(logBytes uint64) uint64 { return min(logBytes, SmallLogBytes) }
 
-// segmentBytes returns the size of the log's files, which are deleted as a whole.
+// segmentBytes returns the size of each segment file for a log that is limited to logBytes. Compaction frees disk
+// space only by deleting entire segments.
 func segmentBytes(logBytes uint64) uint64 { return max(SmallLog(logBytes)/8, logBytes/256) }
 
 // LogBytes returns the size of the log on disk, or 0 if the log is in memory.

@@ -18,8 +18,8 @@ const sumBytes = 8
 
 var errSum = fmt.Errorf("%w: the checksum is wrong", ErrDamaged)
 
-// withChecksums returns copies of the entries with checksums in their extensions. raft-wal
-// verifies its own checksums only at the end of the log, when it is opened.
+// withChecksums returns copies of logs that each have a checksum in the Extensions field. The checksums of raft-wal
+// are not enough, because raft-wal verifies them only when it opens the log, and only for the end of the log.
 func withChecksums(logs []*raft.Log) []*raft.Log {
 	copies, refs := make([]raft.Log, len(logs)), make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -30,7 +30,7 @@ func withChecksums(logs []*raft.Log) []*raft.Log {
 	return refs
 }
 
-// verifyChecksum checks an entry, and removes its checksum.
+// verifyChecksum verifies the checksum that withChecksums has stored in l.Extensions, and then clears that field.
 func verifyChecksum(l *raft.Log) error {
 	if len(l.Extensions) != sumBytes || binary.LittleEndian.Uint64(l.Extensions) != entrySum(l) {
 		return errSum
@@ -51,8 +51,9 @@ func entrySum(l *raft.Log) uint64 {
 	return d.Sum64()
 }
 
-// placeholder is what raft gets instead of an entry that cannot be read, because an error would
-// make it panic. The state machine refuses it, and the transport does not send it.
+// placeholder returns the entry that raft is given when the entry at index cannot be read. Returning an error
+// instead would make raft panic. The state machine refuses to apply a placeholder, and the transport does not send
+// it.
 func placeholder(index uint64) raft.Log { return raft.Log{Index: index, Type: raft.LogCommand} }
 
 // IsPlaceholder reports whether l is a placeholder for a damaged entry.

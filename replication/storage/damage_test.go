@@ -109,7 +109,8 @@ func prefix(t *testing.T, path string) []byte {
 	return b
 }
 
-// copyDamaged copies a directory with a bit flipped in one of its files.
+// copyDamaged copies the directory at path from to the path to. In the copy of the file called name, it flips one
+// bit of the byte at offset at.
 func copyDamaged(t *testing.T, from, to, name string, at int) {
 	t.Helper()
 	must(t, filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {

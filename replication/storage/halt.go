@@ -8,8 +8,8 @@ import (
 // haltFile is the name of the file that marks a halted node.
 const haltFile = "HALTED"
 
-// Halt records that the data of a node differs from the data of the other members. A Store with a Halt
-// removes no snapshot.
+// Halt records that the data of a node differs from the data of the other members. Once a Halt is stored, the Store
+// no longer removes any snapshots.
 type Halt struct {
 	Offset uint64 `json:"offset"` // the state machine's offset at which the difference was found
 	Reason string `json:"reason"`
@@ -26,7 +26,8 @@ func (s *Store) Halt() *Halt {
 	return s.disk.halt.Load()
 }
 
-// SetHalt stores h durably. It takes effect in this process even if that fails. The Store must be on disk.
+// SetHalt writes h to disk durably. Even if the write fails, h takes effect until the process exits. SetHalt must
+// not be called on an in-memory Store.
 func (s *Store) SetHalt(h Halt) error {
 	s.disk.halt.Store(&h)
 	return smallFile(filepath.Join(s.cfg.Dir, haltFile)).write(h)
@@ -47,7 +48,8 @@ func (s *Store) loadHalt() error {
 	return err
 }
 
-// afterHalt reports whether a snapshot is newer than the data with which the node has halted.
+// afterHalt reports whether the node has halted and snapshot n has a higher index than the last entry that the node
+// applied.
 func (s *Snapshots) afterHalt(n snapshotName) bool {
 	h := s.halt.Load()
 	return h != nil && h.Index > 0 && n.index > h.Index

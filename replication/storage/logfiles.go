@@ -18,8 +18,8 @@ import (
 // of them open.
 const maxOpenSegments = 8
 
-// logFiles opens the files of the log. It waits if the process has too many open files,
-// because raft-wal could not continue without its segment.
+// logFiles is the file system through which raft-wal opens the log's segments. If the process has too many open
+// files, logFiles waits and retries, because raft-wal cannot continue after it has failed to open a segment.
 type logFiles struct {
 	types.VFS
 	failpoint failpoint.Hook
@@ -58,7 +58,8 @@ func (l *logFiles) reopen(f *segmentFile) error {
 	return l.add(f, func() (types.WritableFile, error) { return l.VFS.OpenWriter(f.dir, f.name) })
 }
 
-// add opens a segment, unless it is open, and closes the oldest one if there are too many.
+// add calls open to open the file of segment f, unless that file is already open. If too many segments are open, it
+// closes the synced segment that has been open longest.
 func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

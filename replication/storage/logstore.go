@@ -14,14 +14,15 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// monotonicLog is a log without gaps. raft empties it when it installs a snapshot, because the
-// next entry may not follow the last one; see Installed.
+// monotonicLog is a log store that allows no gaps between indexes. Raft empties such a store when it installs a
+// snapshot, because the first entry after the snapshot may not directly follow the last stored entry; see
+// Log.Installed.
 type monotonicLog interface {
 	raft.LogStore
 	raft.MonotonicLogStore
 }
 
-// memoryLog is raft's in-memory log. Only a single node uses it, which never installs a
+// memoryLog is raft's in-memory log store. It is used only by a node without peers, which never installs a
 // snapshot.
 type memoryLog struct{ *raft.InmemStore }
 
@@ -31,9 +32,11 @@ func (memoryLog) IsMonotonic() bool { return true }
 // Log is the raft.LogStore. It ends the process after a failed write, because the entries may or may not be on disk.
 type Log struct {
 	monotonicLog
-	recent     recent
-	writing    sync.Mutex // held while entries are stored or deleted
-	installed  uint64     // the snapshot index after which Installed has kept entries, or 0; guarded by writing
+	recent  recent
+	writing sync.Mutex // held while entries are stored or deleted
+	// installed is the index that was passed to Installed if the log had entries after that index, and otherwise 0.
+	// It makes DeleteRange ignore raft's attempt to empty the log. It is guarded by the mutex writing.
+	installed  uint64
 	fatal      func(error)
 	end        atomic.Uint64 // index of the last entry
 	lastAtOpen uint64        // index of the last entry when the log was opened
@@ -155,8 +158,8 @@ func (s *Log) Compacted(index uint64) bool {
 	return err == nil && (first == 0 || index < first)
 }
 
-// Installed deletes the entries up to index, which a snapshot from another member has replaced and which
-// may never have been committed.
+// Installed is called after a snapshot from another member was installed at index. It deletes the entries up to
+// index, which the snapshot replaces and which may never have been committed.
 //
 // Raft 1.7.3 empties the whole log next, but still believes that it has the entries after the snapshot, and
 // could become the leader without them. If there are such entries, Installed therefore makes that

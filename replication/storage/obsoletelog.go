@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// dropObsoleteLog empties the log if it ends before the newest snapshot or conflicts with it. Raft does the
-// same after installing a snapshot, but the node may have been killed in between, and the old entries may
-// never have been committed. If the newest snapshot cannot be read, the log is kept for use with an older
+// dropObsoleteLog empties the log if it ends before the newest snapshot or conflicts with it. Raft does the same
+// after installing a snapshot, but the node may have been killed before raft emptied the log, and the old entries
+// may never have been committed. If the newest snapshot cannot be read, the log is kept for use with an older
 // snapshot.
 func (s *Store) dropObsoleteLog() error {
 	snapshots, err := s.Snapshots.List()

@@ -82,8 +82,9 @@ func TestLogAfterInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// TestLogEndsBeforeItBegins covers a log whose last segment has lost all uncompacted entries, while the
-// snapshot still includes them.
+// TestLogEndsBeforeItBegins covers a log whose last segment has lost all entries that were not compacted, so that
+// its last index is lower than its first index. The snapshot includes the lost entries, so the storage must still
+// open.
 func TestLogEndsBeforeItBegins(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)

@@ -12,8 +12,8 @@ const (
 	recentBytes   = 8 << 20
 )
 
-// recent caches the newest entries of the log with their checksums. Every entry is read soon after
-// it was written: to send it to each follower, to apply it, and to compare it with the next.
+// recent caches the newest entries of the log with their checksums. Every entry is read soon after it was written:
+// to send it to each follower, to apply it, and for the consistency check when the next entry is appended.
 type recent struct {
 	mu      sync.RWMutex
 	entries [recentEntries]raft.Log // a ring buffer addressed by log index; an empty slot has Index 0
@@ -31,7 +31,8 @@ func (r *recent) add(logs []*raft.Log) {
 	}
 }
 
-// trim keeps the newest entries that fit recentBytes. It is called with mu held.
+// trim evicts entries so that the remaining entries fit in recentBytes, and prefers to keep newer entries. newest
+// is the index of the last entry. The caller must hold mu.
 func (r *recent) trim(newest uint64) {
 	room := recentBytes
 	for age := range uint64(recentEntries) {
@@ -43,7 +44,7 @@ func (r *recent) trim(newest uint64) {
 	}
 }
 
-// get copies an entry to l, and reports whether it is cached.
+// get copies the cached entry at index to l. It returns false if that entry is not cached.
 func (r *recent) get(index uint64, l *raft.Log) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -19,7 +19,7 @@ import (
 // endian). Writes are atomic: after a crash the file has either the old or the new value.
 type smallFile string
 
-// read reads the value into v, and reports whether there is one.
+// read verifies the file's checksum and decodes its JSON value into v. It reports whether the file exists.
 func (f smallFile) read(v any) (exists bool, err error) {
 	b, err := os.ReadFile(string(f))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,10 +12,10 @@ import (
 	"testing/iotest"
 )
 
-// TestSnapshotFlippedBits flips bits in every byte of every file, one at a time: the
-// snapshot is either not listed, or its reader fails before it has handed out
-// as many bytes as the snapshot has, or (in the white space or the letter
-// case of meta.json, say) nothing has changed.
+// TestSnapshotFlippedBits flips bits in every byte of every file of a snapshot, one bit at a time. Each flip must
+// have one of three results: the snapshot is no longer listed, its reader fails before it has returned all bytes,
+// or the snapshot reads as before. The last result is possible if the flip affects, for example, only white space
+// or letter case in meta.json.
 func TestSnapshotFlippedBits(t *testing.T) {
 	dir, src := t.TempDir(), t.TempDir()
 	s := openTestSnapshots(t, dir)

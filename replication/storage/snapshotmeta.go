@@ -85,8 +85,9 @@ func (m snapshotMeta) write(dir string) error {
 	})
 }
 
-// readSnapshotMeta reads and checks the metadata of a snapshot, and the sizes of its files.
-// Attached files may have grown since.
+// readSnapshotMeta reads and verifies the metadata of the snapshot with the given id, and checks the sizes of its
+// files. An attached file may be larger than recorded, because it is a hard link to a file that may have grown
+// since.
 func readSnapshotMeta(dir, id string) (snapshotMeta, error) {
 	var m snapshotMeta
 	path := filepath.Join(dir, id, snapshotMetaFile)

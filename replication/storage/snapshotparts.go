@@ -16,8 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// Attach appends the first size bytes of f to the snapshot. They must never change; f may grow.
-// The snapshot gets a hard link to f, or a copy if that is not possible.
+// Attach appends the first size bytes of f to the snapshot. Those bytes must never change, but more bytes may be
+// appended to f. The snapshot gets a hard link to f, or a copy if that is not possible.
 func (k *snapshotSink) Attach(f *os.File, size int64) error {
 	if k.closed {
 		return errSnapshotClosed
@@ -127,8 +127,8 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 // attachBuffer is how much of a file is read at once.
 const attachBuffer = 256 << 10
 
-// readInSteps calls fn with successive chunks of f in the byte range [from, to). After every
-// durable.FlushStep bytes, it starts flushing the file passed as written to disk.
+// readInSteps calls fn with successive chunks of f in the byte range [from, to). After every durable.FlushStep
+// bytes, it starts the write-back of dirty pages for the file in the parameter written.
 func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written *os.File) error {
 	buf := make([]byte, min(attachBuffer, to-from))
 	for at, flushed := from, from; at < to; {
@@ -153,15 +153,17 @@ func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written
 	return nil
 }
 
-// knownParts lists the files that are attached to older snapshots. Those snapshots are pinned, so that no
-// new file can reuse the inode of a listed file.
+// knownParts lists the files that are attached to older snapshots. The files are recognized by their inodes. Their
+// snapshots are therefore pinned, which prevents their removal, so that no new file can reuse the inode of a listed
+// file.
 type knownParts struct {
 	ids   []string
 	parts []knownPart
 }
 
-// knownPart is an attached file of an older snapshot. Its checksum is reused, which saves
-// reading the file, and still reveals damage.
+// knownPart is a file that is attached to an older snapshot. A new snapshot that attaches the same file reuses the
+// checksum. That saves reading the file, and any damage since the older snapshot still shows as a checksum
+// mismatch.
 type knownPart struct {
 	info os.FileInfo
 	id   string
@@ -188,7 +190,8 @@ func (s *Snapshots) knownParts() *knownParts {
 	return k
 }
 
-// find returns the longest known prefix, of at most size bytes, of the file that info describes.
+// find looks for the file that info describes among the older snapshots. It returns the part that covers the most
+// bytes of that file without exceeding size, or the zero knownPart if there is no such part.
 func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
 	for _, p := range k.parts {
 		if p.size <= size && p.size >= best.size && os.SameFile(p.info, info) {
@@ -198,8 +201,8 @@ func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
 	return best
 }
 
-// syncAndSum makes the first size bytes of f durable, and returns their checksum. It reads only the bytes
-// that follow the known prefix, old.
+// syncAndSum makes the first size bytes of f durable, and returns their checksum. It reads only the bytes after the
+// first old.size bytes, whose checksum is known from an older snapshot.
 func (old knownPart) syncAndSum(f *os.File, size int64) (uint32, error) {
 	if old.info != nil && old.size == size {
 		return old.sum, nil // The older snapshot has already synced these bytes.

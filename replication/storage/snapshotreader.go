@@ -85,7 +85,7 @@ func (r *snapshotReader) Link(path string, size int64) bool {
 		return false
 	}
 	from := filepath.Join(r.dir, r.files[0].Name)
-	// A file that has grown contains more than the snapshot.
+	// Do not link a file that has grown, because the link would include bytes that are not part of the snapshot.
 	if info, err := os.Lstat(from); err != nil || info.Size() != size {
 		return false
 	}

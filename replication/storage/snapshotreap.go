@@ -17,7 +17,7 @@ func (s *Snapshots) pin(id string) {
 	s.pins[id]++
 }
 
-// unpin releases pins, and removes old snapshots.
+// unpin undoes one call of pin for each of ids, and then removes the snapshots that are too old to be retained.
 func (s *Snapshots) unpin(ids ...string) {
 	s.mu.Lock()
 	for _, id := range ids {
@@ -32,7 +32,8 @@ func (s *Snapshots) unpin(ids ...string) {
 	}
 }
 
-// trim verifies the newest snapshot, and removes all older ones. Pinned ones are removed later.
+// trim verifies the newest snapshot, and removes all older snapshots. A pinned snapshot is removed once it is
+// unpinned.
 func (s *Snapshots) trim(ctx context.Context) error {
 	metas, err := s.intact()
 	if err != nil || len(metas) == 0 {

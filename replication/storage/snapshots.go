@@ -45,8 +45,8 @@ const (
 	snapshotDataFile = "data"
 )
 
-// snapshotReserve is the space that a snapshot must leave on the disk. It is small, because the
-// log can shrink after a snapshot.
+// snapshotReserve is the number of bytes that must stay free on the disk while a snapshot is written. The reserve
+// is small, because a finished snapshot allows the log to be compacted, which frees space.
 const snapshotReserve = 32 << 20
 
 // Snapshots is a raft.SnapshotStore that keeps the newest snapshots as directories of files with
@@ -270,9 +270,8 @@ func (s *Snapshots) checkRoom() error {
 	return nil
 }
 
-// Open implements raft.SnapshotStore. The snapshot stays until the reader is
-// closed. A damaged file ends the reader with an error, before its last bytes
-// are returned.
+// Open implements raft.SnapshotStore. The snapshot is not removed until the reader is closed. If a file is damaged,
+// the reader returns an error instead of the file's last bytes.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	m, content, err := s.open(id, func(SnapshotFile) int64 { return 0 })
 	if err != nil {

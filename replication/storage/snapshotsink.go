@@ -30,7 +30,7 @@ type snapshotSink struct {
 	data    SnapshotFile // name, size and checksum of the current file
 	checked int64        // data.Size when free space was last checked
 	known   *knownParts  // nil before the first Attach
-	cuts    []int64      // sizes of the next files, if they are known
+	cuts    []int64      // sizes of the remaining files into which a received snapshot is split
 	closed  bool
 }
 
@@ -120,8 +120,8 @@ func (k *snapshotSink) write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close implements raft.SnapshotSink: it makes the snapshot durable and
-// visible, or removes it. It has no effect after Close or Cancel.
+// Close implements raft.SnapshotSink. It makes the snapshot durable and visible. If that fails, it removes the
+// unfinished snapshot. It has no effect after Close or Cancel.
 func (k *snapshotSink) Close() error {
 	if k.closed {
 		return nil

@@ -20,10 +20,10 @@ import (
 // stableStore is a raft.StableStore in bbolt, for the term, vote and identity. It ends the
 // process after a failed write.
 //
-// bbolt has checksums on two pages only. If one of those is damaged, it silently returns to the
-// state before the last write, and so could forget a vote. So everything is also written to a
-// small file, with a checksum of bbolt's file. If that does not match at a start, bbolt's file
-// is created again from the copy.
+// bbolt has checksums only on its two meta pages. If the newer meta page is damaged, bbolt silently reverts to the
+// state before the last write, and so could forget a vote. All values are therefore also written to a small file,
+// stable.copy, along with a checksum of the bbolt file. If that checksum does not match at startup, the bbolt file
+// is rebuilt from stable.copy.
 type stableStore struct {
 	*raftboltdb.BoltStore
 	path  string // path of the bbolt file
@@ -36,7 +36,8 @@ type stableStore struct {
 	copied stableCopy
 }
 
-// stableCopy holds the values of bbolt's file, and its checksum (xxhash64).
+// stableCopy is the content of stable.copy: all values in the bbolt file, and the checksum (xxhash64) of the bbolt
+// file.
 type stableCopy struct {
 	Values map[string][]byte `json:"values"`
 	Sum    uint64            `json:"sum"`

@@ -114,8 +114,8 @@ func (s *Store) open(dir string) error {
 	s.closers = append(s.closers, w.Close)
 	s.Log = newLog(w, func(err error) { s.cfg.Fatal(errors.Join(err, markUnsynced(dir))) })
 	s.Log.failpoint = s.cfg.Failpoint
-	// Detect a missing stable store now. Once a new identity has been written, the next start could not
-	// notice the loss.
+	// Detect a missing stable store now. Once the node has written its identity to a new stable store, the next
+	// start could no longer tell that the term and the vote were lost.
 	if !known && s.Log.lastAtOpen > 0 {
 		return fmt.Errorf("%w: the log exists, but the stored term and vote are missing", ErrDamaged)
 	}

@@ -63,7 +63,8 @@ func rewriteUnsynced(dir string) error {
 	return os.Remove(marker)
 }
 
-// rewriteFile writes the content of a file again, and syncs it.
+// rewriteFile overwrites the file at path with its own content and syncs it. Overwriting marks the cached pages as
+// dirty again, so that the sync really writes them to disk.
 func rewriteFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
