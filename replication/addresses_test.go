@@ -75,9 +75,8 @@ func TestNodesMove(t *testing.T) {
 	})
 }
 
-// TestLeaderHasSwappedItsAddress swaps the addresses of two nodes without updating any list of peers, so
-// that they cannot exchange hellos. One of them becomes the leader, and must release its old address
-// itself.
+// TestLeaderHasSwappedItsAddress swaps the addresses of two nodes without updating any list of peers, so that they
+// cannot exchange gossip messages. One of them becomes the leader, and must release its old address itself.
 func TestLeaderHasSwappedItsAddress(t *testing.T) {
 	if raceDetector {
 		t.Skip("see TestNodesMove")

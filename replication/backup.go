@@ -37,9 +37,9 @@ type Backup struct {
 // BackupFile is a file of a snapshot.
 type BackupFile = storage.SnapshotFile
 
-// Create takes a snapshot of everything that this node has applied, and opens it. The optional callback
-// from returns how many bytes to skip at the beginning of each file. If it skips any, the caller must
-// verify that file's checksum itself.
+// Create takes a snapshot of everything that this node has applied, and opens it. The optional callback from
+// returns how many bytes to skip at the beginning of each file. The reader cannot verify the checksum of a file
+// whose beginning is skipped, so the caller must verify that checksum.
 func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
 	take := b.raft.Snapshot
 	if from == nil {
@@ -71,7 +71,7 @@ func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Bac
 			return &Backup{content, list[0].Index, files}, nil
 		}
 		if now, listErr := b.storage.Snapshots.List(); listErr != nil || len(now) > 0 && now[0].ID == list[0].ID {
-			return nil, err // No newer snapshot has replaced this snapshot, so it is damaged.
+			return nil, err // The snapshot was not deleted in favor of a newer snapshot, so it is damaged.
 		}
 	}
 }

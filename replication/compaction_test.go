@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// cell is a state machine that keeps its last record, like a key that is
-// overwritten. It may be read at any time.
+// cell is a state machine that keeps only the last applied record, like a key that is overwritten. A test may read
+// it concurrently with Apply.
 type cell struct {
 	tape
 	restoring func() // called before each Restore; may be nil

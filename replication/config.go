@@ -22,7 +22,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
-// These types are part of this package's interface, and documented in the packages below it.
+// These aliases are part of this package's API. The subpackages that define the types document them in detail.
 type (
 	// StateMachine is the application state to which log entries are applied.
 	StateMachine = machine.StateMachine
@@ -40,7 +40,7 @@ type (
 	Reading = membership.Reading
 	// Retention configures how much of the log is kept, and when snapshots are taken.
 	Retention = snapshot.Retention
-	// Timeouts are the timers of a replica.
+	// Timeouts holds the timeouts and intervals that a replica uses.
 	Timeouts = consensus.Timeouts
 	// SyncTimes says how long writes to the log take.
 	SyncTimes = storage.SyncTimes
@@ -59,7 +59,7 @@ type Config struct {
 	// Peers with a different version are refused, because their data could diverge. If it is empty, all
 	// peers are accepted.
 	MachineVersion string
-	// LogEnds is called by Open with the last index of the log, before Machine is used.
+	// LogEnds is called by Open with the index of the last entry in the stored log, before Machine is used.
 	LogEnds func(index uint64)
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
@@ -99,7 +99,8 @@ type Disk struct {
 	// Admit is called on the leader before records are written, with the lowest urgency among those
 	// records. If it returns an error, the records are refused.
 	Admit func(write.Urgency) error
-	// Urgency classifies a record for Admit.
+	// Urgency classifies a record for Admit. The higher its urgency, the less free space a record needs to be
+	// accepted.
 	Urgency func(record []byte) write.Urgency
 	// NearlyFull reports whether disk space is low. The replica then keeps one snapshot instead of two, and
 	// a shorter log.

@@ -16,8 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// startLedger starts a single node with a ledger as its state machine. The ledger may be read while nothing
-// is being written.
+// startLedger starts a single node with a ledger as its state machine. The ledger has no lock, so a test may read
+// it only while no write is in progress.
 func startLedger(t *testing.T, dir string) (*testNode, *ledger) {
 	t.Helper()
 	l := openLedger(t, t.TempDir())

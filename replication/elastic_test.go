@@ -15,7 +15,8 @@ import (
 
 func elastic(cfg *Config) { cfg.Cluster.Permanent = []string{"n1", "n2", "n3"} }
 
-// startTransient starts nodes that are not founders. A node that has run before keeps its data directory.
+// startTransient starts the nodes with the given ids as transient members of an elastic cluster, which are members
+// only while they run. They join the three founders. A node that has run before keeps its data directory.
 func (c *testCluster) startTransient(ids ...string) {
 	for _, id := range ids {
 		if c.nodes[id] == nil {

@@ -231,8 +231,8 @@ func TestOlderLogLosesElection(t *testing.T) {
 	deaf.Store(&lagging.id)
 	propose(t, leader, "2")
 	c.crash(leader.id)
-	// The lagging node campaigns out of turn. It still receives no entries, because it could win once it
-	// had caught up.
+	// Make the lagging node start an election although there is a better candidate. The node must keep refusing
+	// entries, because it could win once it had caught up.
 	lagging.raft.Campaign(0)
 	var elected string
 	testenv.Eventually(t, "another leader", func() bool {

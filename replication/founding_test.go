@@ -54,8 +54,8 @@ func TestRestartWhileRejoining(t *testing.T) {
 	})
 }
 
-// TestRenewedNodeIsNoCopy covers a voter that has seen a higher boot number of a wiped node than the leader
-// had. The rejoined node must not be mistaken for an old copy.
+// TestRenewedNodeIsNoCopy covers a voter that has seen a higher boot number of a wiped node than the leader has
+// seen. The rejoined node must not be mistaken for an old copy.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -23,9 +23,9 @@ type Divergence struct {
 	// Found reports whether err, which Apply has returned, means that the local state is intact but differs
 	// from the leader's state. If so, it also returns the offset at which the difference was found.
 	Found func(err error) (offset uint64, found bool)
-	// Accept tells the state machine to continue applying entries although its state differs. It returns
-	// the index of the last entry that an earlier run has left in the state machine's own files, or 0 if
-	// there is none.
+	// Accept tells the state machine to continue applying entries although its state differs. It returns the index
+	// of the last entry that the state machine's own files hold from before the node was restarted, or 0 if there
+	// is none.
 	Accept func() (index uint64)
 	// Rebuild is called when an operator has decided to replace the data of this node, which has halted.
 	Rebuild func(ctx context.Context) error
@@ -84,7 +84,7 @@ func (h *Halter) Halt(offset uint64, reason error) {
 	h.once.Do(func() {
 		halt := storage.Halt{Offset: offset, Reason: reason.Error()}
 		if err := h.r.storage.SetHalt(halt); err != nil {
-			// The error is only logged, because preserve stores the halt again.
+			// It is enough to log the error, because Halter.preserve tries again to write the halt to disk.
 			h.r.cfg.Logger.Error("cannot record the halt", "error", err)
 		}
 		h.refuse(&halt)
@@ -153,9 +153,10 @@ func (h *Halter) announce(m Member) {
 	}
 }
 
-// serveHalted serves peer.MethodHalted by taking a snapshot in the background. This node may be the only
-// one left that has the acknowledged results. Without a snapshot it would replay its log after a restart,
-// and might then compute the same diverging results as the halted caller.
+// serveHalted serves peer.MethodHalted, with which another member reports that it has halted, by taking a snapshot
+// in the background. This node may be the last node whose state matches the results that clients were given.
+// Without a snapshot, this node would replay its log after a restart, and might then compute the same diverging
+// results as the halted member.
 func (h *Halter) serveHalted(_ context.Context, from string, _ struct{}) (struct{}, error) {
 	h.r.cfg.Logger.Warn("a member has halted because its data differs: taking a snapshot", "member", from)
 	h.tasks.Go(func() {
@@ -170,7 +171,8 @@ func (h *Halter) serveHalted(_ context.Context, from string, _ struct{}) (struct
 	return struct{}{}, nil
 }
 
-// preserve writes the final snapshot unless it exists. The node must have halted.
+// preserve writes the final snapshot, which holds the data of the halted node, unless that snapshot already exists.
+// The node must have halted.
 func (h *Halter) preserve() error {
 	h.preserving.Lock()
 	defer h.preserving.Unlock()
@@ -183,8 +185,8 @@ func (h *Halter) preserve() error {
 	if err := r.storage.SetHalt(halt); err != nil {
 		return err
 	}
-	// If the divergence was found while replaying the log at startup, the previous run has acknowledged
-	// later entries, which the snapshot must include.
+	// If the divergence was found while replaying the log at startup, the node has acknowledged later entries
+	// before it was restarted. Apply those entries now, because the snapshot must include them.
 	if err := r.machine.Finish(r.storage.Log, min(halt.Index, r.storage.Log.Last())); err != nil {
 		return err
 	}
@@ -245,8 +247,9 @@ func (h *Halter) serveRebuild(ctx context.Context, _ string, _ struct{}) (struct
 	return struct{}{}, fault.From(h.r.cfg.Divergence.Rebuild(ctx))
 }
 
-// othersHaveQuorum reports whether the rest of the cluster has a leader with a quorum. It asks the known
-// members instead of counting them, because the membership may have changed since this node halted.
+// othersHaveQuorum reports whether the rest of the cluster has a leader with a quorum. It asks the known members to
+// confirm the quorum instead of counting how many of them are reachable, because the membership may have changed
+// since this node halted.
 func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
 	return slices.ContainsFunc(h.others(), func(m Member) bool {
 		ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)

@@ -64,8 +64,8 @@ func (c *testCluster) found() {
 	if len(c.peers) == 1 {
 		return
 	}
-	// Wait for every node, because a node that stopped before this point would have to join like a new
-	// node.
+	// Wait for every node. If a test stopped a node before it had learned the cluster id, that node would later
+	// have to join like a new node.
 	for id, node := range c.nodes {
 		testenv.Eventually(c.t, id+" is a founder", func() bool { s := node.Status(); return s.Settled && s.Cluster != "" })
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
-// TestLateHelloReply checks that a node ignores a reply that calls it outdated if it has rejoined since it
-// sent the hello.
+// TestLateHelloReply delays the reply to a node's hello message until the node has rejoined the cluster. The reply
+// says that the node's data is outdated, which is no longer true, so the node must ignore it.
 func TestLateHelloReply(t *testing.T) {
 	var held atomic.Bool
 	tune := func(cfg *Config) {
@@ -35,8 +35,8 @@ func TestLateHelloReply(t *testing.T) {
 			}
 		}
 		held.Store(true)
-		// reads counts down to the clock read that blocks. Each hello reads the clock before and after its
-		// call.
+		// The test delays a reply by blocking in the node's clock, which sayHello reads before and after each call.
+		// reads is the number of clock reads left until a read blocks.
 		var reads atomic.Int32
 		replied, resume := make(chan struct{}), make(chan struct{})
 		release := sync.OnceFunc(func() { close(resume) })

@@ -77,7 +77,8 @@ func (n *testNode) openStorage(t *testing.T) *storage.Store {
 	return s
 }
 
-// pausable is a tape whose applies and snapshots wait while a test holds a lock.
+// pausable wraps the test state machine tape. A test can block Apply by locking applying, and the writing of
+// snapshots by locking persisting.
 type pausable struct {
 	*tape
 	applying, persisting *sync.Mutex
@@ -106,8 +107,8 @@ func pause(t *testing.T, mu *sync.Mutex) (resume func()) {
 	return resume
 }
 
-// withReplica starts a leader, and a read replica with a pausable tape. Both delete their log
-// after a snapshot. The replica refuses entries while full is set.
+// withReplica starts a leader, and a read replica whose state machine sm can be paused. Both nodes compact their
+// log after a snapshot. The replica refuses entries while full is true.
 func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, replica *testNode, sm pausable) {
 	c = startCluster(t, 1, func(cfg *Config) { cfg.Retention.TrailingLogs = 1 })
 	leader = c.leader()
@@ -195,8 +196,8 @@ func TestRestoreOfOlderSnapshot(t *testing.T) {
 	}
 }
 
-// TestEntriesBeforeTheLog sends a node entries that it has already compacted, as a leader does that has
-// missed answers. The node must acknowledge them, so that the leader can continue.
+// TestEntriesBeforeTheLog sends a node entries that it has already compacted, as a leader does after it has missed
+// the node's responses. The node must acknowledge them, so that the leader can continue.
 func TestEntriesBeforeTheLog(t *testing.T) {
 	t.Parallel()
 	c, leader, n, _ := withReplica(t, new(atomic.Bool))

@@ -141,9 +141,9 @@ func TestRestoredWaitsForItsPeers(t *testing.T) {
 	})
 }
 
-// TestRestoredYieldsToCallers checks that a restored node waits if only calls from unlisted voters show
-// that the old cluster still exists. Of the three listed peers, the restored node and an empty node form a
-// majority, and the third is down.
+// TestRestoredYieldsToCallers checks that a node that was restored from a backup refuses writes while the old
+// cluster still exists. The only sign of that cluster is calls from voters that the node's settings do not list. Of
+// the three listed peers, the restored node and an empty node form a majority, and the third peer is down.
 func TestRestoredYieldsToCallers(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -252,8 +252,8 @@ func TestReturnBeforeNewsOfRemoval(t *testing.T) {
 	})
 }
 
-// TestLateNewsOfRemoval lets a removed founder rejoin. It must remain a member when a voter that has missed
-// the rejoin sends it the old tombstone.
+// TestLateNewsOfRemoval lets a removed founder rejoin. It must remain a member when a voter that has missed the
+// rejoin sends it the outdated record of its removal.
 func TestLateNewsOfRemoval(t *testing.T) {
 	simulate(t, 5, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -20,7 +20,7 @@ func (r *Replica) openPort() (err error) {
 	}
 	r.port, err = peer.Open(cfg)
 	if err != nil && r.cfg.Alone() {
-		// A single node needs its peer port only for nodes that join.
+		// A single node needs its peer port only to let other nodes join, so it can run without the port.
 		r.cfg.Logger.Warn("no node can join: the peer port cannot be opened", "error", err)
 		cfg.Listen = func(string, string) (net.Listener, error) { return closedListener{}, nil }
 		r.port, err = peer.Open(cfg)
@@ -110,9 +110,9 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 	if r.Gossip.AwaitsAdmission(p) {
 		return peer.StatusStarting
 	}
-	// Refuse an unknown node only if there is a leader, because the local configuration may otherwise be
-	// stale. The leader itself is always accepted, since it may not have sent the configuration that lists
-	// it yet.
+	// Refuse a node that is missing from the local configuration only while a leader is known, because without a
+	// leader that configuration may be stale. The leader itself is always accepted, since the configuration that
+	// lists the leader may not have reached this node yet.
 	if leader, led := r.raft.Leadership.Leader(); led && leader.ID != p.Node && !r.raft.Roster.IsMember(p.Node) {
 		return peer.StatusUnknownMember
 	}
@@ -133,7 +133,9 @@ func (r *Replica) nodeAt(addr string) string {
 	return ""
 }
 
-// advertised returns addr, or the empty string if the system chooses the port.
+// advertised returns the address to advertise to other nodes, which is normally addr. If addr has port 0, the
+// operating system chooses the port. The result is then "", which makes the peer port advertise its listener's
+// address.
 func advertised(addr string) string {
 	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
 		return ""

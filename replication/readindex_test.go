@@ -12,8 +12,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestCallerConfirmsItsOwnRead checks that a leader whose own calls get no answers returns a read index
-// only to a voter with no newer term, and only if the two form a majority.
+// TestCallerConfirmsItsOwnRead requests a read index from a leader that cannot reach any other voter. The leader
+// may answer only if the caller is a voter, the caller's term is not newer than the leader's term, and the caller
+// and the leader together form a majority.
 func TestCallerConfirmsItsOwnRead(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{3, 5} {

@@ -46,8 +46,8 @@ func (c *testCluster) grow() {
 	}
 }
 
-// expectUnconfirmed waits until the Status.Waits of n contains the given text, and fails the test if n
-// becomes confirmed first.
+// expectUnconfirmed waits until the Status.Waits of n contains why. It fails the test if n is allowed to vote
+// (Status.Confirmed) before that.
 func expectUnconfirmed(t *testing.T, n *testNode, why string) {
 	t.Helper()
 	testenv.Eventually(t, n.id+" to say: "+why, func() bool { s := n.Status(); return s.Confirmed || strings.Contains(s.Waits, why) })
@@ -83,9 +83,9 @@ func TestStaleConfigurationConfirmsNothing(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestDivergentLogConfirmsNothing starts a node on an old copy whose log is longer than the cluster's, but
-// ends with uncommitted entries. The node must wait for the leader's log, just like a node whose log is too
-// short.
+// TestDivergentLogConfirmsNothing starts a node on an old copy of its data directory. The copy's log is longer than
+// the cluster's log, but ends with uncommitted entries. The node must wait for the leader's log, just like a node
+// whose log is too short.
 func TestDivergentLogConfirmsNothing(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -131,8 +131,8 @@ func TestDivergentLogConfirmsNothing(t *testing.T) {
 	})
 }
 
-// TestOldCopyOfSoleVoter starts a node on a copy from the time when it was the only voter. The configured
-// peers know a later boot number, so the node must join them instead of electing itself.
+// TestOldCopyOfSoleVoter starts a node on a copy of its data directory from the time when the node was the only
+// voter. The configured peers know a later boot number, so the node must join them instead of electing itself.
 func TestOldCopyOfSoleVoter(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		n1 := c.start("n1", func(cfg *Config) { cfg.Cluster.Peers = nil })
@@ -215,8 +215,9 @@ func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 	})
 }
 
-// TestOldCopyIsNoFounder checks that a node on an old copy and an empty node do not count as a majority of
-// founders without data. The node on the old copy must ask to join, and back off while there is no leader.
+// TestOldCopyIsNoFounder checks that a node that runs on an old copy of its data directory and an empty node do not
+// count as a majority of founders without data. The node on the old copy must ask to join, and back off while there
+// is no leader.
 func TestOldCopyIsNoFounder(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

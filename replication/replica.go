@@ -1,8 +1,8 @@
-// Package replication keeps one log of opaque bytes equal on all members of a cluster, with
-// hashicorp/raft. It does not interpret the data; a StateMachine does.
+// Package replication uses hashicorp/raft to replicate a log of opaque bytes to all members of a cluster. It does
+// not interpret the data; a StateMachine does.
 //
-// A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go),
-// and halts if its data differs (halt.go). Each package uses only the packages in the rows below it.
+// A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go), and halts if
+// its data has diverged from the leader's data (halt.go). Each package uses only the packages in the rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log
 //	write, read, failover, membership  group commit; the read index; replacing a leader; managing members
@@ -38,7 +38,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
-// Errors about the files of a node.
+// These errors report that the files of a node are damaged, or that they include no snapshot.
 var (
 	ErrDamaged    = storage.ErrDamaged
 	ErrNoSnapshot = storage.ErrNoSnapshot
@@ -47,7 +47,8 @@ var (
 // MaxRecordBytes is the largest record that Propose accepts.
 const MaxRecordBytes = write.MaxRecordBytes
 
-// Replica is one member's copy of the log. It and its parts are safe for concurrent use.
+// Replica is one member's copy of the log. A Replica and the components in its exported fields are safe for
+// concurrent use.
 type Replica struct {
 	Self      *membership.Self   // this node's own membership status
 	Gossip    *membership.Gossip // the periodic exchange of clocks and other state with peers
@@ -161,7 +162,7 @@ func (r *Replica) openStorage() (err error) {
 	if r.identity, err = identity.Open(r.storage.Stable, cfg.ID); err != nil {
 		return err
 	}
-	// Find damage that raft would miss, or panic on.
+	// Check the log before raft starts, because raft would overlook some kinds of damage and panic on others.
 	if err := r.storage.CheckReplay(r.identity.State().Stored); err != nil {
 		return err
 	}
@@ -205,7 +206,8 @@ func (r *Replica) openMachine() error {
 // restored is called after the state machine has restored the snapshot at index. It drops the log entries
 // that an installed snapshot replaces, and records the snapshot's cluster configuration.
 func (r *Replica) restored(index uint64) error {
-	// Once raft has started, a restored snapshot comes from the leader. Before that, it is this node's own.
+	// Once raft has started, it restores only snapshots that the leader has sent. During startup it restores a
+	// snapshot from this node's own disk.
 	if r.raft.Started() {
 		if err := r.storage.Log.Installed(index); err != nil {
 			return err
@@ -284,8 +286,8 @@ func (r *Replica) wire(reroute task.Signal) {
 // Refusal returns the reason why this node currently refuses reads and writes, or nil if it serves them.
 func (r *Replica) Refusal() error { return cmp.Or(r.Halter.Err(), r.Self.Removed(), r.Withheld()) }
 
-// Withheld returns an error while this node must not act for its cluster, even as its leader. See
-// membership.Joiner.Withheld.
+// Withheld returns an error while this node must not serve reads or writes even if it is the leader, for example
+// while it waits for its peers after a restore from a backup. See membership.Joiner.Withheld.
 func (r *Replica) Withheld() error { return r.joiner.Withheld() }
 
 // Propose appends rec to the log, from any node, and returns its result once this node has
@@ -306,23 +308,24 @@ func (r *Replica) ReadIndex(ctx context.Context) error { return r.index.Wait(ctx
 // Timeouts.CommitInterval later. It does not block.
 func (r *Replica) RefreshCommit() { r.index.RefreshCommit() }
 
-// Recovered is closed once this node has applied everything that was committed when it started.
+// Recovered returns a channel that is closed once this node has applied every entry that was committed when the
+// node started.
 func (r *Replica) Recovered() <-chan struct{} { return r.index.Recovered() }
 
-// Leaderless reports whether this node has found no leader for several seconds, and has applied
-// all that it can without one.
+// Leaderless reports whether this node has found no leader for several seconds, and has applied every entry that it
+// can prove to be committed without a leader.
 func (r *Replica) Leaderless() bool { return r.survivor.Leaderless() }
 
-// Leadership receives true when this node has become the leader, and false when it has lost the
-// leadership. Only the latest value is kept.
+// Leadership returns a channel that receives true when this node has become the leader, and false when it has lost
+// the leadership. Only the latest value is kept.
 func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() }
 
 // StepDown transfers the leadership if this node leads. A process should call it before it stops
 // serving, so that no write is refused.
 func (r *Replica) StepDown(ctx context.Context) error { return r.handover.StepDown(ctx) }
 
-// Resign gives up this node's vote if it is a transient member of an elastic cluster. A process should call
-// it before it stops. See membership.Joiner.Resign.
+// Resign demotes this node to a non-voter if it is a transient member of an elastic cluster, that is, a node that
+// is a member only while it runs. A process should call Resign before it stops. See membership.Joiner.Resign.
 func (r *Replica) Resign(ctx context.Context) error {
 	if _, halted := r.Halter.Offset(); halted {
 		return nil // A halted node does not vote anyway.
@@ -333,7 +336,8 @@ func (r *Replica) Resign(ctx context.Context) error {
 // Fatal delivers the error after which this node must stop serving and exit.
 func (r *Replica) Fatal() <-chan error { return r.fatal }
 
-// fail reports the first fatal error; the process must end.
+// fail sends err to the channel that Fatal returns, unless an earlier error is waiting there. The process must then
+// exit.
 func (r *Replica) fail(err error) {
 	select {
 	case r.fatal <- err:

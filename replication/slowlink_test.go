@@ -18,8 +18,8 @@ const (
 	sendBuffer  = 4 << 20 // the number of bytes that Linux buffers for a sender
 )
 
-// slowConn delivers what the dialer writes at a limited rate, and after a whole round trip. The replies are small,
-// and arrive at once.
+// slowConn simulates a slow link. It delivers the dialer's writes at a limited rate, and delays them by the entire
+// round-trip time. The replies are small, and are neither limited nor delayed.
 type slowConn struct {
 	net.Conn
 	rate      int // bytes per second
@@ -34,7 +34,8 @@ type packet struct {
 	due  time.Time
 }
 
-// slowLinks gives all connections between the nodes a bandwidth and a round trip.
+// slowLinks returns a Config option that limits each connection between nodes to mbit megabits per second, and
+// gives it the round-trip time roundTrip.
 func slowLinks(mbit int, roundTrip time.Duration) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Timeouts.Heartbeat, cfg.Retention.LogBytes = 0, 128<<20
@@ -127,7 +128,8 @@ func TestFollowerCatchesUpOnAThinLink(t *testing.T) {
 	})
 }
 
-// distantNode is slowLinks for the connections from and to n1 only.
+// distantNode starts the cluster with the limits of slowLinks on only the connections from and to n1, and makes n2
+// the leader.
 func (c *testCluster) distantNode(mbit int, roundTrip time.Duration) {
 	c.tune = func(cfg *Config) {
 		near := cfg.Network.Dial

@@ -22,8 +22,8 @@ type Status struct {
 	Voter        bool
 	Confirmed    bool   // whether a majority has confirmed that this node did not start on stale data
 	Joining      bool   // whether this node is unconfirmed, or is still catching up after joining without data
-	Settled      bool   // whether this node has the address and role that its settings ask for
-	Waits        string // the reason why this node has no leader or is not settled
+	Settled      bool   // whether this node is a member with its configured address and voting role
+	Waits        string // the reason why Leader is zero or Settled is false
 	AppliedIndex uint64
 	CommitIndex  uint64
 	LastIndex    uint64
@@ -51,9 +51,9 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Trouble describes problems that need an operator's attention although this node works: a configured peer
-// belongs to another cluster, a process is running on a refused copy of a member's data directory, or this
-// node cannot give up its vote. It returns "" if there are none.
+// Trouble describes problems that need an operator's attention although this node works: a configured peer belongs
+// to another cluster, a process is running on a copy of a member's data directory and was refused, or this node is
+// configured as a non-voter but cannot be demoted. It returns "" if there are none.
 func (r *Replica) Trouble() string {
 	all := []string{r.Gossip.Rivals(), r.Gossip.Copies(), r.joiner.DemotionBlockedBy()}
 	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
@@ -75,8 +75,8 @@ func (r *Replica) WithTimeout(ctx context.Context, local time.Duration) (context
 	return r.port.WithTimeout(ctx, local, peer.NestedTrips)
 }
 
-// Refusals returns which voters refuse connections from this node, or are refused by it,
-// and why.
+// Refusals returns one line for each voter whose last handshake with this node was refused by either side. The line
+// holds the voter's id and the reason.
 func (r *Replica) Refusals() []string {
 	var all []string
 	for _, v := range r.raft.Roster.Voters() {

@@ -17,7 +17,7 @@ import (
 func TestPeerThatWasDownIsNotBackedOff(t *testing.T) {
 	failed := &logCounter{text: "failed to appendEntries"}
 	tune := func(cfg *Config) {
-		// Repeated warnings are logged as debug.
+		// Enable the debug level, because repeated warnings are logged at that level and must be counted too.
 		cfg.Logger = slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {

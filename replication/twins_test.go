@@ -24,12 +24,15 @@ func (c *testCluster) copyOf(n *testNode) (twin *testNode, start func()) {
 	return twin, start
 }
 
-// TestRefusedCopyStaysOut checks that a refused copy stays refused when the original is paused or stopped,
-// and when the copy restarts. The copy is accepted only at the member's own address.
+// TestRefusedCopyStaysOut starts a second process on a copy of a member's data directory. Once the copy is refused,
+// it must stay refused when the original is paused or stopped, and when the copy restarts. The copy is accepted
+// only at the member's own address.
 func TestRefusedCopyStaysOut(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
-		n := c.leader() // Copy the leader, because a copy cannot call its own original.
+		// Copy the leader. A copy cannot connect to its original, which has the same id, so the leader must learn
+		// of the copy from the other nodes.
+		n := c.leader()
 		propose(t, n, "1")
 		twin, start := c.copyOf(n)
 		start()
@@ -64,8 +67,8 @@ func TestRefusedCopyStaysOut(t *testing.T) {
 	})
 }
 
-// TestCopyDuringPause checks that a copy cannot take a member's place while the original is only briefly
-// paused.
+// TestCopyDuringPause checks that a process on a copy of a member's data directory cannot take the member's place
+// while the original process is only briefly paused.
 func TestCopyDuringPause(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -84,8 +87,8 @@ func TestCopyDuringPause(t *testing.T) {
 	})
 }
 
-// TestOriginalOutlastsItsCopy lets a copy take the place of a node that is frozen for a long time. The
-// original must stop voting, and rejoin once the copy has stopped.
+// TestOriginalOutlastsItsCopy freezes a node for so long that a process on a copy of its data directory takes its
+// place. The original must stop voting, and rejoin once the copy has stopped.
 func TestOriginalOutlastsItsCopy(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// sharing is a cell that takes private snapshots by default, and cannot restore the private snapshots of
-// other nodes.
+// sharing is a state machine like cell, but by default it takes private snapshots, which only the node that took
+// them can restore.
 type sharing struct {
 	cell
 	id string

@@ -36,8 +36,9 @@ func (p *Port) accept() {
 	}
 }
 
-// admitConn starts serving raw, and reports whether it did. At the connection limit, the oldest connection
-// that has not completed its handshake is evicted, so that other programs cannot lock the peers out.
+// admitConn starts serving raw, and reports whether it did. At the connection limit, the oldest connection that has
+// not completed its handshake is evicted, so that programs that connect without a handshake cannot use up the
+// connections that peers need.
 func (p *Port) admitConn(raw net.Conn) bool {
 	if !p.makeRoom() || !p.track(raw, &connInfo{inbound: true, since: time.Now()}) {
 		return false

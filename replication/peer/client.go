@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Class is a kind of call. Each has its own connection, so that small calls do not wait
-// for large ones.
+// Class is a category of calls. Each class has its own connection to a peer, so that small calls do not queue
+// behind large calls.
 type Class uint8
 
 // The classes, each with a connection of its own.
@@ -38,13 +38,14 @@ var (
 	errBacklog = errors.New("too many requests wait for the peer")
 )
 
-// Limits of the calls that wait on one connection.
+// These constants limit the number of unanswered calls on one connection, and the total size of its unsent
+// requests.
 const (
 	maxPendingCalls = 4096
 	maxQueuedBytes  = 64 << 20
 )
 
-// The codes of replies.
+// The code in the header of a reply says whether the payload is a result or an encoded error.
 const (
 	replyOK    = 0
 	replyFault = 1
@@ -67,11 +68,11 @@ func (p *Port) Call(ctx context.Context, addr, wantID string, class Class, metho
 	return reply, err
 }
 
-// clientConn is a connection for calls to a peer. If it fails, so do all calls.
+// clientConn is a connection on which this node calls a peer. If the connection fails, all its pending calls fail.
 type clientConn struct {
 	conn  net.Conn
 	out   *outbox
-	stall time.Duration // how long a peer that works on a call may be silent
+	stall time.Duration // how long the peer may send nothing while calls are pending
 
 	measured func(roundTrip time.Duration) // an optional callback that receives round-trip samples
 
@@ -219,7 +220,8 @@ func (c *clientConn) abandon(x *pendingCall, cause error) error {
 	return err
 }
 
-// fail ends the connection and all its calls. Only the first error counts.
+// fail closes the connection and fails all pending calls with err. If the connection has already failed, the
+// earlier error is kept.
 func (c *clientConn) fail(err error) {
 	c.mu.Lock()
 	if c.err == nil {

@@ -158,8 +158,8 @@ func TestNotSentWhenNobodyListens(t *testing.T) {
 	}
 }
 
-// TestMaybeSentWhenTheConnectionBreaks has a server that takes the request
-// and closes: the caller must not believe that nothing happened.
+// TestMaybeSentWhenTheConnectionBreaks uses a server that closes the connection after it has received a request. If
+// the call fails, the error must be ErrMaybeSent, because the request may have taken effect.
 func TestMaybeSentWhenTheConnectionBreaks(t *testing.T) {
 	var dead atomic.Pointer[Port]
 	got := make(chan struct{}, 1)
@@ -231,8 +231,8 @@ func TestShortCallsFindASilentPeer(t *testing.T) {
 	})
 }
 
-// TestNotSentWhileTheWriterIsStuck fills the pipe of a peer that does not
-// read: a request that is still queued when its caller leaves was not sent.
+// TestNotSentWhileTheWriterIsStuck blocks the connection's writer with a peer that does not read. A request that is
+// still queued when its caller gives up must fail with ErrNotSent.
 func TestNotSentWhileTheWriterIsStuck(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()

@@ -1,7 +1,7 @@
 package peer
 
-// busyReasons lists the statuses that version 0.1 does not know. Each is sent as statusBusy, with its key
-// in the want field of the preface.
+// busyReasons lists the statuses that version 0.1 does not know. Each of these statuses is sent as statusBusy, and
+// its key in this map is sent in Preface.want, from which newer versions recover the status.
 var busyReasons = map[string]Status{
 	"starting": StatusStarting, "stopping": statusStopping, "crowded": statusTooManyConns, "halted": StatusHalted,
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The numbers of round trips that timeouts allow for.
+// These constants are the numbers of network round trips that a timeout must allow for; see Port.WithTimeout.
 const (
 	// CallTrips covers a call on a new connection: TCP, TLS, the preface and the call itself.
 	CallTrips = 4
@@ -21,7 +21,7 @@ const (
 	keptSamples = 3
 	// sampleLifetime is how long the round-trip time to a node is remembered without a new sample.
 	sampleLifetime = time.Minute
-	// longestRoundTrip limits how much a measurement can extend a timeout.
+	// longestRoundTrip caps each round-trip sample, which limits how far a measurement can extend a timeout.
 	longestRoundTrip = time.Second
 )
 
@@ -89,8 +89,8 @@ func (p *Port) Farthest() (roundTrip time.Duration) {
 	return roundTrip
 }
 
-// WithTimeout returns a context for calls to any node. Its timeout is local, the time that the calls may
-// take on a local network, plus roundTrips times the round-trip time to the farthest node.
+// WithTimeout returns a context for calls to any node. The parameter local is the time that the calls may take on a
+// local network. The context's timeout is that time plus roundTrips times the round-trip time to the farthest node.
 func (p *Port) WithTimeout(
 	ctx context.Context, local time.Duration, roundTrips int,
 ) (context.Context, context.CancelFunc) {

@@ -17,14 +17,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// After the preface an rpc connection carries frames: requests one way,
-// replies the other way, in any order.
+// After the handshake, an RPC connection carries frames: requests in one direction and replies in the other, in any
+// order. A frame has these fields:
 //
 //	checksum u32  CRC-32C of all that follows
-//	length   u32  of the payload
-//	seq      u64  of the request, from 1; 0 in a reply is a keep-alive
+//	length   u32  size of the payload in bytes
+//	seq      u64  sequence number of the request, from 1; 0 in a reply is a keep-alive
 //	budget   u32  request: ms left for the answer, 0 = no deadline
-//	code     u8   request: method; reply: how it ended
+//	code     u8   request: method; reply: replyOK or replyFault
 //	payload
 
 // Sizes of a frame.
@@ -161,8 +161,8 @@ func (o *outbox) close() {
 	o.wake.Notify()
 }
 
-// writer writes the frames of an outbox to a connection. Frames that wait together share a
-// system call.
+// writer writes the frames of an outbox to a connection. It buffers its output, so that frames that are queued at
+// the same time share a system call.
 type writer struct {
 	out  *outbox
 	conn net.Conn
@@ -230,7 +230,8 @@ func (w *writer) writeAll(buf *bufio.Writer, batch []*outgoing) error {
 	return nil
 }
 
-// Write implements io.Writer for the buffer. It times out only if it makes no progress.
+// Write implements io.Writer for the bufio.Writer in run. It renews the deadline for each chunk of b, so a large
+// write times out only if it stops making progress.
 func (w *writer) Write(b []byte) (total int, _ error) {
 	if w.timeout == 0 {
 		return w.conn.Write(b)

@@ -31,7 +31,7 @@ const (
 	MethodForwardUndecided = 11 // like MethodForward, for a retried batch that may already be in the log
 
 	// Version 0.3 does not support MethodCopy.
-	MethodCopy = 12 // reports that the caller runs on a refused copy of a member's data directory
+	MethodCopy = 12 // reports that the caller was refused for running on a copy of a member's data directory
 
 	// Version 0.4 does not support the following methods.
 	MethodHalted   = 13 // reports that the caller has halted

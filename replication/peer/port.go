@@ -1,5 +1,5 @@
-// Package peer connects the nodes through one port: it identifies them, carries calls,
-// and gives raft its connections.
+// Package peer carries all traffic between nodes over one port. It identifies the other node in a handshake,
+// implements remote calls, and provides the connections for raft's own messages.
 //
 //	port.go, accept.go      the listener, and all connections
 //	tls.go, preface.go      the handshake: certificates, then ids
@@ -221,7 +221,8 @@ func (p *Port) DisconnectCallers() {
 	p.closeConns(func(c *connInfo) bool { return c.inbound })
 }
 
-// closeConns closes the connections that the predicate selects. Their users get an error.
+// closeConns closes each connection whose connInfo satisfies the given predicate. Pending reads and writes on these
+// connections fail.
 func (p *Port) closeConns(which func(*connInfo) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

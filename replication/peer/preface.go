@@ -7,14 +7,14 @@ import (
 	"io"
 )
 
-// Every connection begins with a preface from the dialing side and a reply. Both have a
-// header that is the same in all versions, so that a node can say why it refuses another
-// version:
+// Every connection begins with a handshake: the dialing side sends a message that identifies it, called the
+// preface, and the other side replies in the same format. The header is the same in all protocol versions, so that
+// a node can tell a peer of another version why it is refused:
 //
 //	magic    8 bytes  "KISSPEER"
 //	version  u16
 //	code     u8       preface: kind of connection; reply: status
-//	length   u16      of the body
+//	length   u16      size of the body in bytes
 //
 // Body of version 1 (integers big-endian):
 //
@@ -124,7 +124,8 @@ func appendPreface(dst []byte, code uint8, p Preface) ([]byte, error) {
 	return append(append(dst, uint8(len(p.want))), p.want...), nil
 }
 
-// readPreface reads a preface and its code. With errPeerVersion only the code is valid.
+// readPreface reads a preface from r. code is the connection's Kind in a request, and the Status in a reply. If the
+// error is errPeerVersion, code is valid but p is not.
 func readPreface(r io.Reader) (code uint8, p Preface, err error) {
 	var buf [prefaceHeadLen + maxPrefaceBody]byte
 	head := buf[:prefaceHeadLen]
@@ -138,7 +139,8 @@ func readPreface(r io.Reader) (code uint8, p Preface, err error) {
 	code = rest[2]
 	length := int(binary.BigEndian.Uint16(rest[3:]))
 	if binary.BigEndian.Uint16(rest) != peerVersion {
-		// Read the rest: closing a connection with unread data can destroy the reply.
+		// Discard the body. Closing a TCP connection with unread data resets the connection, and the peer could
+		// then lose the reply that explains the refusal.
 		_, err := io.CopyN(io.Discard, r, int64(length))
 		return code, p, errors.Join(errPeerVersion, err)
 	}
@@ -174,7 +176,8 @@ func decodePrefaceBody(b []byte) (p Preface, err error) {
 	return p, nil
 }
 
-// checkNames compares the ids, clusters and versions of two nodes.
+// checkNames compares the node ids, cluster ids and state machine versions in the two prefaces. It returns StatusOK
+// if the nodes may connect, and otherwise the reason for the refusal.
 func checkNames(self, other Preface) Status {
 	switch {
 	case other.want != "" && other.want != self.Node, other.Node == self.Node:
@@ -212,9 +215,9 @@ func (e *RefusedError) Error() string {
 	return msg
 }
 
-// offerPreface sends a preface and returns the peer's reply, which is also valid with a
-// *RefusedError. certified reports whether the peer has a certificate for its id; without one,
-// the rest of its reply is ignored.
+// offerPreface sends the preface self and returns the peer's reply, which is valid even if the error is a
+// *RefusedError. certified reports whether the peer has a certificate for the id that it claims. If the peer has no
+// such certificate, the rest of its reply is ignored.
 func offerPreface(
 	rw io.ReadWriter, self Preface, certified func(node string) bool, admit func(Preface) Status,
 ) (Preface, error) {

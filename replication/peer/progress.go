@@ -7,11 +7,13 @@ import (
 )
 
 const (
-	// progressBytes is the amount of written data that counts as progress.
+	// progressBytes is the size of the chunks in which large messages are written. Each completed chunk counts as
+	// progress, and extends the deadline.
 	progressBytes = 256 << 10
 
-	// Written data may still be in the buffers of the kernel or of a proxy, where its progress cannot be seen. They
-	// are taken to hold at most bufferedBytes, and to drain at slowestRate, in bytes per second.
+	// Written data may still be in the buffers of the kernel or of a proxy, where its progress cannot be seen. The
+	// deadline allows for these buffers, which are assumed to hold at most bufferedBytes, and to drain at
+	// slowestRate, in bytes per second.
 	bufferedBytes = 8 << 20
 	slowestRate   = 256 << 10
 )
@@ -47,7 +49,8 @@ func (c *progressConn) Write(b []byte) (total int, err error) {
 	return total, nil
 }
 
-// renew moves the deadline after n more bytes were written. A small request keeps its deadline.
+// renew extends the deadline after n more bytes were written. A request of less than progressBytes keeps its
+// original deadline.
 func (c *progressConn) renew(n int) error {
 	c.written += n
 	if c.timeout == 0 || c.written < progressBytes {

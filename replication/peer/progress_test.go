@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// TestRequestFailsOnlyWhenItStalls has a peer that reads slowly for a minute, and then not at all.
+// TestRequestFailsOnlyWhenItStalls writes to a peer that reads slowly for a minute and then stops reading. The
+// write must time out only after the peer has stopped.
 func TestRequestFailsOnlyWhenItStalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -70,7 +70,7 @@ func (r *reachability) join(t target) (*prober, error) {
 	return w, nil
 }
 
-// leave removes a waiter; the last one stops the prober.
+// leave removes a waiter from the prober w, and stops w if no waiter is left.
 func (r *reachability) leave(w *prober) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,7 +27,7 @@ const (
 	minCallWeight = windowBytes / windowCalls
 )
 
-// beatsPerStall is how often a busy server sends a keep-alive within stallTimeout.
+// beatsPerStall is the number of keep-alives that a server sends per stallTimeout while it is handling requests.
 const beatsPerStall = 4
 
 // replyTimeout limits a write to a peer that does not read its replies.
@@ -89,8 +89,8 @@ func (s *serverConn) read(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// answer runs the handler for request f and queues the reply. The request keeps its share of the window,
-// weight, until the reply is written.
+// answer runs the handler for request f and queues the reply. weight is the amount that the request has acquired
+// from the semaphore s.window, and is released when the reply is written.
 func (s *serverConn) answer(ctx context.Context, f frame, weight int64, payload []byte) {
 	if f.budget > 0 {
 		limited, cancel := context.WithTimeout(ctx, time.Duration(f.budget)*time.Millisecond)

@@ -12,7 +12,8 @@ import (
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
-// streamLayer gives raft its connections, after their handshake.
+// streamLayer implements raft.StreamLayer. It provides raft with connections that have completed the port's
+// handshake.
 type streamLayer struct {
 	port  *Port
 	conns chan net.Conn // passes connections to Accept after their handshake
@@ -24,7 +25,8 @@ func newStreamLayer(p *Port) *streamLayer {
 	return &streamLayer{port: p, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// deliver gives an accepted connection to raft, if raft accepts it in time.
+// deliver passes the inbound connection c to Accept. It returns false if the stream layer is closed, or if raft
+// does not accept c within the accept timeout.
 func (s *streamLayer) deliver(c net.Conn) bool {
 	select {
 	case s.conns <- c:
@@ -68,8 +70,8 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	}
 }
 
-// Close implements net.Listener: it ends raft's connections, both ways. The
-// peer port itself stays open.
+// Close implements net.Listener. It closes raft's inbound and outbound connections. The peer port itself stays
+// open.
 func (s *streamLayer) Close() error {
 	s.once.Do(func() { close(s.done) })
 	s.port.closeConns(func(c *connInfo) bool { return c.kind == KindRaft })

@@ -14,7 +14,8 @@ import (
 type Credentials struct {
 	// Certificate is valid for servers and clients, and has this node's id as a DNS name.
 	Certificate *tls.Certificate
-	// Authorities sign the certificates of all nodes, and no others.
+	// Authorities holds the trusted certificate authorities. They must have signed the certificates of all nodes,
+	// and must not sign certificates for anyone else.
 	Authorities *x509.CertPool
 }
 

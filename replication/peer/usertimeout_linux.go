@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout makes the kernel end a connection if data is not acknowledged in time.
-// By default it tries for a quarter of an hour. Accepted connections inherit the setting.
+// setUserTimeout sets TCP_USER_TIMEOUT on c, so that the kernel closes the connection if sent data is not
+// acknowledged within userTimeout. By default the kernel retransmits for about 15 minutes. Accepted connections
+// inherit the option from their listener.
 func setUserTimeout(_, _ string, c syscall.RawConn) error {
 	var failed error
 	err := c.Control(func(fd uintptr) {

@@ -1,15 +1,15 @@
-// Package read decides when the state of this node may be read: after a read index (index.go, rounds.go),
-// or when no leader can be found (survivor.go).
+// Package read decides when the state of this node may be read: after the node has applied the log up to a read
+// index from the leader (index.go, rounds.go), or when no leader can be found (survivor.go).
 //
-// Raft's VerifyLeader accepts answers to messages that were sent before it was called, which is wrong if
-// processes pause. Instead, a leader that has applied an entry of its term notes the commit index and then
-// asks every voter for its term. If a majority has no newer term, no newer leader had committed anything
-// when the read began, because voters store a new term before they vote. Waiting reads share the next round
-// of this check, and never join a round that has already started.
+// Raft's VerifyLeader accepts answers to messages that were sent before it was called, so a leader that was paused
+// and replaced in the meantime could pass that check with old answers. Instead, a leader that has applied an entry
+// of its term notes the commit index and then asks every voter for its term. If a majority has no newer term, no
+// newer leader had committed anything when the read began, because voters store a new term before they vote.
+// Waiting reads share the next round of this check, and never join a round that has already started.
 //
-// A follower includes its own term when it requests a read index. That counts as the follower's answer,
-// because its reads began before the request. With three voters, the leader can therefore answer a follower
-// without asking any other node.
+// A follower includes its own term when it requests a read index. That term counts as the follower's answer in the
+// leader's check, because the follower's reads began before it sent the request. With three voters, the leader can
+// therefore answer a follower without asking any other node.
 package read
 
 import (
@@ -89,11 +89,12 @@ func (x *Index) RefreshCommit() {
 	}
 }
 
-// Recovered is closed once this node has applied everything that was committed when it
-// started. Until then, writes that it acknowledged earlier may be missing.
+// Recovered returns a channel that is closed once this node has applied every entry that was committed when the
+// node started. Until then, writes that the node acknowledged before its restart may be missing from its state.
 func (x *Index) Recovered() <-chan struct{} { return x.recovered }
 
-// Recover waits for a first read index, and then closes Recovered.
+// Recover waits until this node has obtained a read index and applied the log up to that index. It then closes the
+// channel that Recovered returns.
 func (x *Index) Recover() {
 	for x.cfg.Tasks.Err() == nil {
 		if x.Wait(x.cfg.Tasks) == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// rounds lets many callers share one run of a function. Callers that arrive during a run
-// wait for the next.
+// rounds lets many callers share the result of one call of the function run. Each such call is a round. Callers
+// that arrive during a round wait for the next round, so a result never predates the caller's arrival.
 type rounds struct {
 	run func() (session.Position, error)
 

@@ -53,8 +53,8 @@ func (s *Survivor) Run(ctx context.Context) {
 	}
 }
 
-// reapplied reports whether everything that is provably committed is applied. If not, it makes
-// raft apply it.
+// reapplied reports whether this node has applied all entries that it can prove to be committed. If it has not,
+// reapplied tells raft to apply the missing entries.
 func (s *Survivor) reapplied() bool {
 	known := s.knownCommitted()
 	if known.Index <= s.Applied.Index() {
@@ -66,9 +66,9 @@ func (s *Survivor) reapplied() bool {
 	return false
 }
 
-// knownCommitted returns the newest log entry that is provably committed. There are two proofs: the
-// previous run has applied the entry, or a later entry with records has the same term. The second holds
-// because a leader appends records only after its previous entry was applied.
+// knownCommitted returns the newest log entry that is provably committed. An entry is committed if this node
+// applied it before the last restart, or if the log has a later entry of the same term that holds records. The
+// second rule holds because a leader appends records only after it has applied its previous entry.
 func (s *Survivor) knownCommitted() (known session.Position) {
 	var l raft.Log
 	if s.AppliedAtStart.Index > 0 &&

@@ -17,13 +17,14 @@ type Batch struct {
 	Records int
 }
 
-// contains reports whether the batch of t is among parts.
+// contains reports whether parts includes the batch that ticket t identifies.
 func contains(parts []Batch, t Ticket) bool {
 	return slices.ContainsFunc(parts, func(p Batch) bool { return p.SameBatch(t) })
 }
 
-// AppendBatches appends the header of an entry: the number of batches, and the ticket and
-// number of records of each. The state machine's entry follows.
+// AppendBatches appends the header of a log entry to b. The header holds the entry's kind, the number of batches in
+// parts, and each batch's ticket and number of records. The caller appends the state machine's encoding of the
+// records after the header.
 func AppendBatches(b []byte, parts []Batch) []byte {
 	b = append(b, EntryBatches)
 	b = binary.AppendUvarint(b, uint64(len(parts)))

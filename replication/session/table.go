@@ -20,8 +20,9 @@ const (
 	MaxTableBytes = maxSessionBytes + 64*maxSessions
 )
 
-// Table is the replicated table of the batches that may be sent again, with their results and
-// positions. It changes only when entries are applied, and is part of every snapshot.
+// Table remembers the results and log positions of the applied batches that their senders may still retry, so that
+// a retry can be answered without being applied again. The table is replicated: it changes only when entries are
+// applied, and is part of every snapshot.
 type Table struct {
 	mu   sync.Mutex
 	all  []State // the sessions, sorted by id
@@ -32,7 +33,7 @@ type Table struct {
 type State struct {
 	id   uint64
 	low  uint64         // Batches with a lower sequence number are closed, and must not be applied.
-	used uint64         // index of the newest entry that names the session
+	used uint64         // index of the newest entry that holds a batch of this session
 	done []appliedBatch // the applied batches, sorted by seq; every seq is at least low
 }
 
@@ -94,8 +95,8 @@ func (st *State) search(seq uint64) (int, bool) {
 	})
 }
 
-// AllNew reports whether an entry with these batches may be applied: none was applied or closed
-// before, and none occurs twice.
+// AllNew reports whether an entry with the batches in parts may be applied. That is the case if no batch was
+// applied or closed before (see BatchState), and no batch occurs twice in parts.
 func (s *Table) AllNew(parts []Batch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,7 +108,8 @@ func (s *Table) AllNew(parts []Batch) bool {
 	return true
 }
 
-// Add stores the batches of an applied entry, with one result per record.
+// Add records that the batches in parts were applied as the entry at position at. results holds one result for each
+// record of these batches, in order.
 func (s *Table) Add(at Position, parts []Batch, results [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +124,7 @@ func (s *Table) Add(at Position, parts []Batch, results [][]byte) {
 		state.used = at.Index
 		s.closeBelow(state, p.Low)
 		if p.Seq < state.low {
-			continue // Another batch in the same entry has already closed this batch.
+			continue // The Ticket.Low of another batch in this entry shows that p will not be retried.
 		}
 		d := appliedBatch{seq: p.Seq, At: at, Results: own}
 		j, _ := state.search(p.Seq)
@@ -199,9 +201,9 @@ func (s *Table) Restore(all []State) {
 	}
 }
 
-// EncodeTable writes a frozen table: the number of sessions, then each as
-// id (8 bytes), low, used, number of batches, and each of these as seq, index,
-// term and results. Numbers are unsigned varints.
+// EncodeTable encodes all, which is a result of Table.Freeze. The encoding begins with the number of sessions. Each
+// session consists of its fields id (8 bytes), low and used, the number of its batches, and the batches. Each batch
+// consists of its seq, index, term and results. All numbers except the id are unsigned varints.
 func EncodeTable(all []State) []byte {
 	b := binary.AppendUvarint(nil, uint64(len(all)))
 	for _, state := range all {

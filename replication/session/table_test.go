@@ -26,9 +26,8 @@ type sender struct {
 	sent []uint64
 }
 
-// TestSessionsAgainstModel drives the table with batches that come once, more
-// than once, late and after they were abandoned, and compares it
-// with a model that forgets nothing.
+// TestSessionsAgainstModel feeds the table with batches that arrive once, repeatedly, late, or after their sender
+// has abandoned them. It compares the table's answers with a reference model that never evicts anything.
 func TestSessionsAgainstModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	senders := make([]*sender, 5)
@@ -214,8 +213,8 @@ func FuzzDecodeSessions(f *testing.F) {
 	})
 }
 
-// TestClosedInItsOwnEntry covers a batch that is abandoned while it is in flight, and ends up in the same
-// entry as the later batch that closes it.
+// TestClosedInItsOwnEntry covers a batch that is abandoned while it is in flight, and ends up in the same entry as
+// a later batch whose Ticket.Low says that the first batch will not be retried.
 func TestClosedInItsOwnEntry(t *testing.T) {
 	var s Table
 	late := Ticket{Session: 1, Seq: 5, Low: 5}

@@ -1,6 +1,6 @@
-// Package session ensures that a batch of writes takes effect once, even if it is sent
-// several times. Each batch has a ticket, which is part of its log entry, and a replicated
-// table holds the results by ticket.
+// Package session ensures that a batch of writes takes effect once, even if it is sent several times. Each batch
+// has a unique id, called its ticket, which is part of its log entry, and a replicated table holds the results by
+// ticket.
 //
 //	ticket.go   tickets, and the session that issues them
 //	entry.go    the header of a log entry
@@ -51,7 +51,8 @@ func TakeTicket(b []byte) (t Ticket, rest []byte, err error) {
 	return t, b, nil
 }
 
-// Session issues the tickets for one run of a node. A batch is open until it is answered or abandoned.
+// Session issues the tickets of one node until the node's process exits. A batch is open, which means that it may
+// be sent again, until it is answered or abandoned.
 type Session struct {
 	id uint64
 
@@ -78,7 +79,8 @@ func (s *Session) End(seq uint64) {
 	}
 }
 
-// Ticket returns the current ticket of an open batch.
+// Ticket returns the ticket for the open batch with sequence number seq. The ticket's Low field rises from call to
+// call as earlier batches are closed.
 func (s *Session) Ticket(seq uint64) Ticket {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// AppendList writes the number of items, then each as its length and bytes.
+// AppendList appends items to dst: first the number of items, and then each item's length followed by its bytes.
 func AppendList(dst []byte, items [][]byte) []byte {
 	size := binary.MaxVarintLen32 * (1 + len(items))
 	for _, item := range items {
@@ -20,7 +20,7 @@ func AppendList(dst []byte, items [][]byte) []byte {
 	return dst
 }
 
-// DecodeList reads a list, whose items are slices of b.
+// DecodeList decodes a list that AppendList has encoded, and that must fill all of b. The returned items alias b.
 func DecodeList(b []byte) ([][]byte, error) {
 	items, rest, err := takeList(b)
 	if err == nil && len(rest) != 0 {

@@ -11,12 +11,12 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// A follower sends waiting records to the leader in batches. The leader answers with the
-// results and the position of the entry. If the leader is lost, the batch goes to the next
-// one with the same ticket, so that it takes effect only once.
+// A follower sends waiting records to the leader in batches. The leader answers with the results and the position
+// of the entry. If the leader is lost, the follower sends the batch to the next leader with the same ticket (the
+// batch's unique id), so that the batch takes effect only once.
 
-// forwardsInFlight is how many batches a follower sends at a time: one is in the leader's
-// current entry, and one waits for the next.
+// forwardsInFlight is the number of batches that a follower may have in flight. One batch can be in the entry that
+// the leader is committing, while the other batch waits on the leader for the next entry.
 const forwardsInFlight = 2
 
 // route holds the leader to which batches are forwarded, and a semaphore for the batches in flight. Each
@@ -84,7 +84,8 @@ func (w *Writer) forwardUntilDecided(b *batch) {
 			w.session.End(b.seq)
 			resolveAll(b.own, o)
 			apply := w.tracer.start("apply", trace.SpanKindInternal, b.own)
-			// If this node cannot catch up in time, the result is still right.
+			// Ignore a timeout. The batch is committed, so its results are valid even if this node has not applied
+			// it yet.
 			_ = w.cfg.Machine.Applied.Wait(ctx, o.at.Index)
 			apply.end(nil)
 			for _, p := range b.own {
@@ -174,7 +175,8 @@ func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
 	return o, err
 }
 
-// callForward sends an encoded batch to the leader, with the ids of its spans if there are any.
+// callForward sends encoded, the encoding of batch b, to leader. If b has traced writes, the request includes the
+// ids of their trace spans.
 func (w *Writer) callForward(ctx context.Context, leader peer.Member, b *batch, encoded []byte) ([]byte, error) {
 	forward := w.tracer.start("forward", trace.SpanKindClient, b.own)
 	method, req := byte(peer.MethodForward), encoded

@@ -82,9 +82,8 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 // Urgency of a proposal, the less free space it needs. A forwarded batch is accepted or refused as a whole;
 // its sender then retries the more urgent records in a separate batch.
 //
-// A retried batch whose outcome is unknown counts as at least Freeing, because only writing it to the log
-// can settle its outcome. Such batches are rare: they were in flight when a leader or a connection was
-// lost.
+// A retried batch whose outcome is unknown is given at least the urgency Freeing, because only writing it to the
+// log can settle its outcome. Such batches are rare: they were in flight when a leader or a connection was lost.
 func (w *Writer) admit(all []*proposal) []*proposal {
 	refusal := w.cfg.Admit(Growing)
 	if refusal == nil {
@@ -149,7 +148,8 @@ func (w *Writer) ServeForwardUndecided(ctx context.Context, _ string, req []byte
 	return w.serveBatch(ctx, req, forwardOptions{undecided: true})
 }
 
-// ServeForwardTraced serves peer.MethodForwardTraced: a batch with the ids of spans.
+// ServeForwardTraced serves peer.MethodForwardTraced, whose request holds a follower's batch and the ids of the
+// trace spans of its writes.
 func (w *Writer) ServeForwardTraced(ctx context.Context, _ string, req []byte) ([]byte, error) {
 	parents, batch, err := decodeTraced(req)
 	if err != nil {

@@ -62,9 +62,9 @@ func newProposal(records [][]byte, t session.Ticket) *proposal {
 // forwarded reports whether p is a batch that a follower has sent.
 func (p *proposal) forwarded() bool { return p.ticket.Seq != 0 }
 
-// abandon is called when the client stops waiting, and returns the previous state. After stateQueued
-// nothing will be written, after stateTaken the outcome is unknown, and after stateResolved p.outcome is
-// valid.
+// abandon is called when the client stops waiting, and returns the previous state of p. If that state is
+// stateQueued, nothing will be written. If it is stateTaken, the outcome is unknown. If it is stateResolved,
+// p.outcome is valid.
 func (p *proposal) abandon() int32 {
 	for {
 		state := p.state.Load()
@@ -141,7 +141,8 @@ func (q *queue) setWakeThreshold(n int) bool {
 	return true
 }
 
-// due reports whether the queue holds a proposal that has no linger time, or whose linger time has passed.
+// due reports whether a queued proposal should be written now. That is true of every proposal except those that may
+// still wait to share a log entry with a later proposal; see Linger.
 func (q *queue) due() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -149,16 +150,17 @@ func (q *queue) due() bool {
 	return slices.ContainsFunc(q.items, isDue)
 }
 
-// Proposals of up to smallBytes may overtake larger proposals, with at most overtakingBytes in one batch.
+// A proposal of up to smallBytes may overtake larger proposals in the queue. overtakingBytes limits the total size
+// of the overtaking proposals in one batch.
 const (
 	smallBytes      = 16 << 10
 	overtakingBytes = 64 << 10
 )
 
-// take removes the proposals for one batch from the queue and marks them as taken. Abandoned proposals are
-// dropped. It takes up to limit bytes from the front, but always at least one proposal, so that none
-// starves. Small proposals may overtake a large proposal that does not fit. The reordering is safe because
-// proposals that are queued at the same time are concurrent.
+// take removes the proposals for one batch from the queue and marks them as taken. Abandoned proposals are dropped.
+// It takes up to limit bytes from the front, but always at least one proposal, so that none starves. Small
+// proposals may overtake a large proposal that does not fit. The reordering is safe because proposals that are
+// queued at the same time are concurrent writes, whose order no client can rely on.
 func (q *queue) take(limit int) []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 	// logShare limits one entry to 1/logShare of the log's size limit.
 	logShare = 16
 
-	// entryTrips is the number of round trips that a full entry should take.
+	// entryTrips is the target time for committing an entry of the maximum size, counted in round trips.
 	entryTrips = 2
 )
 

@@ -30,7 +30,8 @@ type tracer struct {
 	machine *machine.Machine
 }
 
-// traceParents are the parents of the spans of a proposal, one for each traced write.
+// traceParents holds the parent spans for the spans of a proposal. There is one parent for each traced write in the
+// proposal.
 type traceParents struct {
 	spans  []trace.SpanContext
 	queued time.Time // when the proposal was queued; zero once its "queue" spans are recorded
@@ -104,7 +105,8 @@ func (s spans) end(err error, options ...trace.SpanEndOption) {
 	}
 }
 
-// endLog ends the spans of an entry that was written to the log and applied.
+// endLog ends the spans in log, after the entry with the proposals in all has been written and applied. It ends
+// them at the time when applying began, and records the remaining time as "apply" spans.
 func (t tracer) endLog(log spans, all []*proposal, o outcome) {
 	if log == nil {
 		return

@@ -1,7 +1,7 @@
 package write
 
-// Urgency orders records by how long a leader accepts them while its disk fills up. A leader that accepts
-// an urgency also accepts all higher urgencies.
+// Urgency is the priority of a record while the leader's disk fills up. The higher the urgency, the less free space
+// the leader needs to accept the record. A leader that accepts an urgency also accepts all higher urgencies.
 type Urgency uint8
 
 const (

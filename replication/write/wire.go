@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// The request of a follower to its leader, and the answer. Numbers are unsigned varints.
+// This file encodes the request with which a follower forwards a batch, and the leader's answer. Numbers are
+// unsigned varints.
 //
 // Request: ticket, number of records, then each as its length and bytes.
 // Answer: leader's term, the entry's index and term, number of results, each as
@@ -54,9 +55,9 @@ func decodeForwarded(b []byte, want int) (outcome, error) {
 	return o, nil
 }
 
-// spanIDLen is the encoded size of a span's trace id, span id and flags. A traced request is a list with
-// one item per span, consisting of these fields and the trace state, and with the encoded batch as its last
-// item.
+// spanIDLen is the encoded size of a span's trace id, span id and flags. A traced request is encoded as a list.
+// Each item except the last describes one span, and consists of these three fields followed by the trace state. The
+// last item is the encoded batch.
 const spanIDLen = 16 + 8 + 1
 
 func encodeTraced(forward spans, batch []byte) []byte {

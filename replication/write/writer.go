@@ -1,10 +1,10 @@
 // Package write appends records to the log from any member, each at most once.
 //
-// It uses group commit. All writes of a node wait in one queue (queue.go), and one goroutine, the pump,
-// takes them in batches. On the leader, a batch becomes a log entry (leader.go), and the next batch is
-// taken when that entry is committed. So a single writer does not wait, and concurrent writers share one
-// fsync. A follower sends its batches to the leader (follower.go, wire.go). Package session recognizes a
-// batch that is sent twice.
+// It uses group commit. All writes of a node wait in one queue (queue.go), and one goroutine, which runs
+// Writer.Run, takes them in batches. On the leader, a batch becomes a log entry (leader.go), and the next batch is
+// taken when that entry is committed. So a single writer does not wait, and concurrent writers share one fsync. A
+// follower sends its batches to the leader (follower.go, wire.go). Package session recognizes a batch that is sent
+// twice.
 package write
 
 import (
@@ -88,11 +88,10 @@ func Linger(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, lingerKey{}, d)
 }
 
-// Propose appends rec to the log, from any node, and returns its result once
-// this node has applied it. If the leader is lost, it tries the next one until ctx
-// ends; rec takes effect at most once. The error is a *fault.Error: NoLeader and
-// Overloaded mean that nothing was written, Timeout that the outcome is unknown. rec
-// must not be changed afterwards.
+// Propose appends rec to the log, from any node, and returns its result once this node has applied it. If the
+// leader is lost, Propose retries with the next leader until ctx ends; rec takes effect at most once. The error is
+// a *fault.Error: NoLeader and Overloaded mean that nothing was written, and Timeout means that the outcome is
+// unknown. rec must not be changed afterwards.
 func (w *Writer) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	if len(rec) > MaxRecordBytes {
 		return nil, fault.New(fault.PayloadTooLarge, "the record has %d bytes, at most %d are allowed",
@@ -159,8 +158,9 @@ func (w *Writer) pumpOnce() bool {
 		}
 		took := time.Since(began)
 		roundTrip := w.sizeEntries(taken, took)
-		// After a large entry, wait for up to half a round trip. Clients need longer to send large records,
-		// and on a high-latency link missing the next entry costs them more.
+		// After a large entry, wait for up to half a round trip for the clients' next writes. Clients need longer
+		// to send large records, and on a high-latency link a write that misses the next entry is delayed for
+		// longer.
 		w.gather(len(taken), max(gatherTime(len(taken), took), roundTrip/2))
 		return true
 	}
@@ -191,9 +191,10 @@ func gatherTime(answered int, took time.Duration) time.Duration {
 	return min(max(took/2, time.Duration(answered)*turnaround), 2*took, longestGather)
 }
 
-// gather waits up to longest for the clients that were just answered to write again. Otherwise they would
-// miss the next entry, and each entry would serve only some of the clients, although an entry costs as much
-// processor time as dozens of records.
+// gather delays the next entry until most of the clients that were just answered have written again. answered is
+// the number of proposals in the last entry, and longest limits the delay. Without the delay, these clients would
+// miss the next entry, and each entry would serve only some of the clients. That would be wasteful, because an
+// entry costs as much processor time as dozens of records.
 //
 // gather does not wait if there is only one client. If it times out, because the clients are far away or
 // seldom write, it is skipped for an exponentially growing number of entries.
