@@ -79,15 +79,21 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 		return err
 	}
 	if len(l.open) >= maxOpenSegments {
-		// Close only a segment that is synced, because a write-back error could otherwise be lost.
-		if i := slices.IndexFunc(l.open, func(f *segmentFile) bool { return !f.unsynced.Load() }); i >= 0 {
-			first := l.open[i]
-			l.open = slices.Delete(l.open, i, i+1)
-			err = first.close()
-		}
+		err = l.closeOldestSynced()
 	}
 	l.open = append(l.open, f)
 	return err
+}
+
+// closeOldestSynced closes the synced segment that has been open longest, if there is any. l.mu must be held.
+func (l *logFiles) closeOldestSynced() error {
+	for i, f := range l.open {
+		if closed, err := f.closeIfSynced(); closed {
+			l.open = slices.Delete(l.open, i, i+1)
+			return err
+		}
+	}
+	return nil
 }
 
 // segmentFile is a log segment whose file is opened on demand.
@@ -162,12 +168,26 @@ func (f *segmentFile) Close() error {
 	f.files.mu.Lock()
 	defer f.files.mu.Unlock()
 	f.files.open = slices.DeleteFunc(f.files.open, func(other *segmentFile) bool { return other == f })
-	return f.close()
-}
-
-func (f *segmentFile) close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.closeLocked()
+}
+
+// closeIfSynced closes the file unless it has unsynced writes, whose write-back errors could be lost if the
+// file were closed and reopened.
+func (f *segmentFile) closeIfSynced() (closed bool, err error) {
+	if f.unsynced.Load() { // Checking before locking avoids waiting for a running Sync.
+		return false, nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.unsynced.Load() {
+		return false, nil
+	}
+	return true, f.closeLocked()
+}
+
+func (f *segmentFile) closeLocked() error {
 	if f.file == nil {
 		return nil
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // TestFewOpenSegments writes and reads many more segments than may be open, from
@@ -53,6 +56,48 @@ func TestFewOpenSegments(t *testing.T) {
 	}
 	if len(files.open) != 0 {
 		t.Errorf("%d segments are still open", len(files.open))
+	}
+}
+
+// TestWrittenSegmentStaysOpen checks that a segment is not closed before its Sync if a write begins just as
+// the segment is chosen to be closed.
+func TestWrittenSegmentStaysOpen(t *testing.T) {
+	files := &logFiles{VFS: fs.New()}
+	dir := t.TempDir()
+	create := func(i int) error {
+		f, err := files.Create(dir, fmt.Sprint(i), 64)
+		if err != nil {
+			return err
+		}
+		t.Cleanup(func() { must(t, f.Close()) })
+		return f.Sync()
+	}
+	for i := range maxOpenSegments {
+		must(t, create(i))
+	}
+	oldest := files.open[0]
+	created := make(chan error, 1)
+	files.failpoint = func(p failpoint.Point) error {
+		if p.Name != failpoint.BeforeWrite {
+			return nil
+		}
+		go func() { created <- create(maxOpenSegments) }()
+		testenv.Eventually(t, "Create waits for the oldest segment's lock", func() bool {
+			if !oldest.mu.TryRLock() {
+				return true
+			}
+			oldest.mu.RUnlock()
+			return false
+		})
+		return nil
+	}
+	_, err := oldest.WriteAt([]byte("entry"), 0)
+	must(t, errors.Join(err, <-created))
+	if oldest.file == nil {
+		t.Error("the segment was closed with an unsynced write")
+	}
+	if n := len(files.open); n != maxOpenSegments {
+		t.Errorf("%d segments are open, want %d", n, maxOpenSegments)
 	}
 }
 
