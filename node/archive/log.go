@@ -240,6 +240,13 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 // logEnds returns, for each backup in list, the last run of the contiguous log that follows it, or nil if
 // no log follows.
 func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) {
+	return r.logEndsAgain(ctx, list, map[string]bool{})
+}
+
+// logEndsAgain implements logEnds. missing holds the names of the runs that earlier attempts listed but could
+// not open. A run that is missing once has been replaced by a longer run, so the listing is repeated. A run
+// that is still listed after that is an error.
+func (r *Repository) logEndsAgain(ctx context.Context, list []Entry, missing map[string]bool) ([]*Run, error) {
 	logs, loaded := map[string][]Run{}, map[string]*Run{}
 	ends := make([]*Run, len(list))
 	for i, e := range list {
@@ -257,13 +264,15 @@ func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) 
 		}
 		last := c[len(c)-1]
 		if loaded[last.name()] == nil {
-			var err error
-			if loaded[last.name()], err = r.loadRun(ctx, last); errors.Is(err, fs.ErrNotExist) {
-				// A longer run has replaced this run since it was listed, so start over.
-				return r.logEnds(ctx, list)
-			} else if err != nil {
+			run, err := r.loadRun(ctx, last)
+			if errors.Is(err, fs.ErrNotExist) && !missing[last.name()] {
+				missing[last.name()] = true
+				return r.logEndsAgain(ctx, list, missing)
+			}
+			if err != nil {
 				return nil, err
 			}
+			loaded[last.name()] = run
 		}
 		ends[i] = loaded[last.name()]
 	}

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -28,6 +31,38 @@ type replacing struct {
 func (s *replacing) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
 	defer s.change()
 	return s.store.list(ctx, prefix, fn)
+}
+
+// TestListedRunCannotBeOpened checks that a dangling symbolic link in place of a log run causes an error
+// instead of endless retries.
+func TestListedRunCannotBeOpened(t *testing.T) {
+	t.Parallel()
+	to := Target{Name: t.TempDir()}
+	backedUp := backup(1, noise(100))
+	backedUp.Index = 4
+	add(t, to, backedUp)
+	link := filepath.Join(to.Name, indexRun(5, 6).name())
+	if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o700), os.Symlink("absent", link)); err != nil {
+		t.Fatal(err)
+	}
+	r, err := Create(t.Context(), to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	list, err := r.List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	listings := 0
+	r.objects = &replacing{r.objects, func() {
+		if listings++; listings > 10 {
+			t.Fatal("the log is listed again and again")
+		}
+	}}
+	if _, err := r.logEnds(t.Context(), list); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("logEnds returned %v, want %v", err, fs.ErrNotExist)
+	}
 }
 
 // TestLog checks that a replay after a backup reads as few log runs as possible, and that runs are pruned
