@@ -35,10 +35,11 @@ func TestMemoryForVectors(t *testing.T) {
 // TestMemoryOffHeap checks that off-heap data needs no reserve, but reduces the memory left for the heap.
 func TestMemoryOffHeap(t *testing.T) {
 	m := &Memory{probe: func() (uint64, uint64) { return 300 << 20, 500 << 20 }}
-	for outside, low := range map[uint64]bool{0: false, 1500 << 20: false} {
-		m.Measure(Held{OffHeap: outside})
-		if m.short() != low {
-			t.Errorf("%d MiB outside: low is %v", outside>>20, !low)
+	for _, offHeap := range []uint64{0, 1500 << 20} {
+		m.SetStored(Stored{Bytes: int64(offHeap) + 290<<20})
+		m.Measure(Held{OffHeap: offHeap})
+		if m.short() {
+			t.Errorf("memory is short with 300 of 500 MiB of heap and %d MiB off the heap", offHeap>>20)
 		}
 	}
 	m.probe = func() (uint64, uint64) { return 300 << 20, 400 << 20 }
