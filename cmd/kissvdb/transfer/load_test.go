@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -58,6 +59,36 @@ func dropAll(t *testing.T, c *client.Client) {
 		script += "DROP " + unquote(r[0]) + " " + string(r[1]) + ";"
 	}
 	mustRun(t, c, script)
+}
+
+// TestWrongPageChecksum checks the error for a file with page checksums that was changed by a program which
+// does not update them.
+func TestWrongPageChecksum(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "a.db")
+	f, err := openSQLite(path, "rwc")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const script = "CREATE TABLE t (in_schema); INSERT INTO t VALUES ('in_row')"
+	if err := errors.Join(f.conn.EnableChecksums("main"), f.exec(script), f.conn.Close()); err != nil {
+		t.Fatal(err)
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := startSQL(t)
+	for _, text := range []string{"in_schema", "in_row"} {
+		changed := strings.ReplaceAll(string(content), text, strings.ToUpper(text))
+		if err := os.WriteFile(path, []byte(changed), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := (&Import{Client: c, Into: "sql", File: path, Report: t.Output()}).Run(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "wrong checksum") {
+			t.Errorf("after a change of %s, the import returned %v, want an error about the checksum", text, err)
+		}
+	}
 }
 
 // TestScripts checks that scripts and files give the same result as in the sqlite3 shell.

@@ -30,7 +30,7 @@ func openSQLite(path, mode string) (*sqliteFile, error) {
 	name := (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: "mode=" + mode}).String()
 	conn, err := sqlite3.Open(name)
 	if err != nil {
-		return nil, err
+		return nil, explainChecksum(err)
 	}
 	conn.Limit(sqlite3.LIMIT_ATTACHED, 0)
 	_, errDDL := conn.Config(sqlite3.DBCONFIG_DQS_DDL, true)
@@ -45,7 +45,7 @@ func (f *sqliteFile) query(ctx context.Context, sql string) iter.Seq2[[]jsontext
 	return func(yield func([]jsontext.Value, error) bool) {
 		stmt, _, err := f.conn.Prepare(sql)
 		if err != nil {
-			yield(nil, err)
+			yield(nil, explainChecksum(err))
 			return
 		}
 		more := true
@@ -57,9 +57,20 @@ func (f *sqliteFile) query(ctx context.Context, sql string) iter.Seq2[[]jsontext
 			more = yield(values, ctx.Err())
 		}
 		if err := errors.Join(stmt.Err(), stmt.Close()); more && err != nil {
-			yield(nil, err)
+			yield(nil, explainChecksum(err))
 		}
 	}
+}
+
+// explainChecksum replaces SQLite's "disk I/O error" for a page with a wrong checksum by the likely causes.
+// It returns other errors unchanged.
+func explainChecksum(err error) error {
+	if !errors.Is(err, sqlite3.IOERR_DATA) {
+		return err
+	}
+	return errors.New("a page of the SQLite file has a wrong checksum: the file is damaged, or it is a copy " +
+		"of a node's database that another program has changed; in that case, import the output of " +
+		"sqlite3's .dump command instead")
 }
 
 // exists reports whether a query succeeds and has a row.
