@@ -210,6 +210,8 @@ func TestUndoneWorkIsCharged(t *testing.T) {
 		if a := f.do("POST", c.path, c.body, bearer); a.status != 409 {
 			t.Fatalf("%.100s: %d %.200s", c.body, a.status, a.body)
 		}
+		// A second token avoids waiting until the first token's budget has recovered.
+		bearer = tokenOf(t, fmt.Sprint("second-", i), access.Rate{Requests: 1e6})
 		f.repeatUntilOwed(access.Writes, c.path, c.body, bearer)
 	}
 
