@@ -128,7 +128,7 @@ func BenchmarkMemory(b *testing.B) {
 		{"documents", 2 * *keys, func(_ *Member, id string) operation {
 			return operation{"op": "doc.put", "collection": "c", "id": id, "doc": value}
 		}},
-		{"vectors", *keys / 5, func(_ *Member, id string) operation {
+		{"vectors", 2 * *keys, func(_ *Member, id string) operation {
 			return operation{"op": "vector.upsert", "collection": "c", "id": id, "vector": embedding()}
 		}},
 		{"collections", *keys / 50, func(m *Member, id string) operation {
