@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
@@ -66,12 +68,12 @@ func dropAll(t *testing.T, c *client.Client) {
 func TestWrongPageChecksum(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.db")
-	f, err := openSQLite(path, "rwc")
+	conn, err := sqlite3.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	const script = "CREATE TABLE t (in_schema); INSERT INTO t VALUES ('in_row')"
-	if err := errors.Join(f.conn.EnableChecksums("main"), f.exec(script), f.conn.Close()); err != nil {
+	if err := errors.Join(conn.EnableChecksums("main"), conn.Exec(script), conn.Close()); err != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(path)

@@ -36,7 +36,7 @@ func openSQLite(path, mode string) (*sqliteFile, error) {
 	_, errDDL := conn.Config(sqlite3.DBCONFIG_DQS_DDL, true)
 	_, errDML := conn.Config(sqlite3.DBCONFIG_DQS_DML, true)
 	if err := errors.Join(errDDL, errDML, fts5.Register(conn), rtree.Register(conn)); err != nil {
-		return nil, errors.Join(err, conn.Close())
+		return nil, errors.Join(explainChecksum(err), conn.Close())
 	}
 	return &sqliteFile{conn}, nil
 }
