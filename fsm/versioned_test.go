@@ -28,9 +28,10 @@ func statement(sql string) *record.SQLExec {
 	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 }
 
-// TestCountersInTransaction checks that last_insert_rowid(), changes() and total_changes() carry over only
-// between the statements of a transaction that is wrapped in a record.Versioned. This must also hold when a
-// rollback forces the entry's statements to run again, and in a replay.
+// TestCountersInTransaction checks the SQL functions last_insert_rowid(), changes() and total_changes(). Their
+// values must carry over from one statement to the next only within a transaction, and only if that transaction
+// is wrapped in a record.Versioned. The same must hold when the log is replayed, and when a rollback forces the
+// statements of a log entry to run again.
 func TestCountersInTransaction(t *testing.T) {
 	t.Parallel()
 	note := statement("INSERT INTO seen VALUES (last_insert_rowid() || ' ' || changes() || ' ' || total_changes()) RETURNING x")

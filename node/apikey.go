@@ -27,8 +27,8 @@ const keyedFile = "KEYED"
 const (
 	// keyPollInterval is how often the other members are asked whether they require an API key.
 	keyPollInterval = 2 * time.Second
-	// keyRetryInterval replaces keyPollInterval while this node refuses to serve, or no member has answered
-	// yet.
+	// keyRetryInterval is used instead of keyPollInterval until another member has answered, and while this node
+	// refuses to serve because it lacks the API key.
 	keyRetryInterval = 100 * time.Millisecond
 )
 

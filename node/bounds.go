@@ -32,9 +32,9 @@ const (
 	shortInterval = 5 * time.Second
 )
 
-// boundsFor returns the size limits of the tombstone and idempotency tables, given that room bytes of memory are
-// available. The two tables normally get half of room, which leaves the other half to the caches. The
-// idempotency table may grow further, up to Answers, to hold a burst of large responses.
+// boundsFor returns the size limits of the tombstone and idempotency tables. The parameter room is the available
+// memory in bytes. The two tables normally get half of that memory, which leaves the other half to the caches.
+// The idempotency table may grow further, up to Bounds.Answers, to hold a burst of large responses.
 func boundsFor(room uint64) record.Bounds {
 	return record.Bounds{
 		Tombstones: min(room/6, state.MaxTombstoneBytes),
@@ -65,14 +65,14 @@ type bounder struct {
 	log       *slog.Logger
 	replicate replicateFunc
 
-	// room is the smallest amount of memory that any member has left for the tables. It is zero unless this
-	// node is the leader.
+	// room is the smallest amount of memory that any member has left for tombstones and idempotency keys. It is
+	// zero unless this node is the leader.
 	room atomic.Uint64
-	// observed is signaled whenever room has been set.
+	// observed is signaled each time that bounder.observe has updated the room field.
 	observed task.Signal
 	// outdatedAt is the last time that a member was found not to support record.Bounds.
 	outdatedAt atomic.Pointer[time.Time]
-	// advancedAt is the last time that run added a log entry because memory was short.
+	// advancedAt is the last time that bounder.advance was called because memory was short.
 	advancedAt time.Time
 }
 
@@ -87,8 +87,8 @@ func (b *bounder) observe(members []replication.MemberStatus) {
 	b.observed.Notify()
 }
 
-// smallestRoom returns the smallest amount of memory that any member has left for the tables. A member that
-// is down counts with its last report, because it must be able to rejoin.
+// smallestRoom returns the smallest amount of memory that any member has left for tombstones and idempotency
+// keys. For a member that is down, it uses the member's last report, because that member must be able to rejoin.
 func (b *bounder) smallestRoom(members []replication.MemberStatus) uint64 {
 	room := uint64(math.MaxUint64)
 	for _, m := range members {
@@ -111,9 +111,9 @@ func (b *bounder) run(ctx context.Context) {
 	})
 }
 
-// adjust runs on the leader and proposes the wanted bounds. If the bounds need no change but idempotency
-// keys are due for eviction, it adds an entry to an idle log, because eviction happens only when an entry
-// is applied.
+// adjust runs on the leader and proposes the wanted size limits if they differ enough from the current limits.
+// Otherwise it checks whether idempotency keys are due for eviction. Keys are evicted only when a log entry is
+// applied, so if there are no other writes, adjust proposes an empty record.Bounds to trigger the eviction.
 func (b *bounder) adjust(ctx context.Context, wanted record.Bounds) {
 	current, table, storeTime := b.state()
 	now := b.store.Now()
@@ -138,8 +138,8 @@ func (b *bounder) state() (bounds record.Bounds, table idempotency.Stats, storeT
 	return bounds, table, storeTime
 }
 
-// set proposes bounds, and repeats the proposal until the tables have nothing more to evict, because applying
-// one record evicts only a limited amount.
+// set proposes the given size limits for tombstones and idempotency keys. Applying one record evicts only a
+// limited number of them, so the proposal is repeated until nothing more needs to be evicted.
 func (b *bounder) set(ctx context.Context, bounds record.Bounds) {
 	for more := true; more; {
 		more = b.propose(ctx, bounds.Append(nil)).More
@@ -150,9 +150,9 @@ func (b *bounder) set(ctx context.Context, bounds record.Bounds) {
 // store's time and frees the memory that still holds the results of this node's most recent writes.
 func (b *bounder) advance(ctx context.Context) { b.propose(ctx, new(record.StateExpire).Append(nil)) }
 
-// begin is called before a write with an idempotency key. It ensures that the log contains a record.Bounds,
-// provided that all members support it. Only after that record is the memory of an idempotency key
-// accounted to the client (the principal) that sent it.
+// begin is called before a write with an idempotency key. It proposes a record.Bounds if the log has none yet
+// and all members support it. The first such record enables per-client accounting: from then on, the memory of
+// each idempotency key is charged to the client (the principal) that sent the key.
 func (b *bounder) begin(ctx context.Context) {
 	if !b.begun() && b.supported(ctx) {
 		b.propose(ctx, new(record.Bounds).Append(nil))

@@ -53,8 +53,9 @@ func (s *smallNode) keyed(principal, key string) *Write {
 	return w
 }
 
-// patch stores a document of about size bytes, and patches it the given number of times as the client principal.
-// Each patch is tiny, but its result is the whole document, which is stored under a new idempotency key.
+// patch stores a document of about size bytes, and patches it the given number of times. principal identifies
+// the client that sends the patches. Each patch is tiny, but its result is the whole document, which is stored
+// under a new idempotency key.
 func (s *smallNode) patch(principal string, times, size int) {
 	s.t.Helper()
 	ctx := timeout(s.t)

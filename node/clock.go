@@ -45,8 +45,8 @@ func (c savedClock) sum() uint64 {
 	return xxhash.Sum64(b)
 }
 
-// clock provides the clocks from which the store derives its time, and preserves the last reading across
-// restarts.
+// clock gives the store access to the time sources from which the store derives its own time. It also saves the
+// last clock reading to a file, so that the reading survives a restart.
 type clock struct {
 	dir    string // the data directory, or empty for an in-memory node
 	log    *slog.Logger

@@ -18,10 +18,12 @@ import (
 // is nearly always enough.
 const initialCollections = 32
 
-// indexRoom returns how much memory a request may use to compute the values of index ("docidx:") keys. keys is
-// the number of keys that the request reads. The budget is a third of the free memory, because caches and other
-// requests need the rest, but at least 1/16 of the memory limit. A request for a single key is not limited, and
-// gets nil, because the value of one index key is smaller than the documents that it lists.
+// indexRoom returns the memory budget for computing the values of index ("docidx:") keys, for a request that
+// reads the given number of keys. The budget is a third of the free memory, because caches and other requests
+// need the rest. It is never less than 1/16 of the memory limit.
+//
+// A nil result means no limit. A request for a single key is not limited, because the value of one index key is
+// smaller than the documents that it lists.
 func (s *State) indexRoom(keys int) *doc.Room {
 	live, limit := s.memory.Usage()
 	if keys == 1 || limit == 0 {
@@ -30,8 +32,8 @@ func (s *State) indexRoom(keys int) *doc.Room {
 	return &doc.Room{Bytes: int64(max((limit-min(live, limit))/3, limit/16))}
 }
 
-// list returns up to limit items whose key starts with prefix and is greater than after, including index
-// keys. It searches only the spans in within.
+// list returns up to limit items whose key starts with prefix and satisfies key > after. The result includes
+// index ("docidx:") keys. Only the given spans of keys are searched.
 func (s *State) list(
 	ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope,
 ) ([]*state.Item, uint64, error) {
@@ -86,8 +88,8 @@ func (s *State) list(
 	}
 }
 
-// merge inserts derived, a contiguous range of index keys, into the sorted items. It returns at most limit
-// items.
+// merge inserts the derived items, whose keys all begin with "docidx:", at their place in the sorted list of
+// stored items. It returns at most limit items.
 func merge(items, derived []*state.Item, limit int) []*state.Item {
 	at := sort.Search(len(items), func(i int) bool { return items[i].Key() > doc.KeyPrefix })
 	merged := make([]*state.Item, 0, len(items)+len(derived))

@@ -13,7 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// TestIndexKeysWithinMemory checks that reads of index keys are refused only if their values do not fit.
+// TestIndexKeysWithinMemory checks that a read of index ("docidx:") keys is refused only if their values do not
+// fit in the request's memory budget.
 func TestIndexKeysWithinMemory(t *testing.T) {
 	t.Parallel()
 	n, ctx := open(t, func(*settings) {}), timeout(t)

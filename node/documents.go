@@ -51,8 +51,9 @@ func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Re
 	for n := 0; ; n++ {
 		res, err := d.n.write(ctx, &step, w.part(n))
 		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
-			// A retry must send the same record as the earlier attempt with this idempotency key. That attempt
-			// may have chosen the other value of Step, which depends on the collection's size at the time.
+			// This may be a retried request, which must send the same record as the first attempt with its
+			// idempotency key. Step depends on the collection's size, which may have changed since that attempt,
+			// so try the opposite value.
 			step.Step = !step.Step
 			res, err = d.n.write(ctx, &step, w.part(n))
 		}
@@ -67,8 +68,9 @@ func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Re
 	}
 }
 
-// dropsInSteps reports whether a collection is too large to be dropped atomically, and can be
-// dropped in small steps instead, which delay other writes less.
+// dropsInSteps reports whether to drop a collection in small steps, which delay other writes less than large
+// steps do. It returns true if the collection is too large to be dropped atomically and all members support
+// small steps.
 func (d *Docs) dropsInSteps(ctx context.Context, collection string) bool {
 	var reader *doc.Reader
 	d.n.fsm.View(func(v *fsm.View) { reader = v.Docs.Reader(collection, v.Offset, v.Time) })

@@ -82,10 +82,10 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 	}
 }
 
-// expireOnce proposes the deletion of one batch of expired items, and reports whether the caller should propose
-// another batch immediately. deadline is the earliest expiry time. again is true if something was deleted, or if
-// the store's time is still before deadline. The latter happens if the record shared its log entry with an older
-// write, which gave the entry an earlier timestamp.
+// expireOnce proposes the deletion of one batch of expired items. deadline is the earliest expiry time. It
+// returns true if the caller should propose another batch immediately, either because something was deleted or
+// because the store's time has not reached deadline yet. The store's time can fall short if the proposal shared
+// its log entry with an older write, which gave the entry an earlier timestamp.
 func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
 	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
 	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })

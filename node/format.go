@@ -82,9 +82,10 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		return 0, err
 	}
 	if oldest > record.FormatVersioned {
-		// Return the format so that it is written to the request's header. The store then records that the log
-		// uses this format, even if a transaction is refused before it reaches the operation that needs the
-		// format. Otherwise a node that cannot decode the transaction could still join.
+		// Return the required format, so that it is written to the request's header. From the header, the store
+		// learns that the log uses this format, and nodes that cannot decode the format can no longer join.
+		// Without the header, the store would miss the format if a transaction is refused before it reaches the
+		// operation that needs the format.
 		return oldest, nil
 	}
 	needed := record.NeedsVersion(p.encoded)
@@ -123,10 +124,12 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	return 0, nil
 }
 
-// keepsAsGroup reports whether to write p in record.FormatGroups. In that format, the stored result of a
-// transaction of many small writes is not evicted early, but is kept for as long as its idempotency key. The
-// members are not polled until the log has reached record.FormatStamps, so that these frequent writes stay fast
-// during a rolling upgrade.
+// keepsAsGroup reports whether to write p in record.FormatGroups. That format matters only for a transaction of
+// many small writes. It keeps the transaction's stored result for as long as its idempotency key, whereas older
+// formats may evict the result early.
+//
+// Until the log uses the preceding format, record.FormatStamps, keepsAsGroup returns false without polling the
+// members. Such transactions are frequent, and polling would slow them down during a rolling upgrade.
 func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
 	if len(p.operations) < idempotency.MinGroup || f.used() < record.FormatStamps {
 		return false
@@ -183,8 +186,8 @@ func versionOf(m replication.MemberStatus) string {
 	return "unknown"
 }
 
-// discover polls the members until all are known to support this node's record format, so that require
-// succeeds even if a member goes down later.
+// discover polls the members until all are known to support this node's record format. Their answers are cached,
+// so formats.require succeeds even if a member goes down later.
 func (f *formats) discover(ctx context.Context) {
 	for {
 		names, err := f.outdated(ctx, record.Format)

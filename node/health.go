@@ -125,8 +125,8 @@ func (h *Health) checkStore() Check {
 	return Check{Name: "store", Detail: fmt.Sprintf("offset %d", h.store.Offset()), Err: h.failure.err()}
 }
 
-// checkMember fails if this node was removed from its cluster, or if contested reports that it must not serve
-// clients.
+// checkMember fails if this node was removed from its cluster, or if it must not serve clients for one of the
+// reasons that the function contested checks.
 func (h *Health) checkMember() Check {
 	c := Check{Name: "member", Warning: h.replica.Trouble()}
 	var removed *fault.Error
@@ -139,9 +139,11 @@ func (h *Health) checkMember() Check {
 }
 
 // contested returns an error if this node was restored from a backup and its configured peers may still serve
-// another cluster. Both clusters would accept writes from the same clients, so the restored cluster refuses
-// writes. contested also returns the error of Replica.Withheld, which is set while a restored node waits for its
-// peers, or if another process has taken over this leader's id.
+// another cluster. The restored cluster must then refuse writes, or else both clusters would accept writes from
+// the same clients.
+//
+// It also returns the error of Replica.Withheld. That error is set while a restored node waits for its peers, or
+// if another process has taken over this leader's id.
 func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
 	if withheld := (*fault.Error)(nil); errors.As(replica.Withheld(), &withheld) {
 		return withheld

@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// indexShare limits the indexes that speed up updates by filter to 1/indexShare of the lowest memory limit
-	// of any member. That amount fits in the memory that nodes keep in reserve. A job queue that has filled the
-	// store can therefore still get the index with which workers claim its jobs.
+	// The indexes that speed up updates by filter may use 1/indexShare of the lowest memory limit of any member.
+	// That amount fits in the memory that nodes keep in reserve, so an index can be built even if the store is
+	// full. For example, if a job queue has filled the store, workers can still get the index that they need to
+	// claim jobs.
 	indexShare = 4
 	// indexInUseMS is how long after its last use an index is protected from eviction by a new index.
 	indexInUseMS = 10_000
@@ -85,7 +86,8 @@ func (x *indexer) find(collection string, order *filter.Sort) *state.Index {
 	return nil
 }
 
-// enabled reports whether collection has an index with the given sort order that updates may already use.
+// enabled reports whether collection has an index with the given sort order, and that index is ready for use by
+// updates.
 func (x *indexer) enabled(collection string, order *filter.Sort) bool {
 	in := x.find(collection, order)
 	return in != nil && in.Enabled

@@ -22,7 +22,8 @@ type legacyCheck struct {
 	vectors *Vectors
 }
 
-// differs reports whether the operations of a request would have a wrong result without record.Versioned.
+// differs reports whether a request with these operations would have a wrong result under the semantics of old
+// releases, which apply if the request is not wrapped in a record.Versioned.
 func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (differs bool, err error) {
 	afterSQL := false
 	for i := 0; i < len(operations) && !differs && err == nil; i++ {

@@ -39,13 +39,13 @@ type LiveReader struct {
 	// Sees reports whether the client may read the item that e is about.
 	Sees func(e *record.Event) bool
 	// Pacer throttles the CPU time spent on evaluating filters and querying documents. The consumer of a
-	// snapshot's events must call Pacer.Rest, which marks the end of the work, before the consumer blocks.
+	// snapshot's events must call Pacer.Rest before it blocks, so that the wait is not counted as work.
 	Pacer event.Pacer
 }
 
-// LiveSnapshot returns a snapshot of the items that f selects and reader may see. Reading it does not block
-// writes. The parameter by sets the sort order for LiveSnapshot.Window. If it is nil, documents are ordered
-// by id, as in LiveSnapshot.Events.
+// LiveSnapshot returns a snapshot of the items that match f and that the given reader may see. Reading the
+// snapshot does not block writes. The sort order is used by LiveSnapshot.Window. If the order is nil, documents
+// are ordered by id, as in LiveSnapshot.Events.
 func (n *Node) LiveSnapshot(
 	ctx context.Context, f *event.Filter, by *filter.Sort, reader LiveReader,
 ) (*LiveSnapshot, error) {
@@ -151,7 +151,7 @@ func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter
 	}
 }
 
-// page returns the next items whose key is greater than after, and whether more may follow.
+// page returns the next page of items with key > after, and reports whether more items may follow.
 func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state.Item, bool, error) {
 	if err := errors.Join(ctx.Err(), s.reader.Pacer.Work(ctx, event.UnknownWork)); err != nil {
 		return nil, false, err

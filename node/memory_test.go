@@ -123,7 +123,8 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= 2<<20 {
 		t.Fatalf("the caches are too small for the test: %+v", c)
 	}
-	// Together with the indexes, this exceeds the 70 percent at which writes are refused.
+	// Fill 69 percent of the memory with data. Unless the cached indexes are evicted, the usage exceeds the 70
+	// percent at which writes are refused.
 	data.Store(limit / 100 * 69)
 	testenv.WaitFor(t, func() error {
 		if err := write(0); err != nil {

@@ -36,14 +36,14 @@ func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
 	hooks.setDefaults()
 	n, err := newBuilder(cfg, hooks).open()
 	if errors.Is(err, integrity.ErrDamaged) {
-		// The failed attempt has scheduled a rebuild, which the second attempt starts.
+		// Opening has found damaged data and scheduled a rebuild. Open the node again to start that rebuild.
 		return newBuilder(cfg, hooks).open()
 	}
 	return n, err
 }
 
-// A builder assembles a Node. It holds the parts that must exist first, because the store and
-// the log call them while they open.
+// A builder assembles a Node. It holds the components that must exist before the Node does, because the store
+// and the log already call these components while being opened.
 type builder struct {
 	cfg   Config
 	hooks Hooks
@@ -89,9 +89,9 @@ func (b *builder) open() (*Node, error) {
 	b.clock.replica.Store(replica)
 	b.node.Store(n)
 	if b.apiKey.missing.Load() {
-		// The saved state says that the cluster requires an API key, which this node lacks. Check that now
-		// instead of in the background. Otherwise a single node that was restarted without its key would refuse
-		// its first requests.
+		// This node has no API key, but its cluster required one before the restart. The node refuses requests
+		// until a poll of the members shows that the key is no longer required. Poll now instead of in the
+		// background, so that a single node that was restarted without its key serves its first requests.
 		b.apiKey.poll(context.Background(), n.Members)
 	}
 	b.start(n)
@@ -231,7 +231,8 @@ func (b *builder) rebuild(ctx context.Context) error {
 	return n.Integrity.RebuildHalted(ctx)
 }
 
-// admit is called on the leader before each entry. If it returns an error, nothing is written.
+// admit is called on the leader before each entry is appended to the log. If admit returns an error, the entry
+// is not written.
 func (b *builder) admit(urgency write.Urgency) error {
 	n := b.node.Load()
 	if n == nil {

@@ -22,9 +22,10 @@ const (
 	maxPlans = 8
 )
 
-// proposePlanned proposes a request that updates or deletes by filter. It computes a plan, which lists the
-// matching items, and passes it to send, retrying up to maxPlans times while the state machine asks for a
-// new plan. If the searches look cheap, the first attempt is sent without a plan.
+// proposePlanned proposes a request that updates or deletes by filter. It computes a plan, which is a list of
+// the matching items, and calls send(plan). If the state machine asks for a new plan, proposePlanned tries
+// again, with at most maxPlans plans in total. If the filters look cheap to evaluate, the first attempt is sent
+// without a plan.
 func (n *Node) proposePlanned(
 	ctx context.Context, p *plan.Planner, m Meter, send func(plan []byte) (record.Result, error),
 ) (res record.Result, err error) {

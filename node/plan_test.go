@@ -93,8 +93,8 @@ func TestPlanForeseesBatches(t *testing.T) {
 		for i := range chunks {
 			batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, file, i), Meta: meta(file), Vector: values(1)})
 		}
-		// Write the first chunk again without metadata. The last write of an id wins, so that chunk no longer
-		// matches the file's filter.
+		// Write the batch's first vector again without metadata. The last write of an id wins, so the filter of
+		// deleteFile no longer matches that vector.
 		batch.Items = append(batch.Items, record.VectorPut{ID: batch.Items[0].ID, Vector: values(1)})
 		operations = append(operations, deleteFile(file), batch)
 	}
@@ -164,8 +164,8 @@ func claimBy(sort ...string) record.DocUpdate {
 	}
 }
 
-// claims runs claim, an update that reserves one job of a queue, once for each element of ids. It checks that
-// the update returns the jobs with these ids in order.
+// claims executes the given update once for each element of ids. The update reserves one job of a queue. It must
+// return the jobs with these ids, in order.
 func claims(t *testing.T, n *Node, claim record.DocUpdate, ids ...string) {
 	t.Helper()
 	for _, id := range ids {

@@ -69,8 +69,8 @@ func (k *maintainer) wake() {
 	}
 }
 
-// loop calls the function round after each signal, at most once per period. If round returns true, it is
-// called again without a signal.
+// loop runs the callback after each signal, at most once per period. If the callback returns true, loop runs it
+// again without waiting for a signal.
 func (k *maintainer) loop(signal <-chan struct{}, period time.Duration, round func() (again bool)) {
 	pause := time.NewTicker(period)
 	defer pause.Stop()

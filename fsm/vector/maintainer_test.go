@@ -246,8 +246,8 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// TestGraphsAreSavedWhenGrown checks that a graph is saved again only after enough growth, and
-// that a restart in between loses no points.
+// TestGraphsAreSavedWhenGrown checks that a graph is saved again only after it has grown enough. It also checks
+// that a restart does not lose the points that were added since the graph was last saved.
 func TestGraphsAreSavedWhenGrown(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 2))

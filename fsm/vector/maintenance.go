@@ -47,7 +47,8 @@ func (u *maintenance) idle() bool {
 	return time.Now().UnixNano()-u.written.Load() >= idleAfter.Nanoseconds()
 }
 
-// overdue records that a build is postponed, and reports whether that has lasted maxPostpone.
+// overdue records that a graph build is being postponed. It reports whether the build has been waiting for at
+// least maxPostpone.
 func (u *maintenance) overdue() bool {
 	if u.postponed.IsZero() {
 		u.postponed = time.Now()
@@ -104,7 +105,8 @@ func (u *maintenance) pending() (number uint64, ok bool) {
 	return u.requested, u.requested > u.done
 }
 
-// vacuumFinished records the result of all vacuums up to number.
+// vacuumFinished marks all vacuum requests up to the given sequence number as finished, and records v as their
+// result.
 func (u *maintenance) vacuumFinished(number uint64, v vacuumResult) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -12,7 +12,8 @@ type Staged struct {
 	now  uint64
 }
 
-// Staged returns the points of a collection at the store's time now.
+// Staged returns a view of a collection's points that includes uncommitted changes. The parameter now is the
+// store's time, which determines which points have expired.
 func (s *Store) Staged(collection string, now int64) Staged {
 	s.begin()
 	col, exists := s.latest([]byte(collection))

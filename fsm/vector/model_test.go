@@ -168,8 +168,8 @@ func (m *model) install() {
 	}
 }
 
-// restart reopens the store on disk from the last snapshot, and resets the other store and the
-// oracle to that state.
+// restart reopens the on-disk store from the last snapshot. It resets the in-memory store and the oracle to the
+// same state.
 func (m *model) restart() {
 	if m.last == nil {
 		return

@@ -72,8 +72,8 @@ func (c *chunk) evict(f *file) error {
 	return nil
 }
 
-// evictFull evicts the vectors of the full chunks that exceed the memory budget, and lets the next chunk
-// reuse their memory. d must not be in use yet, and all its frames must have been flushed.
+// evictFull evicts the vectors of full chunks that do not fit in the memory budget. The next new chunk reuses
+// the freed memory. d must not be in use yet, and all its rows must have been written to the file.
 func (d *data) evictFull() error {
 	for ; d.checked < len(d.chunks) && d.chunks[d.checked].full(d.rows); d.checked++ {
 		c := d.chunks[d.checked]
@@ -89,7 +89,7 @@ func (d *data) evictFull() error {
 }
 
 const (
-	// slowRead is the latency from which a read is assumed to have hit the disk.
+	// A read that takes longer than slowRead is assumed to have hit the disk instead of the page cache.
 	slowRead = 30 * time.Microsecond
 	// maxPrefetch is the maximum number of rows that are prefetched at once. Larger sets are
 	// read in order, which the kernel's readahead covers.

@@ -21,7 +21,7 @@ type openFiles struct {
 	buffer []byte // an empty write buffer that no file uses
 }
 
-// swapBuffer replaces the unused write buffer and returns the old one, which may be nil.
+// swapBuffer keeps b as the spare write buffer. It returns the previous spare buffer, which may be nil.
 func (o *openFiles) swapBuffer(b []byte) []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -37,9 +37,9 @@ const (
 	// extraCandidates is the number of candidates beyond k that a graph search must find.
 	extraCandidates = 6
 
-	// minLiveShare is the fraction of live nodes from which a graph search can ignore deletions and just
-	// remove dead rows from its result. Below it, the search must test each row that it visits, as it does
-	// for a filter.
+	// If the fraction of live nodes is at least minLiveShare, a graph search can ignore deletions and just
+	// remove dead rows from its result. With fewer live nodes, the search must test each row that it visits, as
+	// it does for a filter.
 	minLiveShare = 0.5
 
 	// budgetFactor limits a filtered graph search to this many times the expected number of comparisons. A

@@ -66,10 +66,11 @@ func (k *maintainer) mustDropGraphs(r *Reader) bool {
 	return dead > 0 && dead*dropShare >= nodes
 }
 
-// dropGraphs removes the graphs of a collection to free their memory. The caller must hold maintenance.job,
-// and must vacuum the collection afterwards; otherwise the maintainer would quantize all rows again,
-// including the dead rows. The graphs are dropped first because the node refuses writes until memory has
-// been freed.
+// dropGraphs removes the graphs of a collection to free their memory. The caller must hold maintenance.job.
+//
+// The caller must vacuum the collection afterwards. Otherwise the maintainer would quantize all rows again,
+// including the dead rows. Dropping the graphs cannot wait until after the vacuum, because the node refuses
+// writes until memory has been freed.
 func (k *maintainer) dropGraphs(c *collection) error {
 	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; "+
 		"raise GOMEMLIMIT or the limit of the container",

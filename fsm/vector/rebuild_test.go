@@ -9,8 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestRebuildAndMemory checks that a graph with many dead nodes is kept while there is no memory for a
-// second graph, and is replaced when memory either becomes available or runs out entirely.
+// TestRebuildAndMemory checks when a graph with many dead nodes is rebuilt. The old graph must be kept while its
+// replacement does not fit in memory beside it. If more memory becomes available, the graph must be rebuilt. If
+// memory runs out entirely, the graph must be dropped first and then rebuilt.
 func TestRebuildAndMemory(t *testing.T) {
 	t.Parallel()
 	for name, headroom := range map[string]int64{"more": math.MaxInt64, "none": 0} {

@@ -24,7 +24,7 @@ type Restore struct {
 	resident    int64 // remaining memory budget for vectors, in bytes
 }
 
-// lazyBytes is the file size from which the vectors of a collection are loaded lazily.
+// lazyBytes is the minimum size of a collection's file for its vectors to be loaded lazily; see Restore.setFile.
 const lazyBytes = 32 << 20
 
 // restored is a collection that is being restored from a snapshot.
@@ -160,10 +160,10 @@ func (x *Restore) makeTempDir(rc *restored) error {
 	return os.MkdirAll(rc.tempDir, 0o700)
 }
 
-// setFile gives rc empty data that is backed by f, and sets how many of its vectors the restore keeps in
-// memory. A small collection gets the budget that earlier collections have left. A large collection gets
-// none, and the maintainer loads its vectors later, because the page faults for that memory would take a
-// third of the startup time.
+// setFile initializes rc.data as an empty table that is backed by f, and decides how many of the collection's
+// vectors the restore keeps in memory. A small collection gets whatever remains of the memory budget. The
+// vectors of a large collection stay on disk until the maintainer loads them. Loading them now would cause page
+// faults that take a third of the startup time.
 func (x *Restore) setFile(rc *restored, f *file) {
 	f.residentBytes.Store(0)
 	if rc.size < lazyBytes || rc.records < 2*minTrain {
@@ -201,7 +201,8 @@ func (x *Restore) addFrames(r *record.Reader) error {
 	return rc.data.evictFull()
 }
 
-// applyFrame applies a frame to data that is not in use yet. from is its extent in the file.
+// applyFrame applies the put or delete in frame f to d, which must not be in use yet. The last argument is the
+// frame's location in the file.
 func (d *data) applyFrame(f *frame, from extent) error {
 	old, existed := d.ids[string(f.id)]
 	switch {

@@ -1,6 +1,7 @@
 package vector
 
-// savepoint is the undo log of the entry's writes and deletes since Savepoint.
+// savepoint is an undo log. It covers the points that the current log entry has written or deleted since the
+// call of Store.Savepoint.
 type savepoint struct {
 	collections []savedCollection // the collections changed since Savepoint
 	points      []savedPoint      // one entry per change, in order
@@ -28,9 +29,9 @@ type savedPoint struct {
 	alreadyChanged bool // whether the point already had a staged change
 }
 
-// Savepoint returns a function that undoes all later writes and deletes of points,
-// until the next Savepoint or Commit. Created and dropped collections are not affected.
-// The caller undoes the events.
+// Savepoint returns a function that undoes all writes and deletes of points made after this call. The function
+// is valid until the next Savepoint or Commit. It does not undo the creation or drop of a collection. The caller
+// must discard the events of the undone changes.
 func (s *Store) Savepoint() (undo func()) {
 	p := &savepoint{}
 	s.saved = p

@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSavepoint applies the same random writes to two stores. In between, one of the stores also stages
-// other writes and undoes them. The stores and their files must stay equal, and earlier readers must not be
-// affected.
+// TestSavepoint applies the same random writes to two stores. Between these writes, one store also stages extra
+// writes and undoes them. The two stores and their files must stay equal, and a Reader created before the writes
+// must not be affected.
 func TestSavepoint(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {

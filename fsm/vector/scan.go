@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// eachBatch calls fn with batches of the matching rows, in ascending order, starting at row from. The
+// eachBatch calls fn with batches of the matching rows, in ascending order, starting at the given row. The
 // batches may include dead rows.
 func (s *search) eachBatch(ctx context.Context, from uint32, fn func(rows []uint32)) error {
 	ids := s.ids[:0]
@@ -80,8 +80,8 @@ func (s *search) inBatches(ctx context.Context, rows []uint32, fn func(rows []ui
 	return nil
 }
 
-// eachChunk calls fn for each chunk, starting at row from. [at, end) is the range of rows to process,
-// relative to the chunk.
+// eachChunk calls fn for each chunk, starting at the given row. fn receives the range [at, end) of rows to
+// process, relative to the start of the chunk.
 func (s *search) eachChunk(ctx context.Context, from uint32, fn func(c *chunk, at, end uint32)) error {
 	r := s.reader
 	for number, at := chunkOf(from); number < len(r.chunks); number, at = number+1, 0 {
@@ -108,7 +108,7 @@ func (s *search) poolRow(row uint32, score float32) {
 	}
 }
 
-// poolScores offers consecutive rows, starting at first, to the pool with the given scores.
+// poolScores offers consecutive rows to the candidate pool. scores[i] is the score of row number first+i.
 func (s *search) poolScores(first uint32, scores []float32) {
 	for i, score := range scores {
 		if score >= s.pool.limit {

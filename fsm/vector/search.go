@@ -79,7 +79,8 @@ func (r *Reader) check(q *Query) error {
 	return r.checkWork(q.Filter)
 }
 
-// checkWork returns an error if f takes too much work on a point that the reader sees.
+// checkWork returns an error if evaluating the filter f exceeds the work limit for any point that is visible to
+// r.
 func (r *Reader) checkWork(f *filter.Filter) error {
 	sees := func(row uint32) bool { return r.alive(row) && r.where.Match(r.meta(row)) }
 	return r.metadata.CheckWork(f, r.rows, r.meta, sees)
@@ -100,8 +101,8 @@ type search struct {
 
 	vector []float32 // the query, padded to the stride
 	norm   float64   // the Euclidean norm of vector
-	// unit is the query used for approximate scores. It is vector normalized to length 1, or unchanged for
-	// the Euclidean metric.
+	// unit is the query vector that is used for approximate scores. It is normalized to length 1, unless the
+	// metric is Euclidean.
 	unit []float32
 	// factor converts a score that was computed with the normalized query, search.unit, to the scale of the
 	// final scores.
@@ -177,7 +178,7 @@ func (s *search) begin(r *Reader, q *Query) {
 	}
 }
 
-// run returns the rows of the hits, best first. They are valid until release.
+// run executes the search and returns the rows of the hits, best first. The slice is valid until s is released.
 func (s *search) run(ctx context.Context) ([]scored, error) {
 	if s.query.Filter != nil || s.reader.where != nil {
 		s.bitmap = s.reader.matching(s.bitmap, s.query.Filter)
@@ -202,7 +203,7 @@ func (s *search) best(ctx context.Context, k int) ([]scored, error) {
 	return s.nearest(ctx, k)
 }
 
-// nearest is like best, but ranks by the vector alone.
+// nearest is like search.best, but ranks only by vector similarity and ignores the text of a hybrid search.
 func (s *search) nearest(ctx context.Context, k int) ([]scored, error) {
 	s.ranking.reset(s.reader, k)
 	var err error

@@ -72,8 +72,8 @@ func loadSet(tb testing.TB, name string) *benchSet {
 // permilles lists how many rows per thousand each of the benchmarks' filters matches.
 var permilles = []int{1, 10, 50, 100, 200, 500, 900}
 
-// benchMeta returns metadata that holds the row's topic and says which of the permilles filters match the
-// row.
+// benchMeta returns a row's metadata, which holds its topic and one boolean field for each value in permilles.
+// For example, the field "in50" is true for about 50 of 1000 rows.
 func benchMeta(rng *rand.Rand, topic int) string {
 	meta, draw := fmt.Sprintf(`{"t":%d`, topic), rng.IntN(1000)
 	for _, permille := range permilles {
@@ -110,8 +110,8 @@ func readVectors(tb testing.TB, name string) [][]float32 {
 	return all
 }
 
-// measure runs all queries b.N times, sequentially. It reports the recall, and the queries per
-// second from the fastest run of each.
+// measure runs all queries b.N times, sequentially. It reports the recall and the queries per second. Only the
+// fastest execution of each query counts toward that rate.
 func (set *benchSet) measure(b *testing.B, query func(i int) Query) {
 	least := make([]time.Duration, len(set.queries))
 	found, wanted := 0, 0

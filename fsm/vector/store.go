@@ -184,8 +184,8 @@ func (s *Store) Close() error {
 	return first
 }
 
-// Reader returns a view of the named collection. offset must be the store's current offset. The view hides
-// the points that have expired by now, the store's time.
+// Reader returns a view of the named collection. offset must be the store's current offset. The parameter now is
+// the store's time, and the view hides the points that have expired by that time.
 func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
 	c, ok := s.collections[name]
 	if !ok {
@@ -194,8 +194,9 @@ func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
 	return c.reader(offset, now), true
 }
 
-// Get returns a point unless it has expired at now, the store's time. collection reports
-// whether the collection exists. Call Point.Load before using the vector.
+// Get returns the point with the given id from the named collection. The two booleans report whether the
+// collection and the point exist. The parameter now is the store's time, and a point that has expired by that
+// time is not found. Call Point.Load before using the vector.
 func (s *Store) Get(name, id string, now int64) (p Point, collection, found bool) {
 	c, ok := s.collections[name]
 	if !ok {

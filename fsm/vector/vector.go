@@ -58,8 +58,9 @@ type Info struct {
 	IndexBytes int64  // size of the graphs
 	Memory     int64  // approximate bytes in memory
 
-	// Scanned is the number of live points that searches scan and that are not waiting to be added to a
-	// graph. ScannedReason explains the cause to users.
+	// Scanned is the number of live points that are neither in a graph nor waiting to be added to one, so
+	// searches have to scan them. Such points either have extreme values or are too few to be worth indexing.
+	// ScannedReason explains the cause to users.
 	Scanned       uint64
 	ScannedReason string
 

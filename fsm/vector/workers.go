@@ -58,7 +58,7 @@ func newWorkers(n int) *workers {
 	return c
 }
 
-// run runs work on count workers at once and waits for them.
+// run calls the given function concurrently on the first count workers, and waits until all calls have returned.
 func (c *workers) run(count int, work func(worker int)) {
 	var wg sync.WaitGroup
 	wg.Add(count)

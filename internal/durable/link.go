@@ -2,7 +2,8 @@ package durable
 
 import "io"
 
-// Linker is implemented by readers that read a concatenation of files and can hard-link those files.
+// Linker is an optional interface for a reader whose content is several files, one after the other. It lets the
+// caller hard-link such a file instead of copying it.
 type Linker interface {
 	// Link checks whether the next bytes of the reader, of the given size, are exactly the content of one
 	// file. If so, it creates a hard link to that file at path. It reports whether it did. The caller must

@@ -15,9 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
-// Save calls take to obtain a backup, adds the backup to the repository and closes it. take receives the
-// files that are already stored, and may omit their data. Save returns the number of bytes that it stored.
-// It replaces an existing backup with the same offset.
+// Save obtains a backup from the callback, adds it to the repository, and closes the backup. The callback
+// receives the list of files that the repository already holds, and may omit their data. An existing backup with
+// the same offset is replaced. Save returns the number of bytes that it stored.
 func (r *Repository) Save(
 	ctx context.Context, take func(Stored) (*Backup, error),
 ) (info *Info, stored int64, err error) {
@@ -35,8 +35,8 @@ func (r *Repository) Save(
 	return info, stored, err
 }
 
-// save makes one attempt at Save. If share is false, take is offered no stored files, so the whole backup
-// is read.
+// save makes one attempt at Save. If share is false, the callback receives an empty list of stored files, so it
+// has to provide the whole backup.
 func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error), share bool) (*Info, int64, error) {
 	a, err := r.begin(ctx)
 	if err != nil {
@@ -65,8 +65,9 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 		}
 	}
 	if same, err := r.entry(ctx, e.name()); err == nil && same.Cluster == e.Cluster {
-		// Keep the earlier time. A restore to a point in time needs a backup from no later than that point, so a
-		// later time could make points unreachable that the replaced backup could restore.
+		// This backup replaces one with the same offset. Keep the earlier of their two times. A restore to a
+		// point in time must start from a backup at or before that point, so with the later time, the moments
+		// between the two times might no longer be restorable.
 		e.TimeMS = min(e.TimeMS, same.TimeMS)
 	}
 	text, err := json.Marshal(e)
@@ -121,8 +122,8 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 	return a, nil
 }
 
-// add reads the backup given in from, stores the chunks that the repository lacks, and fills in e with the
-// backup's description.
+// add reads the given backup, stores the chunks that the repository lacks, and fills in e with the backup's
+// description.
 func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	put, end := a.objects.batch()
 	group, ctx := errgroup.WithContext(ctx)
@@ -246,8 +247,9 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 	return put(ctx, chunkName(id, base), compressed)
 }
 
-// smallest compresses the chunk in b against the first readable chunk in similar, and returns the id of the
-// chunk that it used as base. If that saves little space, it compresses b on its own, and base is empty.
+// smallest compresses the chunk in b, if possible as a delta against a stored chunk, whose id it returns as
+// base. The parameter similar lists the ids of the candidates, and the first readable candidate is used. If the
+// delta saves little space, the chunk is compressed on its own, and base is empty.
 func (a *addition) smallest(
 	ctx context.Context, b *buffer, similar []string,
 ) (compressed []byte, base string, err error) {

@@ -37,8 +37,9 @@ func diff(old, data []byte) []byte {
 
 func blocks(size int) int { return (size + diffBlock - 1) / diffBlock }
 
-// equalBlocks returns the length in bytes of the sequence of blocks, starting at the offset from, that are
-// all the same in old and data. If equal is false, it measures the sequence of differing blocks instead.
+// equalBlocks compares old[from:] with data[from:] block by block, and returns the number of bytes before the
+// first block that differs. If the parameter equal is false, it returns the number of bytes before the first
+// identical block instead.
 func equalBlocks(old, data []byte, from int, equal bool) int {
 	at := from
 	for at < len(data) {
@@ -59,7 +60,8 @@ func patch(old, diff, buf []byte) ([]byte, error) {
 	}
 	diff = diff[n:]
 	data := slices.Grow(buf[:0], int(size))
-	// take appends the next blocks from old or from the diff.
+	// take appends the given number of blocks to data. Their source is either the old chunk or the diff. It
+	// returns false if the source is too short.
 	take := func(from []byte, blocks uint64) bool {
 		n := min(min(blocks, maxChunk)*diffBlock, size-uint64(len(data)))
 		if uint64(len(from)) < n {

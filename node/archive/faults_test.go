@@ -29,7 +29,7 @@ var errStopped = errors.New("the process has ended")
 type crashingStore struct {
 	store
 	left  *atomic.Int64 // calls until the crash
-	after bool          // the last call still takes effect
+	after bool          // whether the call that crashes still takes effect
 }
 
 func (s crashingStore) call(do func() error) error {
@@ -75,7 +75,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 	base := noiseOf(1, 3*minChunk)
 	sizes, _ := cutAll(t, base)
 	base = base[:sizes[0]+sizes[1]]
-	// Between versions, the first chunk is similar, the second is identical, and the last is different.
+	// version returns the content of backup number n, which has three chunks. Any two versions have a similar
+	// first chunk, an identical second chunk and a different last chunk.
 	version := func(n int) []byte {
 		changed := bytes.Clone(base)
 		copy(changed[100000*n:], noise(100))

@@ -51,7 +51,7 @@ type Info struct {
 	Index uint64 `json:"index"`
 	// Offset is the offset of the newest change in the backup.
 	Offset uint64 `json:"offset"`
-	// TimeMS is the store's time at that change, in Unix milliseconds.
+	// TimeMS is the store's time at the newest change in the backup, in Unix milliseconds.
 	TimeMS int64 `json:"time_ms"`
 	// Version is the version of the program that wrote the backup.
 	Version string `json:"version"`
@@ -101,7 +101,8 @@ func WriteChanges(w io.Writer, info Info, content io.Reader) error {
 	return errors.Join(blocks.Flush(), frame.Close(), buffered.Flush())
 }
 
-// write writes magic and info to w, and content to compressed.
+// write writes the file's header (magic and info) directly to w. It then copies the content to the second
+// writer, which encodes it.
 func write(w io.Writer, magic string, info Info, compressed io.Writer, content io.Reader) error {
 	head, err := json.Marshal(info)
 	if err == nil {

@@ -59,7 +59,8 @@ type oldFile struct {
 	boundaries []uint64
 }
 
-// oldFiles returns the files of the last backup whose chunks all exist.
+// oldFiles returns the files of the previous backup that a new backup can reuse. A file can be reused if it has
+// an ID and all its chunks still exist.
 func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 	next := 0
 	for _, f := range last.Files {

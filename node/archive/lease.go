@@ -158,8 +158,8 @@ func (b *bucket) renew(l *lease, own string) {
 // client's lock object. Stale locks are ignored. Their age is computed from the S3 service's timestamps, so the
 // clients' clocks do not matter.
 func (b *bucket) noConflict(ctx context.Context, own string, mode lockMode) (bool, error) {
-	// now is the modification time of this client's lock, and newest is the latest modification time of a
-	// conflicting lock.
+	// This client has just written its own lock, so that lock's modification time serves as the current time
+	// (now). newest is the latest modification time of a conflicting lock.
 	var now, newest time.Time
 	err := b.walk(ctx, locksPrefix, func(name string, object minio.ObjectInfo) bool {
 		switch {

@@ -22,7 +22,8 @@ const (
 	idDigits = 32
 )
 
-// DescendantID generates the id of a cluster that is restored from the cluster parent at the given offset.
+// DescendantID generates the id of a restored cluster. parent is the id of the original cluster, and offset is
+// the offset up to which its data was restored.
 func DescendantID(parent string, offset uint64) string {
 	var random [parentAt / 2]byte
 	_, _ = rand.Read(random[:]) // rand.Read never fails.
@@ -44,8 +45,8 @@ type Cluster struct {
 	backups []Entry // sorted by offset
 }
 
-// continues reports whether c was restored from parent, and parent has no changes after the offset at which it
-// was restored.
+// continues reports whether c was restored from the final state of parent, so that none of the parent's changes
+// were left out.
 func (c *Cluster) continues(parent *Cluster) bool {
 	if c == parent || !RestoredFrom(c.ID, parent.ID) {
 		return false

@@ -114,7 +114,7 @@ func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 	return found, nil
 }
 
-// runs returns a cluster's runs without their content, in the order of their first entries.
+// runs lists the stored pieces of a cluster's log, sorted by their first index. It does not load their content.
 func (r *Repository) runs(ctx context.Context, cluster string) (all []Run, err error) {
 	err = r.objects.list(ctx, logDir(cluster), func(name string, _ int64) error {
 		if run, ok := parseRun(name); ok {
@@ -135,7 +135,8 @@ func lastRun(runs []Run) (last Run) {
 	return last
 }
 
-// chain returns the shortest sequence of runs that continues the log without a gap from the index after+1.
+// chain returns the shortest sequence of runs (pieces of the log) that covers the entries after the given index,
+// up to the first gap.
 func chain(runs []Run, after uint64) (next []Run) {
 	for i := 0; i < len(runs); {
 		best := Run{Last: after}
@@ -153,8 +154,8 @@ func chain(runs []Run, after uint64) (next []Run) {
 	return next
 }
 
-// LogEnd returns the last index that the cluster's archived log reaches without a gap, starting at the
-// index after+1.
+// LogEnd follows the cluster's archived log onward from the given index. It returns the last index before the
+// first gap, or before the end of the log if there is no gap.
 func (r *Repository) LogEnd(ctx context.Context, cluster string, after uint64) (uint64, error) {
 	runs, err := r.runs(ctx, cluster)
 	return chainEnd(runs, after), err
@@ -176,7 +177,7 @@ func chainEnd(runs []Run, after uint64) uint64 {
 // ErrGap means that entries are missing in the middle of the log.
 var ErrGap = errors.New("a part of the log is missing")
 
-// checkGap returns ErrGap if runs lack an entry in the range from index after+1 to the end of the last run.
+// checkGap returns ErrGap if the runs (pieces of the log) have a gap anywhere after the given index.
 func checkGap(runs []Run, after uint64) error {
 	if len(runs) > 0 && runs[len(runs)-1].First > chainEnd(runs, after)+1 {
 		return ErrGap
@@ -184,8 +185,8 @@ func checkGap(runs []Run, after uint64) error {
 	return nil
 }
 
-// ReadLog calls fn with each run of the cluster's log, starting at the index after+1. If entries are missing
-// between two runs, it stops there and returns ErrGap.
+// ReadLog reads the cluster's archived log after the given index, and calls fn with each Run. If entries are
+// missing between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
 	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, cluster)
@@ -202,7 +203,8 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 		if err == nil {
 			return checkGap(runs, after)
 		}
-		// A running cluster may have replaced a run by a longer one since it was listed.
+		// If a listed piece of the log no longer exists, list the pieces again. A running cluster may have
+		// merged it into a longer piece.
 		if !errors.Is(err, fs.ErrNotExist) || readAttempts == runReadAttempts {
 			return err
 		}
@@ -213,7 +215,8 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error) error {
 	for batch := range slices.Chunk(runs, transfers) {
 		loaded := make([]*Run, len(batch))
-		// A failed load must not cancel the loads of earlier runs, which may be all that fn needs.
+		// The group has no shared context, so that a failed load does not cancel the others. fn may need only
+		// the part of the log before the failure.
 		var group errgroup.Group
 		for i := range batch {
 			group.Go(func() (err error) {
@@ -237,15 +240,15 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 	return nil
 }
 
-// logEnds returns, for each backup in list, the last run of the contiguous log that follows it, or nil if
-// no log follows.
+// logEnds finds where the log after each backup ends. Element i of the result is the last Run that can be
+// reached from list[i] without a gap, or nil if no log follows that backup.
 func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) {
 	return r.logEndsAgain(ctx, list, map[string]bool{})
 }
 
-// logEndsAgain implements logEnds. missing holds the names of the runs that earlier attempts listed but could
-// not open. A run that is missing once has been replaced by a longer run, so the listing is repeated. A run
-// that is still listed after that is an error.
+// logEndsAgain implements logEnds with retries. A Run can disappear between being listed and being read, because
+// it was merged into a longer Run. logEndsAgain then adds the run's name to the missing map and starts over. It
+// returns an error if the same run is listed again and still cannot be found.
 func (r *Repository) logEndsAgain(ctx context.Context, list []Entry, missing map[string]bool) ([]*Run, error) {
 	logs, loaded := map[string][]Run{}, map[string]*Run{}
 	ends := make([]*Run, len(list))

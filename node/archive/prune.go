@@ -14,14 +14,15 @@ type Retention struct {
 	Newest int
 	// Since, if not zero, also keeps everything that is needed to restore any moment from that time on.
 	Since time.Time
-	// Daily, if not zero, thins out the backups before that time to one per day. A backup is removed only
-	// if it can be reconstructed from an earlier backup and the log.
+	// Daily, if not zero, is a cutoff time. Older backups are thinned out to one per day. Thinning removes a
+	// backup only if it can be reconstructed from an earlier backup and the log.
 	Daily time.Time
 	// Cluster restricts pruning to the cluster with this id or id prefix. Empty means all clusters.
 	Cluster string
 }
 
-// keeps reports whether backups[i] is retained. kept is the newest earlier backup that is retained, or nil.
+// keeps reports whether backups[i] is retained. The parameter kept is the last retained backup before
+// backups[i], or nil if there is none.
 func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 	e := &backups[i]
 	switch {
@@ -39,8 +40,8 @@ func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 	return !kept.Created.Truncate(day).Equal(e.Created.Truncate(day)) || chainEnd(runs, kept.Index) < e.Index
 }
 
-// Prune removes the backups that keep does not retain, and all chunks and log runs that no remaining backup
-// needs.
+// Prune removes the backups that the given retention policy does not keep. It also removes all chunks and pieces
+// of the log that no remaining backup needs.
 func Prune(ctx context.Context, t Target, keep Retention) (removed int, freed int64, err error) {
 	r, err := open(ctx, t, lockRemove)
 	if err != nil {

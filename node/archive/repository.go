@@ -55,7 +55,8 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 	case !exists:
 		err := objects.list(ctx, "", func(name string, _ int64) error {
 			if _, ok := parseRun(name); ok || strings.HasPrefix(name, writersPrefix) {
-				// A node wrote this object before it noticed that the target had been emptied.
+				// Treat the target as empty despite this object. After a target has been emptied, a running node
+				// may still write a piece of the log or its writer marker before it notices.
 				return nil
 			}
 			if strings.HasPrefix(name, repositoryFile) {

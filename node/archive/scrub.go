@@ -15,8 +15,8 @@ import (
 // scrubChunks is how many randomly chosen chunks of the previous backup are verified.
 const scrubChunks = 256
 
-// scrub marks each chunk of last, the previous backup, as intact or lost, and removes the lost chunks from
-// a.known. It reads at most scrubChunks chunks, and assumes that the remaining chunks are intact if they exist.
+// scrub marks each chunk of the previous backup as intact or lost, and removes the lost chunks from a.known. It
+// reads at most scrubChunks chunks, and assumes that the remaining chunks are intact if they exist.
 func (a *addition) scrub(ctx context.Context, last *Entry) error {
 	ids := make([]string, len(last.Chunks))
 	for i, sum := range last.Chunks {

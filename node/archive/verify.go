@@ -109,9 +109,8 @@ func (v *verification) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// log reads the whole archived Raft log of a cluster, and checks that the log has no gap after newest, the
-// cluster's newest backup. Earlier gaps are tolerated, because they result from times when the target was
-// unreachable.
+// log reads the whole archived Raft log of a cluster, and checks that the log has no gap after the cluster's
+// newest backup. Earlier gaps are tolerated, because they result from times when the target was unreachable.
 func (v *verification) log(ctx context.Context, newest *Entry) error {
 	runs, err := v.runs(ctx, newest.Cluster)
 	if err != nil {

@@ -95,8 +95,8 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedChunkIsStoredAgain checks that a backup that would reuse a corrupt chunk in any way still
-// succeeds and can be restored.
+// TestDamagedChunkIsStoredAgain corrupts a chunk that the next backup would reuse, either directly or as the
+// base of a delta. That backup must still succeed and be restorable.
 func TestDamagedChunkIsStoredAgain(t *testing.T) {
 	t.Parallel()
 	base := noise(100000)

@@ -99,7 +99,8 @@ func (s *Service) Checks() []host.Check {
 // backup.
 func (s *Service) Full(ctx context.Context) (*archive.Backup, error) { return s.src.backup(ctx, nil) }
 
-// Changes is like Full, but omits the data that a repository already holds according to stored.
+// Changes is like Full, but omits the data that a repository already holds. The parameter stored lists that
+// data.
 func (s *Service) Changes(ctx context.Context, stored archive.Stored) (*archive.Backup, error) {
 	return s.src.backup(ctx, storedBytes(stored))
 }

@@ -67,7 +67,7 @@ func TestDropsInLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(n.Docs.WriteMatching(ctx, step, nil))
-	exec("ALTER TABLE c ADD y") // This write falls between two steps of the drop.
+	exec("ALTER TABLE c ADD y") // This write falls between the two steps that drop collection "d".
 	must(n.Docs.WriteMatching(ctx, step, nil))
 	exec("DROP TABLE a", "CREATE TABLE a (y)", "DROP TABLE b")
 	must(n.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte("v")}, nil))

@@ -14,9 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// The leader writes the continuous backup: full backups at intervals, and the log between
-// them. Followers poll its progress and retain their logs from that index, so that each can
-// take over. Two nodes that believe they lead write the same entries, which is harmless.
+// The leader writes the continuous backup, which consists of periodic full backups and the log between them.
+// Followers poll the leader's progress and retain the log entries that are not backed up yet, so that any
+// follower can take over. If two nodes both believe that they are the leader, they write the same entries, which
+// is harmless.
 const (
 	writeInterval  = 2 * time.Second  // how often the log is written
 	followInterval = 10 * time.Second // how often followers poll the progress
@@ -183,7 +184,8 @@ func (c *continuous) follow(ctx context.Context) {
 // the leader stored there.
 func (c *continuous) checkShared(ctx context.Context) {
 	signature := c.progress.Load().Writer
-	// There is no signature if the leader has not reached its target yet, or runs an older version.
+	// The leader reports no marker if it has not connected to its backup target yet, or if it runs an older
+	// version.
 	if signature == "" {
 		return
 	}
@@ -244,8 +246,8 @@ func (c *continuous) flush(ctx context.Context) {
 	}
 }
 
-// writeRest writes the log entries from the index after+1 on. If after is zero, it looks up the end of the
-// log in the repository, which is slow if there are many runs.
+// writeRest backs up the log entries that follow the given index. If that index is zero, writeRest looks up
+// where the log in the repository ends, which is slow if that log has many pieces.
 func (c *continuous) writeRest(ctx context.Context, after uint64) error {
 	w, err := c.openWriter(ctx)
 	if err != nil {

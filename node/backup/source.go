@@ -59,8 +59,8 @@ func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored)
 	return s.describe(content, true)
 }
 
-// backup returns a backup of the current state. The optional callback from returns, for each file, how many
-// leading bytes to omit.
+// backup returns a backup of the current state. If the callback is not nil, it is asked how many leading bytes
+// of each file to omit.
 func (s *Source) backup(ctx context.Context, from func(replication.BackupFile) int64) (*archive.Backup, error) {
 	if err := s.Await(ctx); err != nil {
 		return nil, err
@@ -103,8 +103,8 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 	return b, nil
 }
 
-// save adds a backup to a repository. It calls started with the log index of its
-// snapshot.
+// save takes a full backup and adds it to a repository. As soon as the backup's snapshot has been taken, save
+// passes the snapshot's log index to the callback.
 func (s *Source) save(ctx context.Context, to *archive.Repository, started func(index uint64)) error {
 	_, _, err := to.Save(ctx, func(stored archive.Stored) (*archive.Backup, error) {
 		b, err := s.backup(ctx, storedBytes(stored))

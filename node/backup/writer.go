@@ -114,9 +114,9 @@ func (w *writer) step(ctx context.Context) (err error) {
 		w.src.KeepLog(w.at + 1)
 	}
 	if err != nil && w.origin != nil {
-		// Writing the log has failed, so do not start the full backup, which would first save the cluster's
-		// initial state (w.origin). A restore from that state without the log would look as if nothing had ever
-		// been written.
+		// Do not start the full backup while the log cannot be written. The full backup would first save the
+		// cluster's initial state (w.origin). If the repository held only that state and no log, a restore would
+		// look as if nothing had ever been written.
 		return err
 	}
 	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull)) {
@@ -173,7 +173,8 @@ func (w *writer) writeLog(ctx context.Context) error {
 	return nil
 }
 
-// write stores part as a run. If the previous run is small, the two are merged.
+// write stores a part of the log in the repository as an archive.Run. If the previously stored Run is small,
+// write merges the two.
 func (w *writer) write(ctx context.Context, part *logpart.Part) error {
 	run := &archive.Run{
 		Cluster: w.cluster,

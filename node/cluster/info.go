@@ -32,7 +32,7 @@ type Info struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// SQLBusy is true if the member is running SQL in the background.
 	SQLBusy bool `json:"sql_busy,omitempty"`
-	// Indexing is true if the member is building an index for updates.
+	// Indexing is true if the member is building an index that speeds up updates by filter.
 	Indexing bool `json:"indexing,omitempty"`
 
 	// SQLNoRoom is true if the member has no disk space for the SQL that runs in the background.

@@ -185,8 +185,8 @@ func (ms *Members) Remove(ctx context.Context, id string) error {
 	return fault.From(ms.replica.Members.Remove(ctx, id))
 }
 
-// Rebuild makes the member id, which has halted because its data diverged, move its data to another directory
-// and copy the data of the other members.
+// Rebuild asks the member with the given id to move its data to another directory and copy the data of the other
+// members. That member must have halted because its data diverged.
 func (ms *Members) Rebuild(ctx context.Context, id string) error {
 	return ms.replica.Halter.Rebuild(ctx, id)
 }
@@ -203,8 +203,8 @@ func (ms *Members) Membership() context.Context { return ms.replica.Self.Members
 // for its peers after a restore, or has halted.
 func (ms *Members) Withheld() error { return cmp.Or(ms.replica.Halter.Err(), ms.replica.Withheld()) }
 
-// TransferLeadership makes the member id the leader until the next election, whatever its priority. If id is empty,
-// an up-to-date member becomes the leader.
+// TransferLeadership transfers the leadership to the member with the given id. That member remains the leader
+// until the next election, whatever its priority. If id is empty, an up-to-date member is chosen.
 func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
 	return fault.From(ms.replica.Members.Appoint(ctx, id))
 }
@@ -213,8 +213,8 @@ func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
 // forwards writes to the new leader. Call it before Node.Close, so that no request fails.
 func (ms *Members) StepDown(ctx context.Context) error { return ms.replica.StepDown(ctx) }
 
-// Resign demotes this node to a non-voter if Config.Permanent is set and does not list it. The node
-// continues to serve. Call it before Node.Close, so that the majority does not depend on a node that is
+// Resign demotes this node to a non-voter if Config.Permanent is set and does not include this node. The node
+// continues to serve. Call Resign before Node.Close, so that the majority does not depend on a node that is
 // gone.
 func (ms *Members) Resign(ctx context.Context) error { return ms.replica.Resign(ctx) }
 

@@ -70,8 +70,8 @@ func (c *contest) winner(members []replication.MemberStatus, applied uint64, now
 		}
 		info := DecodeInfo(m.Info)
 		fit := m.Voter && m.Reachable && m.Applied >= applied && info.canLead() && info.MemoryLow == ""
-		// A member of an older version reports no Start. It is never chosen, because it could not hand the
-		// leadership back.
+		// m.Start is zero if the member runs an older version. Such a member is never chosen, because it could
+		// not hand the leadership back.
 		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > highest {
 			id, highest = m.ID, info.Priority
 		}

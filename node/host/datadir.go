@@ -101,7 +101,7 @@ func CreateDataDir(path string) (*DataDir, error) {
 		if err != nil {
 			return nil, err
 		}
-		if checkRestored(path) == nil { // The other restore finished before the lock was acquired.
+		if checkRestored(path) == nil { // A concurrent restore finished just before this call acquired the lock.
 			err = fmt.Errorf("%s %w", path, ErrNotEmpty)
 		} else {
 			err = d.clear(restoringFile, lockFile)

@@ -41,7 +41,7 @@ type Disk struct {
 	probe       func(dir string) (free, total uint64, err error)
 	free, total atomic.Uint64
 	err         atomic.Pointer[error] // the error of the last probe, or nil
-	lastAbove   atomic.Int64          // when DiskReserve bytes were last free, in Unix nanoseconds
+	lastAbove   atomic.Int64          // the last time that at least DiskReserve bytes were free, in Unix nanoseconds
 }
 
 // NewDisk returns the disk of the data directory dir, not yet measured. If freeSpace is not

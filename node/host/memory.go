@@ -22,7 +22,8 @@ const (
 	// memoryResume is the usage below which writes are accepted again. Caches may fill the memory up to
 	// this level.
 	memoryResume = 65
-	// memoryTables is the minimum share for tombstones and idempotency keys, however much memory the data uses.
+	// memoryTables is the percentage of the memory limit that tombstones and idempotency keys may always use,
+	// however large the data is.
 	memoryTables = 3
 	// Vectors that can be reloaded from files stay in memory while the usage is below memoryVectors. At
 	// startup they are loaded before the size of the other data is known, so the smaller share
@@ -31,10 +32,11 @@ const (
 	memoryVectorsAtStart = 12
 )
 
-// A node declares its memory low so that writes are refused, but that does not help if running requests are what
-// fills the memory. Memory is therefore declared low only if the stored data has grown since memory was last
-// sufficient. In addition, while requests make the heap size fluctuate, memory other than stored data counts
-// toward the usage only up to memoryAllowance. The shares below are in percent of the limit.
+// A node refuses writes while its memory is declared low. Refusing writes does not help if the memory is filled
+// by running requests rather than by stored data, so two rules apply. First, memory is declared low only if the
+// stored data has grown since memory was last sufficient. Second, while requests make the heap size fluctuate,
+// the usage is taken to be at most the stored data plus memoryAllowance. The memory amounts below are in percent
+// of the memory limit.
 const (
 	// memoryGrowth is how much the stored data may grow after the usage has exceeded memoryReserve, before
 	// writes are refused.
@@ -42,7 +44,7 @@ const (
 	// memorySwing is the change in heap size between two measurements above which the heap counts as
 	// fluctuating.
 	memorySwing = 2
-	// memoryAllowance caps how much memory other than stored data is counted while the heap fluctuates.
+	// While the heap size fluctuates, the usage is taken to be at most the stored data plus memoryAllowance.
 	memoryAllowance = 10
 	// memoryCeiling is the usage above which all memory is counted, even while the heap fluctuates.
 	memoryCeiling = 90
@@ -170,7 +172,7 @@ func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Lo
 // Limit returns the bytes that the process may use, or 0 if that is unknown.
 func (m *Memory) Limit() uint64 { return m.limit.Load() }
 
-// Total returns the bytes in use at the last measurement, with the cached indexes.
+// Total returns the bytes in use at the last measurement. Unlike Usage, it includes the cached indexes.
 func (m *Memory) Total() int64 { return int64(m.heap + m.offHeap.Load()) }
 
 // UpdateLow decides from the last measurement whether memory is low.
@@ -219,10 +221,11 @@ func (m *Memory) exceeds(bytes uint64, percent int) bool {
 	return limit > 0 && int64(bytes)-offHeap > (limit-offHeap)/100*int64(percent)
 }
 
-// Headroom returns how many more bytes can be allocated outside of Go's heap before writes are refused. A vector
-// collection drops its index if there is no headroom. The result is therefore at least 1 until memory is
-// declared low, because until then the heap may be filled by caches and running requests, whose memory will be
-// freed.
+// Headroom returns how many more bytes can be allocated outside of Go's heap before writes are refused.
+//
+// It returns 0 only while memory is declared low, because a headroom of 0 can make a vector collection drop its
+// index. Before memory is declared low, that would be premature: the heap may be filled by caches and running
+// requests, whose memory will be freed.
 func (m *Memory) Headroom() int64 {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
 	if limit == 0 {

@@ -137,7 +137,7 @@ func (c *comparer) voterHashes(ctx context.Context, index uint64) (hashes []stri
 type comparison int
 
 const (
-	unknownHashes comparison = iota // no majority yet, and no difference
+	unknownHashes comparison = iota // the known hashes agree, but are too few for a majority
 	sameHash                        // a majority has the same hash
 	otherHash                       // a majority has another hash
 	noMajority                      // there are differences, and no hash has a majority

@@ -185,7 +185,8 @@ func contacts(members []replication.MemberStatus, self string) (addresses []stri
 
 // staysNonVoter reports whether the node should rejoin as a non-voter after a rebuild. The node normally keeps
 // its current role. While it is still joining or changing its role (s.Settled is false), that role may be
-// temporary, so the result is configured, the node's NonVoter setting.
+// temporary. In that case staysNonVoter returns its second argument, which is the node's configured NonVoter
+// setting.
 func staysNonVoter(s replication.Status, configured bool) bool {
 	if !s.Settled {
 		return configured

@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// TestRebuildNeedsOthers checks that a node discards its data only if the other members can admit it again, and
-// that a node with only a damaged event log is not stopped for a rebuild if the cluster would lose its quorum.
+// TestRebuildNeedsOthers checks two preconditions of a rebuild. A node may discard its data only if the other
+// members can admit it again. A node that can still serve, because only its event log is damaged, may stop for a
+// rebuild only if the cluster keeps its quorum.
 func TestRebuildNeedsOthers(t *testing.T) {
 	member := func(id string, voter, reachable bool) replication.MemberStatus {
 		return replication.MemberStatus{Member: replication.Member{ID: id, Address: id + ":1"}, Voter: voter, Reachable: reachable}
@@ -36,8 +37,8 @@ func TestRebuildNeedsOthers(t *testing.T) {
 	}
 }
 
-// TestVoteOfARebuiltNode checks that a node regains its vote even if its data is corrupted again before it
-// is promoted.
+// TestVoteOfARebuiltNode checks the role with which a node rejoins after a rebuild. A rebuilt voter is a
+// non-voter while it catches up. If its data is damaged again during that time, it must still end up as a voter.
 func TestVoteOfARebuiltNode(t *testing.T) {
 	for _, c := range []struct {
 		name       string

@@ -21,11 +21,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// A member whose data is damaged replaces it with a copy from the others. It writes a
-// rebuild file and stops. When it is opened again, it moves the data to another directory
-// and joins as an empty node: without a vote until it has caught up, because its
-// earlier votes are lost. The rebuild file remains until then, so that the procedure
-// continues after a crash.
+// A member whose data is damaged replaces that data with a copy from the other members. The member writes
+// rebuildFile and stops. On its next start, it moves the data to another directory and joins the cluster as an
+// empty node. It has lost the record of its earlier votes, so it remains a non-voter until it has caught up.
+// rebuildFile is removed only then, so that the procedure continues after a crash.
 
 const (
 	rebuildFile = "REBUILD"

@@ -45,9 +45,8 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
-// checkFiles checks the data that is not in memory: old events, the newest snapshot
-// with the files that it shares with the store, and the log. It uses about one
-// percent of a core.
+// checkFiles verifies the data on disk: the old events, the Raft log and the newest snapshot. That includes the
+// files that the snapshot shares with the store. The check is throttled to about one percent of a core.
 func (s *scrubber) checkFiles(ctx context.Context) error {
 	start := time.Now()
 	throttle := func() error {

@@ -87,9 +87,9 @@ func (r *restore) endLog(p *replay.Replay, err error) error {
 	if cause == nil {
 		cause = r.checkCompleted()
 	} else if r.SQLTransactions().MeteredSince() != 0 {
-		// The replay has not reached a recorded offset, and it still has an SQL request running in the
-		// background that the log never completes. The missing changes are queued behind that request, so the
-		// mismatch is real.
+		// The replay has fallen short of an offset that the backup recorded. It is also still running a
+		// background SQL request that the log never completes. The missing changes are queued behind that
+		// request, so the fault lies with the replay and not with a truncated log.
 		certain = true
 	}
 	switch {

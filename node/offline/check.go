@@ -8,8 +8,8 @@ import (
 )
 
 // rapidWindowMS is how long a cluster counts as busy after it has written two entries in the same millisecond.
-// Only for a busy cluster does offsetCheck.end consider that an entry that was not archived may have the same
-// timestamp as the last archived entry.
+// If the cluster was busy when its archived log ended, it may have written one more entry within the same
+// millisecond that was never archived. offsetCheck.end allows for such an entry.
 const rapidWindowMS = 1000
 
 // A position is the offset and the time of a store after some entry. Neither ever decreases.
@@ -23,7 +23,8 @@ func (r *restore) position() (at position) {
 	return at
 }
 
-// offsetError means that a replay did not pass through an offset and time that the backup has recorded.
+// offsetError means that the backup records the store's offset at a certain time, and the replay did not have
+// that offset at that time.
 type offsetError struct{ recorded, replayed uint64 }
 
 // Error implements error.
@@ -42,12 +43,13 @@ type offsetCheck struct {
 	// loose is true if an older version wrote the archive.Run that is being replayed. The offset and time
 	// recorded in such a run may belong to the first entry after the run; see archive.Run.Offset.
 	loose bool
-	// rapidMS is the latest timestamp that two consecutive entries had in common.
+	// rapidMS is the last time that two consecutive log entries were written in the same millisecond; see
+	// rapidWindowMS.
 	rapidMS int64
 }
 
-// expect adds the position recorded in run to the expected positions. It is called before the run's entries
-// are replayed.
+// expect takes the next piece of the archived log, before its entries are replayed. It notes the offset and time
+// recorded in that piece as a position that the replay must reach.
 func (c *offsetCheck) expect(run *archive.Run) {
 	c.loose = run.SQLite == ""
 	if run.TimeMS > c.at.timeMS || run.TimeMS == c.at.timeMS && run.Offset > c.at.offset {
@@ -72,11 +74,13 @@ func (c *offsetCheck) advance(to position) error {
 	return nil
 }
 
-// end is called at the end of the log, and returns an error if an expected position was not reached. certain
-// reports whether the error proves that the replay went wrong. It is false if the position may belong to a
-// following entry that was written in the same millisecond but not archived. That harmless explanation is ruled
-// out if lastRiskMS is later than the last matching position. lastRiskMS is the time of the last SQL request
-// whose changes the replay may have lost; see sqltx.Audit.LastRiskMS.
+// end is called at the end of the log. It returns an error if the replay has not reached an expected position.
+// The boolean reports whether that error proves that the replay went wrong.
+//
+// The error can also have a harmless cause: the position may belong to an entry that was written in the same
+// millisecond as the last archived entry, but was not archived itself. That cause is not accepted if the replay
+// may have lost the changes of an SQL request since the last position that matched. lastRiskMS is the time of
+// the last such request; see sqltx.Audit.LastRiskMS.
 func (c *offsetCheck) end(lastRiskMS int64) (certain bool, err error) {
 	if len(c.expected) == 0 {
 		return false, nil

@@ -70,8 +70,8 @@ func checkRefusedWith(t *testing.T, failpoint func([]byte) error, source string,
 	nodetest.PutKeys(t, nodetest.Open(t, func(s *nodetest.Settings) { s.Dir = cfg.Dir }), 3)
 }
 
-// stampedLog returns the data directory and the continuous backup of a stopped node with five changes. The third
-// stores the value "good".
+// stampedLog starts a node, makes five writes and stops the node. It returns the paths of the node's data
+// directory and continuous backup. The third write stores the value "good".
 func stampedLog(t *testing.T) (dir, backups string) {
 	t.Helper()
 	dir, backups = t.TempDir(), t.TempDir()

@@ -31,8 +31,8 @@ type Item struct {
 	ExpiresAt uint64 // the expiry in Unix milliseconds, or zero for no expiry
 }
 
-// Read restores source to cfg.Dir, a temporary directory, and calls fn with its data, which
-// is valid until fn returns. Its memory does not grow with the data; see fsm.Config.Spill.
+// Read restores source into the temporary directory cfg.Dir, and calls fn with the restored data. The data is
+// valid until fn returns. The memory that Read uses does not grow with the data; see fsm.Config.Spill.
 func Read(ctx context.Context, cfg Config, source archive.Target, to RestorePoint, fn func(*Data) error) error {
 	cfg.Events = event.Config{SegmentBytes: segmentBytes}
 	return read(ctx, cfg, source, to, fn)

@@ -39,7 +39,8 @@ type contradiction struct {
 	source string
 	cause  error
 	index  uint64 // the replay went wrong at this entry or before
-	// certain is false if the difference could also result from a log that ends in the middle of a write.
+	// certain is true if the replay has definitely gone wrong. It is false if the mismatch could also be caused
+	// by a log that ends in the middle of a write.
 	certain  bool
 	verified uint64 // the last offset at which the replay agreed with the source
 	snapshot uint64 // the offset with which the replay began
@@ -80,7 +81,8 @@ func (r *restore) contradict(p *replay.Replay, cause error, certain bool) *contr
 		source: r.source.Name, cause: cause, index: p.Index() + 1, certain: certain,
 		verified: r.lastVerified(), snapshot: r.snapshot,
 	}
-	// The snapshot counts as verified, unless the very first entry after it disagrees with it.
+	// The snapshot counts as verified, unless the leader's checksum in the very first log entry after the
+	// snapshot does not match the restored state.
 	if r.entries > 0 || !errors.As(cause, new(*fsm.Disagreement)) {
 		c.verified = max(c.verified, r.snapshot)
 	}

@@ -31,18 +31,21 @@ import (
 // Testing each of these guesses costs one trial replay.
 const maxSuspects = 6
 
-// errGuessed aborts a replay that had to guess whether an SQL request was slow, so that trial replays can
-// check the guesses first.
+// errGuessed aborts a replay that had to guess whether an SQL request was slow, that is, ran in the background.
+// The restore then tests the guesses with trial replays before it starts over.
 var errGuessed = errors.New("the replay has guessed whether an SQL request was slow")
 
-// corrections override a replay's guesses about which SQL requests were slow.
+// corrections holds the adjustments that make a replay agree with the log. They override the replay's guesses
+// about which SQL requests were slow (ran in the background).
 type corrections struct {
 	// overrides maps the id of a request (its record.Header.Waiter) to the decision to use for it.
 	overrides map[uint64]sqlite.Override
-	// excused is a log index up to which one kind of mismatch is tolerated: the log may complete a slow request
-	// that the replay does not know as slow, if that request began at or before this index.
+	// excused is a log index. Normally it is an error if the log completes a background SQL request that the
+	// replay did not run in the background. That error is ignored for requests that began at or before this
+	// index.
 	excused uint64
-	// doubts lists the offsets after which the log does not show which request was slow.
+	// doubts lists the places where the log shows that one of several SQL requests ran in the background, but
+	// not which one. Each element is the offset before these requests.
 	doubts []uint64
 }
 
@@ -50,7 +53,7 @@ type corrections struct {
 type findings struct {
 	corrections
 	remaining *contradiction // the contradiction that remains despite the corrections, or nil
-	guesses   []sqltx.Guess  // the most recent guesses before the contradiction
+	guesses   []sqltx.Guess  // the last guesses about which SQL requests were slow, before the replay ended
 	// stuckAt is the sequence number (see sqltx.Audit.Requests) of the request that the replay guessed to be
 	// slow but that the log never completes. It is zero if there is no such request.
 	stuckAt uint64
@@ -58,7 +61,8 @@ type findings struct {
 	lastRandom uint64
 }
 
-// compare orders findings by how far their replays have got.
+// compare returns a positive number if f's replay got further through the log than the other replay before it
+// went wrong, a negative number if it got less far, and zero for a tie.
 func (f *findings) compare(other *findings) int {
 	if f.reach() == other.reach() && f.stuckAt != 0 && other.stuckAt != 0 {
 		return cmp.Compare(f.stuckAt, other.stuckAt)
@@ -74,9 +78,8 @@ func (f *findings) reach() uint64 {
 	return f.remaining.index
 }
 
-// suspects returns the guesses that may have caused the contradiction, latest first. If cold is true, it
-// returns only guesses about the first execution of a statement, and otherwise only guesses about later
-// executions.
+// suspects returns the guesses that may have made the replay contradict the log, latest first. If cold is true,
+// it considers only the first execution of each SQL statement. Otherwise it considers only repeated executions.
 func (f *findings) suspects(cold bool) (list []sqltx.Guess) {
 	for _, g := range slices.Backward(f.guesses) {
 		if g.Cold == cold && g.Index <= f.reach() && len(list) < maxSuspects {
@@ -97,9 +100,10 @@ func (c corrections) reversing(g sqltx.Guess) corrections {
 	return c
 }
 
-// doubt handles a contradiction in which the log shows that some request was slow, but not which request.
-// It returns the offset before the requests in question. ok is false for other kinds of contradiction, and
-// if the choice would change the random numbers that SQL has used.
+// doubt reports whether the restore can tolerate f.remaining, the replay's mismatch with the log. A mismatch is
+// tolerable if the log shows that some SQL request ran in the background, but not which request. It is not
+// tolerable if picking the wrong request would change the random numbers that SQL has used. doubt also returns
+// the offset before the requests in question.
 func (f *findings) doubt() (offset uint64, ok bool) {
 	unknown, ok := errors.AsType[*sqltx.UnknownTransaction](f.remaining.cause)
 	if !ok || !unknown.End {
@@ -113,16 +117,17 @@ func (f *findings) doubt() (offset uint64, ok bool) {
 	return 0, false
 }
 
-// A prober is the state machine for trial replays, which test the guesses about which SQL requests were slow. It
-// applies the log past the restore point, up to the first recorded offset and time that the replay matches.
+// A prober is the state machine for trial replays, which test the guesses about which SQL requests were slow
+// (ran in the background). A wrong guess shows only later in the log, so a prober continues past the restore
+// point. It stops once its offset and time match a later position that the backup has recorded.
 type prober struct {
 	*restore
 	until RestorePoint
 	play  func(*replay.Replay) error
 }
 
-// settleGuesses calls play for trial replays to find out which SQL requests were slow, and stores the best
-// result in r.findings.
+// settleGuesses runs trial replays to find out which SQL requests were slow (ran in the background), and stores
+// the best result in r.findings. The callback performs one replay.
 func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) error) error {
 	p := &prober{restore: r, until: until, play: play}
 	best, err := p.probe(corrections{})
@@ -141,8 +146,8 @@ func (r *restore) settleGuesses(until RestorePoint, play func(*replay.Replay) er
 	return err
 }
 
-// improve looks for corrections with which the replay gets further than it did for f. It returns nil if
-// there are none.
+// improve takes the findings f of a trial replay that contradicted the log, and tries further corrections. It
+// returns the findings of a replay that gets further through the log, or nil if no correction helps.
 func (p *prober) improve(f *findings) (*findings, error) {
 	best, unique, err := p.bestReversal(f)
 	if err != nil || unique {
@@ -167,10 +172,12 @@ func (p *prober) improve(f *findings) (*findings, error) {
 	return best, nil
 }
 
-// bestReversal replays the log once for each suspect guess in f, with that guess reversed. It returns the
-// findings of the replay that gets furthest, or nil if none gets further than f. In a tie, unique is false and
-// the earliest request wins, because a later round of trial replays can still mark the requests that follow it
-// as slow.
+// bestReversal tests the guesses that f.suspects returns. For each guess, it replays the log with the opposite
+// decision about whether that SQL request was slow. It returns the findings of the replay that gets furthest, or
+// nil if no replay gets further than f.
+//
+// If several replays get equally far, unique is false, and the replay that reversed the earliest request is
+// chosen. A later round of trial replays can still mark the subsequent requests as slow.
 func (p *prober) bestReversal(f *findings) (best *findings, unique bool, err error) {
 	for _, cold := range []bool{true, false} {
 		for _, g := range f.suspects(cold) {
@@ -219,7 +226,7 @@ func (p *prober) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 }
 
 // newAudit returns the sqltx.Audit for the next replay. The audit records the replay's guesses about which SQL
-// requests were slow, and applies the corrections that trial replays have found so far.
+// requests were slow (ran in the background), and applies the corrections that trial replays have found so far.
 func (r *restore) newAudit() *sqltx.Audit {
 	if r.findings == nil {
 		return sqltx.NewAudit(nil)
@@ -229,15 +236,17 @@ func (r *restore) newAudit() *sqltx.Audit {
 	return audit
 }
 
-// needsProbing reports whether the replay has made a decision about SQL that trial replays of the later log
-// have yet to confirm.
+// needsProbing reports whether trial replays are needed and have not run yet. They are needed if the replay has
+// guessed whether an SQL request ran in the background. They are also needed if the replay may have lost the
+// changes of an SQL request and stops at a restore point, because only the later log can reveal the loss.
 func (r *restore) needsProbing() bool {
 	stopsEarly := r.to.given() && r.audit.LastRiskMS != 0
 	return r.findings == nil && (stopsEarly || len(r.audit.Guesses()) > 0)
 }
 
-// checkFindings returns the contradiction that the trial replays could not resolve, once the restore has
-// reached the last verified offset.
+// checkFindings keeps the restore from applying entries that may give wrong results. If the trial replays have
+// left a definite mismatch with the log, checkFindings returns it as an error as soon as the restore reaches the
+// last offset that is known to be correct.
 func (r *restore) checkFindings() error {
 	if f := r.findings; f != nil && f.remaining != nil && f.remaining.certain && r.Offset() >= f.remaining.verified {
 		return f.remaining
@@ -245,10 +254,10 @@ func (r *restore) checkFindings() error {
 	return nil
 }
 
-// checkCompleted returns an error if the log ends while a slow SQL request is running, unless the replay's
-// current offset and time match a position recorded in the backup. The error has two possible causes: the leader
-// ran the request as a quick request, so the replay guessed wrong, or the leader stopped before it could
-// complete the request.
+// checkCompleted returns an error if the log ends while the replay is still running an SQL request in the
+// background. There are two possible causes. Either the replay guessed wrong and the leader did not run the
+// request in the background, or the leader stopped before it could complete the request. No error is returned if
+// the replay's current offset and time match a position recorded in the backup.
 func (r *restore) checkCompleted() error {
 	index := r.SQLTransactions().MeteredSince()
 	if index == 0 || r.offsets.verified == r.offsets.at {
@@ -257,12 +266,13 @@ func (r *restore) checkCompleted() error {
 	return fmt.Errorf("the log does not complete the slow SQL request of entry %d", index)
 }
 
-// locate uses the state of the SQL transactions to narrow down the entry at which the contradiction c
-// began.
+// locate narrows down the log entry at which the replay began to differ from the original cluster, and updates
+// c. It uses the indexes at which the SQL transactions involved began.
 func (r *restore) locate(c *contradiction) {
 	if unknown, ok := errors.AsType[*sqltx.UnknownTransaction](c.cause); ok {
 		c.index = unknown.Index
-		// All earlier transactions matched the log, so only the recent guesses are in doubt.
+		// This is the first transaction that does not match the log. Only the recent guesses, which the audit
+		// still holds, can be wrong, so everything before them counts as verified.
 		if guesses := r.audit.Guesses(); len(guesses) > 0 && guesses[0].Index <= c.index {
 			c.verified = max(c.verified, guesses[0].Offset)
 		}

@@ -100,8 +100,8 @@ func TestOldLogWithAnotherOffset(t *testing.T) {
 	checkRefused(t, source, 4, "the cluster had offset 9")
 }
 
-// TestOldRunMayNameTheNextEntry covers log runs from older versions, whose recorded offset and time may
-// belong to the entry after the run.
+// TestOldRunMayNameTheNextEntry checks that a restore tolerates a quirk of older versions. In an archive.Run
+// that they wrote, the recorded offset and time may belong to the log entry that follows the Run.
 func TestOldRunMayNameTheNextEntry(t *testing.T) {
 	t.Parallel()
 	source := sample(t, "quick")

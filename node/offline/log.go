@@ -17,8 +17,8 @@ import (
 // A Change is an event in a continuous backup.
 type Change struct {
 	*event.Event
-	// Before is the offset to restore to in order to get the state just before the request that caused the
-	// event.
+	// Before is the offset just before the request that caused the event. Restoring to this offset undoes the
+	// request.
 	Before uint64
 	// Dropped names what the request has dropped, such as sql/orders. It is set in the first event
 	// of each drop.
@@ -85,7 +85,8 @@ func hasLog(ctx context.Context, repository *archive.Repository, e *archive.Entr
 	return err != nil && !errors.Is(err, archive.ErrGap)
 }
 
-// A lister is a state machine that reports the changes after one backup.
+// A lister is the state machine that Log uses. It replays the log that follows a full backup, and reports each
+// selected change.
 type lister struct {
 	*restore
 	Selection
@@ -190,12 +191,13 @@ type docDrop struct {
 	timeMS int64  // the time of the drop's latest record
 }
 
-// dropTimeoutMS is the longest time between two records of the same drop. After a longer pause the drop counts
-// as abandoned, and the next record starts a new drop.
+// Dropping a large collection takes several records, and dropTimeoutMS is the longest pause between two of them.
+// After a longer pause the drop counts as abandoned, and the next record starts a new drop.
 const dropTimeoutMS = 60_000
 
-// markCollections sets Dropped in the changes with which entry begins to drop a vector or document collection.
-// For each document that a drop deletes, it also sets Before to the offset before the whole drop.
+// markCollections finds the vector and document collections that the given log entry drops, and sets
+// Change.Dropped in the first change of each drop. For each document that a drop deletes, it also sets
+// Change.Before to the offset before the whole drop.
 func (l *lister) markCollections(changes []Change, entry []byte, results [][]byte) error {
 	e, err := record.DecodeEntry(entry)
 	if err != nil {
@@ -247,8 +249,8 @@ func (l *lister) markTables(changes []Change) error {
 	}
 	gone, err := l.readTables()
 	for _, name := range gone {
-		// If several requests have changed the table, attribute the drop to the first request that lists no
-		// changed row in it.
+		// Find the request that dropped the table. Several requests may have changed the table, so prefer the
+		// first request whose event lists no changed rows of that table.
 		at := -1
 		for i, c := range changes {
 			if c.Type != record.SQLExecuted || c.Changes != nil && !slices.Contains(c.Changes.Tables, name) {
@@ -260,7 +262,7 @@ func (l *lister) markTables(changes []Change) error {
 				break
 			}
 		}
-		// No change matches if the table is a shadow table of a virtual table.
+		// No request is found for a shadow table, an internal table in which a virtual table keeps its data.
 		if at >= 0 {
 			changes[at].Dropped = append(changes[at].Dropped, "sql/"+name)
 		}

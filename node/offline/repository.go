@@ -44,8 +44,8 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	return r.endAtGap()
 }
 
-// replayFrom replays a backup, and the log after it up to the restore point or the first gap. It
-// returns the index of the backup.
+// replayFrom restores the backup e, and then replays the following log up to the restore point or the first gap.
+// It returns the log index at which the backup was taken.
 func (r *restore) replayFrom(
 	p *replay.Replay, repository *archive.Repository, e *archive.Entry,
 ) (base uint64, err error) {
@@ -92,8 +92,9 @@ func (r *restore) endAtGap() error {
 		r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
 }
 
-// choose returns the newest backup that is not past the restore point. It also returns the following
-// backup, if that backup's cluster already existed at the restore point.
+// choose returns the newest backup that is not past the restore point, and the backup that follows it. The
+// second result is nil if no backup follows, or if that backup belongs to a cluster that did not exist yet at
+// the restore point.
 func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
 	list, err := r.lineage(repository)
 	if err != nil {

@@ -52,10 +52,9 @@ type Restored struct {
 	Complete bool `json:"complete"`
 }
 
-// Restore creates the data directory of a new cluster from source: a backup, a repository, or
-// the data directory of a node that is not running. It writes to cfg.Dir, which must be
-// empty. The node that is started there is the first member; all others begin empty and copy
-// its data.
+// Restore creates the data directory of a new cluster in cfg.Dir, which must be empty. source is a backup file,
+// a repository, or the data directory of a node that is not running. The node that is started on the new
+// directory is the cluster's first member. All other members start empty and copy that node's data.
 func Restore(ctx context.Context, cfg Config, source archive.Target, to RestorePoint) (*Restored, error) {
 	var restored *Restored
 	cfg.Events.Retention = 1 // the new cluster begins without the old events
@@ -97,8 +96,8 @@ type pass struct {
 	*fsm.FSM
 
 	offsets offsetCheck
-	// beforeStamps is the last offset that was verified while the log had no stamps (the leader's
-	// checksums).
+	// beforeStamps is the last verified offset in the part of the log whose entries do not carry the leader's
+	// checksums (stamps). See restore.noteVerified.
 	beforeStamps uint64
 	audit        *sqltx.Audit
 	// probing is true for a trial replay, which continues past the restore point and whose data is
@@ -108,7 +107,7 @@ type pass struct {
 	// otherSQLite is the SQLite version that wrote the source, if it differs from this program's version.
 	otherSQLite string
 
-	applied uint64 // the index of the entry that was applied in part, if any
+	applied uint64 // the index of the entry that was applied only up to the restore point, if any
 	cluster string // id of the source's cluster
 	// chosen is true if the snapshot comes from a repository. The backup was then already selected to lie at or
 	// before the restore point, so Restore need not check that again.

@@ -271,8 +271,9 @@ func lastWrite(t *testing.T, n *node.Node) int64 {
 	return b.Events[0].Time
 }
 
-// TestRestoreAmongWaitingSQL covers writes that waited for a transaction and then took effect in a single
-// entry. A restore can stop between them, and must not run the remaining writes later.
+// TestRestoreAmongWaitingSQL covers SQL writes that waited for an open transaction and then all took effect in a
+// single log entry. A restore must be able to stop between two of these writes, and the restored node must not
+// run the remaining writes later.
 func TestRestoreAmongWaitingSQL(t *testing.T) {
 	t.Parallel()
 	dir, ctx := t.TempDir(), nodetest.Timeout(t)

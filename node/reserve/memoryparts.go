@@ -36,7 +36,7 @@ type memorySources struct {
 	replica *replication.Replica
 }
 
-// otherPart is the name of the memory in use that belongs to no part.
+// otherPart is the key in MemoryParts for memory that is in use but cannot be attributed to a component.
 const otherPart = "other"
 
 const adviceOther = "send fewer large requests at a time"
@@ -106,7 +106,8 @@ func (s memorySources) measure(used int64) MemoryParts {
 	return parts
 }
 
-// InUse returns the sum of the named parts that count as in use.
+// InUse returns the total size of the components that count as memory in use. It excludes otherPart, the
+// indexes, and the components that have memoryPart.outside set.
 func (p MemoryParts) InUse() (bytes uint64) {
 	for _, part := range memoryParts() {
 		if !part.outside && !part.index {
@@ -132,8 +133,9 @@ func (p MemoryParts) largest() []string {
 	return names
 }
 
-// explain returns a phrase to append to the description of a memory shortage. It names the largest parts
-// and says how to shrink them. p is empty for a member of version 0.3.
+// explain returns a phrase to append to the description of a memory shortage. The phrase names the components
+// that use the most memory, and says how to shrink them. Members of version 0.3 do not report their components,
+// so p may be empty, in which case the advice is generic.
 func (p MemoryParts) explain() string {
 	if len(p) == 0 {
 		return ": delete data, or give it more memory"

@@ -11,8 +11,9 @@ import (
 // replacePause is the minimum time between two snapshots that are taken because the SQL database has shrunk.
 const replacePause = 30 * time.Second
 
-// ReclaimSQL returns the space of deleted rows to the file system until ctx ends. It also replaces the snapshots
-// that still hold a copy of the larger database.
+// ReclaimSQL periodically shrinks the SQL database by returning the space of deleted rows to the file system. It
+// also replaces the snapshots that still hold a copy of the database from before it shrank. It runs until ctx
+// ends.
 func (r *Reserves) ReclaimSQL(ctx context.Context) {
 	reclaimer := r.cfg.Store.NewSQLReclaimer()
 	var replaced time.Time
@@ -35,12 +36,13 @@ func (r *Reserves) ReclaimSQL(ctx context.Context) {
 }
 
 // replaceSnapshots takes a snapshot and removes the older snapshots. Raft takes a snapshot only if the log has a
-// new entry, so replaceSnapshots first proposes a record.Noop. It need not check that all members understand
-// that record, because the SQL database shrinks only once they do.
+// new entry, so replaceSnapshots first proposes a record.Noop. That is safe during a rolling upgrade:
+// replaceSnapshots is called only after the SQL database has shrunk, and the database does not shrink until all
+// members understand record.Noop.
 func (r *Reserves) replaceSnapshots(ctx context.Context) error {
 	proposing, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	// The error is ignored, because any other new entry serves as well.
+	// The error is ignored, because the snapshot can still be taken if another write has added a log entry.
 	_, _ = r.cfg.Replica.Propose(proposing, record.Noop{}.Append(nil))
 	return r.cfg.Replica.Snapshots.Trim(ctx)
 }

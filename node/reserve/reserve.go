@@ -36,7 +36,7 @@ import (
 // leader then takes a moment.
 const Interval = time.Second
 
-// reactionPause is the minimum time that React waits before it reevaluates again which writes to refuse.
+// reactionPause is the minimum time between two decisions of Reserves.React about which writes to refuse.
 const reactionPause = 25 * time.Millisecond
 
 // UrgencyOf classifies rec for Reserves.Admit: it either ends running SQL, frees space, or may make the
@@ -171,9 +171,9 @@ func (r *Reserves) Admit(urgency write.Urgency) error {
 	return err
 }
 
-// React runs until ctx ends. Whenever this node admits a write although its disk is low, React immediately
-// reevaluates which writes to refuse. Waiting for the next Interval would let short SQL statements use up
-// the space reserved for deletes.
+// React immediately reevaluates which writes to refuse whenever this node admits a write although its disk is
+// low. The periodic check once per Interval could come too late, because even a short SQL statement can write a
+// lot of data and use up the space reserved for deletes. React runs until ctx ends.
 func (r *Reserves) React(ctx context.Context) {
 	r.overdrawn.Serve(ctx, reactionPause, func(ctx context.Context) {
 		r.measureDiskUse()
@@ -252,7 +252,8 @@ func (r *Reserves) Resources() Resources {
 	}
 }
 
-// MemoryParts returns the parts of the last measurement, which must not be changed.
+// MemoryParts returns the memory use of each component at the last measurement. The caller must not modify the
+// map.
 func (r *Reserves) MemoryParts() MemoryParts {
 	if parts := r.parts.Load(); parts != nil {
 		return *parts

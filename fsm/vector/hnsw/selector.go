@@ -52,12 +52,13 @@ func (s *selector) add(position uint32, kept bool) {
 	s.candidates = append(s.candidates, linkCandidate{position: position, node: s.layer.node(position), kept: kept})
 }
 
-// choose selects up to limit links that point in different directions, best first. The result kept is their
-// number. If kept < least, the list is padded with the best rejected candidates; this is needed because a
-// neighbor with a very different norm can rule out nearly all other candidates.
+// choose selects up to limit links that point in different directions, best first. It also returns how many
+// links it has selected (kept). If kept < least, the list is padded with the best rejected candidates. Padding
+// is needed because a neighbor with a very different norm can rule out nearly all other candidates.
 //
-// The parameter block is the number of candidates examined at a time, and each such group must be nearer to
-// the node than the later groups. The result is valid until the next call of selector.start.
+// The candidates are examined in groups, and the parameter block is the size of a group. The candidates of each
+// group must be nearer to the node than those of later groups. The returned list is valid until the next call of
+// selector.start.
 func (s *selector) choose(limit, least, block int) (links []linkCandidate, kept int) {
 	s.selectLinks(limit, block)
 	kept = len(s.chosen)

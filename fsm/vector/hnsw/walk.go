@@ -60,8 +60,8 @@ func (g *Graph) entryPoints(s *scratch, ef int) []uint32 {
 	for _, e := range s.pool.entries {
 		nodes = append(nodes, l.nodes[positionOf(e)])
 	}
-	// Also start from g.hub, the most central node of a Euclidean graph. In other graphs it is None, which
-	// just marks the end of the list.
+	// Also start from g.hub, the most central node of a Euclidean graph. With other metrics g.hub is None, which
+	// is harmless because None marks the end of a list of nodes.
 	return append(nodes, g.hub)
 }
 

@@ -67,9 +67,9 @@ func (w *worker) insert(it item) {
 	}
 }
 
-// offerPeers makes the other nodes that are being inserted in the same batch candidates for links in layer
-// i. A graph search cannot find them, because nothing links to them yet. The parameter own is the position
-// of the node being inserted.
+// offerPeers adds the other nodes of the current insertion batch to the link candidates in layer i. A graph
+// search cannot find these nodes, because nothing links to them yet. The parameter own is the position of the
+// node being inserted.
 func (w *worker) offerPeers(i int, own uint32) {
 	g, s := w.b.graph, w.scratch
 	s.addUnvisited([]uint32{own}, 0) // Mark the node itself as visited, so that it is skipped.
@@ -98,8 +98,8 @@ func (w *worker) link(i int, own, node uint32) {
 	l.kept[own] = uint8(kept)
 }
 
-// linkBack adds the reverse links in edges, which all start at the same position. If its list overflows,
-// the links are selected again from the old and the new links.
+// linkBack adds the given reverse links, which must all start at the same node. If they do not fit in that
+// node's link list, linkBack selects the node's links again from its old and new links.
 func (w *worker) linkBack(l *layer, edges []uint64) {
 	from := uint32(edges[0] >> 32)
 	list, links := l.list(from), l.links(from)

@@ -13,8 +13,8 @@ const (
 	coldSet = 600 << 20 // size of a data set that fits in no CPU cache
 )
 
-// benchmark measures a kernel's time per row on data sets of three sizes. call sets up a data set and
-// returns the function to time.
+// benchmark measures a kernel's time per row on data sets of three sizes. The callback sets up a data set and
+// returns the function to be timed.
 func benchmark(b *testing.B, stride, rowBytes int, call func(l level, rows int) func(ids []uint32)) {
 	for _, set := range []struct {
 		name string

@@ -29,7 +29,7 @@ func guarded(t *testing.T, n int, atEnd bool) []byte {
 	return memory[page : page+n : page+n]
 }
 
-// guardedOf returns a guarded copy of values.
+// guardedOf returns a copy of values that lies directly next to an unreadable page; see guarded.
 func guardedOf[T int8 | byte | uint32 | int32 | float32 | float64 | *float32](t *testing.T, values []T, atEnd bool) []T {
 	t.Helper()
 	if len(values) == 0 {

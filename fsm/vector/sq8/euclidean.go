@@ -172,9 +172,9 @@ func (k *Query) setEuclidean(unit float64) {
 	k.unit, k.base, k.zero, k.squaredOffset = unit, unit*unit*float64(square), zeroCode*sum, 0
 }
 
-// maxRatio bounds the correction in QueryCode, which divides the distance between two rows by a function of
-// their distances from the center. The smaller of these two distances counts as at least 1/maxRatio of the
-// larger.
+// maxRatio bounds the correction that QueryCode applies to the distance between two rows. The correction depends
+// on how far each row is from the center. The nearer row is treated as being at least 1/maxRatio as far from the
+// center as the other row.
 const maxRatio = 4
 
 // nearness converts a raw dot product to a Euclidean distance, for the code that ends at codes[end]. It

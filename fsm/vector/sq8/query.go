@@ -17,8 +17,8 @@ type Query struct {
 	// The remaining fields are used only by the Euclidean metric.
 	euclidean bool
 	zero      int32 // the dot product of the weights with the quantized center
-	// squaredOffset is the squared distance from the center of the code passed to QueryCode. It is zero if
-	// the query was prepared from a vector.
+	// squaredOffset is the squared distance between the quantizer's center and the query, if QueryCode prepared
+	// the query. Otherwise it is zero.
 	squaredOffset float64
 }
 
@@ -46,12 +46,12 @@ func (q *Quantizer) Query(dst *Query, vector []float32) {
 	dst.unit, dst.base = unit, float64(q.product(vector))-middle*unit*float64(sum)
 }
 
-// QueryCode is like Query, but prepares the vector that code represents. Its scores are symmetric, and are
-// adjusted for choosing the links of a graph. vector is scratch space.
+// QueryCode is like Query, but the query is a quantized row, given by its code. The resulting scores are
+// symmetric, and are adjusted for choosing the links of a graph. The parameter vector is scratch space.
 //
 // Dot products are scaled by a factor that is the same for all codes, so that the products of tiny vectors
-// remain comparable. A Euclidean distance is divided by the fourth root of the product of both rows'
-// distances from the center. Otherwise, the rows near the center would attract all the links, at the
+// remain comparable. The Euclidean distance between two rows is divided by (a*b)^(1/4), where a and b are the
+// rows' distances from the center. Otherwise, the rows near the center would attract all the links, at the
 // expense of distant rows.
 func (q *Quantizer) QueryCode(dst *Query, code []byte, vector []float32) {
 	if q.metric == Euclidean {

@@ -19,7 +19,7 @@ type sample struct {
 	scales []float32
 }
 
-// newSample returns count rows with the values that value generates.
+// newSample returns a sample of count rows. Element j of each row is value(row, j).
 func newSample(count, dim int, value func(row, j int) float32) *sample {
 	s := &sample{dim: dim}
 	for row := range count {
@@ -90,8 +90,9 @@ func scores(q *Quantizer, codes []byte, query []float32) []float32 {
 	return scores
 }
 
-// TestEncode checks that a value in range decodes to within half a step, that one out of range
-// gets the nearest code, and that exactly Stride bytes are written.
+// TestEncode checks that a value within the quantizer's range is decoded with an error of at most half a
+// quantization step. It also checks that a value outside the range gets the nearest code, and that Encode writes
+// exactly Stride bytes.
 func TestEncode(t *testing.T) {
 	for _, dim := range []int{1, 3, 31, 32, 33, 100} {
 		for _, metric := range []Metric{Dot, Cosine} {

@@ -44,8 +44,8 @@ type trainer struct {
 	lo, hi []float64 // range of each dimension
 }
 
-// quantiles sets each range from the values of its dimension. A small sample underestimates
-// the range, so it gets a margin.
+// quantiles sets the range of each dimension from the quantiles of the sampled values. A small sample
+// underestimates the true range, so in that case the range is widened by a margin.
 func (t *trainer) quantiles() {
 	n := len(t.rows)
 	cut := int(tail * float64(n))
@@ -144,8 +144,8 @@ func (t *trainer) widenNarrow() {
 // smallest is the narrowest range that float32 can still divide into precise steps.
 const smallest = 1e-30
 
-// widenForRows widens all ranges by one factor, so that they cover all values of all but one
-// in a thousand rows.
+// widenForRows widens the ranges of all dimensions by a common factor, so that 99.9% of the sampled rows lie
+// entirely within the ranges.
 func (t *trainer) widenForRows() {
 	excess := make([]float64, len(t.rows))
 	for i, row := range t.rows {
