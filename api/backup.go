@@ -78,7 +78,7 @@ func (h *backupHandlers) list(w *response, r *request) error {
 	return w.reply(h.offset(), saved)
 }
 
-// start starts a full backup to the destination of the continuous backup.
+// start starts a full backup, which is stored in the same place as the continuous backup.
 func (h *backupHandlers) start(w *response, r *request) error {
 	if err := context.Cause(h.halted); err != nil {
 		return err

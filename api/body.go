@@ -39,7 +39,9 @@ type bodyLimits struct {
 
 func newBodyLimits(cfg *Config) *bodyLimits {
 	quota := cfg.BodyMemory
-	if quota <= 0 { // Use only a small share of the memory limit, because bodies get copied.
+	if quota <= 0 {
+		// Use only a small share of the memory limit. A body is copied while its request is handled, so it
+		// takes more memory than the quota counts.
 		quota = max(min(debug.SetMemoryLimit(-1)/16, 256<<20), int64(cfg.MaxBodyBytes))
 	}
 	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout, quota: semaphore.NewWeighted(quota)}
@@ -132,9 +134,9 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	}
 }
 
-// end converts the error from the last read of the body to an API error, or to nil for io.EOF. After io.EOF
-// it clears the read deadline: net/http keeps reading the connection to detect a disconnect, and would take
-// an expired deadline for one.
+// end converts the error from the last read of the body to an API error. For io.EOF, it clears the read
+// deadline and returns nil. The deadline must be cleared because net/http keeps reading the connection after
+// the body, and would mistake an expired deadline for a client disconnect.
 func (b *bodyReader) end(err error) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f

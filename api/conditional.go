@@ -82,9 +82,9 @@ func replyRevision(w *response, r *request, offset, revision uint64, body any) e
 	return w.sendJSON(http.StatusOK, body)
 }
 
-// mergePrecondition sets *ifRevision from the if_revision query parameter and the conditional headers of r,
-// which writes key. It fails if they contradict each other. mustExist is true if the only condition is
-// "If-Match: *".
+// mergePrecondition determines the precondition for a request that writes the given key. It merges the
+// if_revision query parameter and the If-Match and If-None-Match headers into *ifRevision, and fails if they
+// contradict each other. mustExist is true if the only condition is "If-Match: *".
 func mergePrecondition(
 	r *request, store *node.State, key string, ifRevision *record.Optional,
 ) (mustExist bool, err error) {
@@ -118,10 +118,12 @@ func mergePrecondition(
 	return false, nil
 }
 
-// chooseRevision picks one of the revisions that If-Match lists, because the store can check a write
-// against only a single revision. It picks the highest listed revision that does not exceed the key's
-// current revision. With this rule, a retry of a write that has succeeded picks the same revision as the
-// first attempt, unless the list also contains the revision that the first attempt created.
+// chooseRevision picks one of the revisions that If-Match lists, because the store can check a write against
+// only a single revision. It picks the highest listed revision that does not exceed the key's current revision.
+//
+// This rule lets a retry pick the same revision as a successful first attempt. For example, if the header lists
+// 3 and 7, and the first attempt took the key from revision 3 to 4, the retry picks 3 again. The retry would
+// pick a different revision if the header also listed 4.
 func chooseRevision(r *request, store *node.State, key string, revisions []uint64) (uint64, error) {
 	switch len(revisions) {
 	case 0:

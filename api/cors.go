@@ -69,8 +69,8 @@ func (c *cors) apply(header http.Header, r *http.Request) {
 	}
 }
 
-// preflight responds to OPTIONS on any path. No key is required, because browsers send
-// none.
+// preflight responds to OPTIONS on any path. It requires no API key or token, because browsers send no
+// credentials with a preflight request.
 func (c *cors) preflight(w http.ResponseWriter) {
 	header := w.Header()
 	header["Access-Control-Allow-Methods"] = corsMethods

@@ -187,7 +187,8 @@ type docPatchBody struct {
 	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
-// patchMember decodes the JSON field "patch" or its synonym "doc" into a shared value.
+// patchMember decodes the JSON field "patch" or its synonym "doc". The patchMembers of both fields point to the
+// same variable, so that a request which sets both fields is detected.
 type patchMember struct{ patch *jsontext.Value }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -152,8 +152,9 @@ func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Sear
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, nil, err
 	}
-	// A request with an unknown name and no "text" has probably put its search words under "q" or "query".
-	// Reject it, because a search without text would match all documents.
+	// If a request lacks "text" but has an unknown field or parameter, its sender has probably misnamed "text",
+	// for example as "q" or "query". Reject the request, because a search without text would match all
+	// documents.
 	if body.Text == nil && len(ignored) > 0 {
 		return nil, nil, fault.New(fault.InvalidArgument,
 			`%q is unknown; the words to search for belong in the member "text"`, ignored[0])

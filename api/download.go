@@ -43,8 +43,8 @@ func (d deadlineWriter) Write(b []byte) (int, error) {
 	return d.w.Write(b)
 }
 
-// afterDone calls f when ctx ends, unless stop was called before. Unlike with
-// context.AfterFunc, f does not run after stop has returned, so it may use the response.
+// afterDone is like context.AfterFunc, except that its stop function waits for a running f to return. f can
+// therefore safely use the HTTP response, provided that the handler calls stop before it returns.
 func afterDone(ctx context.Context, f func()) (stop func()) {
 	done := make(chan struct{})
 	prevent := context.AfterFunc(ctx, func() {

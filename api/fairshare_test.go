@@ -313,9 +313,9 @@ func TestConnsAreShared(t *testing.T) {
 			t.Errorf("%s: %d streams, want %d", step.name, got, step.want)
 		}
 	}
-	// The API key must get at least two streams. The exact number depends on timing: if its first stream
-	// arrives before the node has closed the connection rejected above, that stream displaces one of Bob's
-	// streams.
+	// A client with the API key must be able to open at least two streams. The exact number depends on timing.
+	// The node may not yet have closed the connection of Bob's last, rejected request. In that case, the first
+	// new stream displaces one of Bob's open streams.
 	if got := open("Bearer " + signingKey); got < 2 {
 		t.Errorf("the API key has opened %d streams", got)
 	}

@@ -18,8 +18,8 @@ import (
 // compactFilter is a filter in compact JSON. It is nil if the filter is missing or null.
 type compactFilter []byte
 
-// filterMembers holds the JSON field "filter" and its synonym "filters". A request may set both only to the
-// same value.
+// filterMembers holds the JSON field "filter" and its synonym "filters". If a request sets both fields, their
+// values must be equal.
 type filterMembers struct {
 	Filter  *compactFilter `json:"filter"`
 	Filters *compactFilter `json:"filters"`
@@ -65,8 +65,8 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 var errNow = fault.New(fault.InvalidArgument,
 	"$now works only in an update: compare with a number of milliseconds here")
 
-// parseMatching parses and validates op, an update or a delete by filter. The where argument must be the
-// filter of op.
+// parseMatching parses and validates a log record that updates or deletes the items matching a filter. The
+// second argument must be that record's filter.
 func parseMatching(op record.Record, where compactFilter, l *limits) (*plan.Query, error) {
 	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func decodeTxMatching(in txInput, model record.Model, l *limits, deletes prometh
 	return operation{record: q, resource: resourceOf(q), result: result}, nil
 }
 
-// resourceOf returns the collection that a query writes.
+// resourceOf returns the access.Resource for the collection in which q updates or deletes items.
 func resourceOf(q *plan.Query) access.Resource {
 	if q.Collection.Model == record.Vectors {
 		return access.Vectors(q.Collection.Collection)

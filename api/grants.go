@@ -89,8 +89,8 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 	return err
 }
 
-// narrow restricts the filter of q, a delete or an update, so that it matches only the items on which the
-// token's rules allow that operation (verb).
+// narrow restricts the filter of q to the items that the token's rules allow q to change. The verb says whether
+// q deletes or updates these items.
 func (b bearer) narrow(q *plan.Query, verb record.Verbs) (*plan.Query, error) {
 	narrowed, ok := b.token.Narrow(resourceOf(q), verb, q.Where)
 	if !ok {

@@ -18,8 +18,8 @@ const (
 	// freeTime is subtracted from the duration of each scan or write before it is charged to a token,
 	// because any request costs about that much.
 	freeTime = 2 * time.Millisecond
-	// maxRenewalBytes is the largest body for which a request that keeps something from expiring, such as a
-	// touch, is admitted even though its token has exceeded its byte rate.
+	// A request that keeps something from expiring, such as a touch of a key, is admitted even if its token has
+	// exceeded its byte rate. This exemption applies only to bodies of up to maxRenewalBytes.
 	maxRenewalBytes = 1 << 10
 )
 
@@ -88,8 +88,8 @@ func (m *meter) admit(r *request, rt *route) error {
 		c = rt.cost
 	}
 	writes := c.writes || rt != nil && rt.writes()
-	// Wait for a concurrency slot before checking the rate limits. The request that held the slot has then
-	// been charged, so the check takes its cost into account.
+	// Wait for a concurrency slot before checking the rate limits. An earlier request is charged before it
+	// releases its slot, so this order lets the check include the cost of that earlier request.
 	if c.pooled {
 		if err := m.enter(c.pool, r.timeout/2); err != nil {
 			return err
@@ -146,8 +146,8 @@ func (m *meter) release() {
 	m.turns = nil
 }
 
-// The received method charges the token for n more bytes of the request body. admit has charged only the
-// Content-Length, which a compressed or chunked body can exceed.
+// The received method charges the token for n bytes of the request body that m.admit has not charged. m.admit
+// charges only the Content-Length, but a compressed or chunked body can turn out to be larger.
 func (m *meter) received(n int) {
 	if m != nil && n > 0 {
 		m.paid.Add(int64(n))

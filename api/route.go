@@ -40,7 +40,8 @@ type route struct {
 	cost      cost
 }
 
-// cost describes what a route charges to a rate-limited token, in addition to bytes.
+// cost describes how a token's rate limits apply to a route, beyond the bytes that every request is charged
+// for.
 type cost struct {
 	scans bool
 	// writes is true if the route can modify data although its declared permission is only read access.
@@ -153,8 +154,8 @@ func scans(rt *route) { rt.cost.scans = true }
 // rate-limited token that has used up its time budget for writes is then refused on this route too.
 func mayWrite(rt *route) { rt.cost.writes = true }
 
-// renews declares that a route extends or ends something that would otherwise expire, such as a key or a
-// transaction. Its small requests are admitted even if the token has exceeded its byte rate.
+// renews declares that a route extends or ends the life of something that expires, such as a key or an SQL
+// transaction. Small requests to such a route are admitted even if the token has exceeded its byte rate.
 func renews(rt *route) { rt.cost.renews = true }
 
 // pooled limits the concurrent requests of a rate-limited token to the size of pool. It is for routes whose
@@ -176,8 +177,9 @@ func (rt *route) servesData() bool {
 	return rt.grant.perItem
 }
 
-// errDrop returns the error for a request that drops a collection but seems meant to delete only some
-// items. selection names the offending parameter or the body.
+// errDrop returns the error for a request that would drop a whole collection, although its sender seems to have
+// meant only some items. The last argument names the part of the request that looks like a filter, which is
+// either a query parameter or the body.
 func (rt *route) errDrop(r *http.Request, selection string) error {
 	return fault.New(fault.InvalidArgument, "this deletes the whole collection, and takes no %s: use %s",
 		selection, strings.ReplaceAll(rt.dropAdvice, "{collection}", wire.Clip(r.PathValue("collection"))))

@@ -87,8 +87,8 @@ func (rr *router) add(rt *route) {
 	}
 }
 
-// serve returns the function that chi calls for rt, which is nil for requests that match no route. The
-// function calls h for each request that is admitted.
+// serve returns the http.HandlerFunc to register with chi for rt. That function calls h for each request that
+// passes rr.admit. rt is nil if h handles the requests that match no route.
 func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.HandlerFunc {
 	return func(rw http.ResponseWriter, req *http.Request) {
 		start := time.Now()

@@ -10,9 +10,10 @@ import (
 // routes returns the routing table; route.go explains its options. Path parameters are
 // never empty, and a trailing slash starts another segment.
 //
-// POST /v1/state/batch_get and .../batch_put are batches, and POST .../find, .../search, .../update and
-// .../delete work on a whole collection. With other methods, these paths mean the key or the document
-// of that name.
+// Some paths depend on the method for their meaning. For example, POST /v1/state/batch_get reads a batch of
+// keys, whereas any other method addresses the key named "batch_get". The same holds for batch_put. Likewise, a
+// POST to .../find, .../search, .../update or .../delete works on a whole collection, whereas any other method
+// addresses the document with that id.
 func (h *handlers) routes() []*route {
 	const documents, vectors = "/v1/doc/{collection}", "/v1/vector/{collection}"
 	readsDocs, writesDocs := reads("doc/{collection}"), writesItems("doc/{collection}")

@@ -108,7 +108,8 @@ const (
 	defaultStreamWriteTimeout = 2 * time.Minute
 )
 
-// maxHeaderBytes limits the size of a request header. New adds room for a percent-encoded key in the path.
+// maxHeaderBytes is the base limit on the size of a request header. The function New raises the limit, to leave
+// room for a percent-encoded key in the path.
 const maxHeaderBytes = 64 << 10
 
 // Server handles the HTTP requests of a node.

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// These are the headers of SQL requests and responses. They are not fields of the body, because error
-// responses carry them too, and because nodes of version 0.3 must ignore them.
+// These are the headers of SQL requests and responses. Headers are used instead of JSON fields for two reasons:
+// error responses must carry these values too, and nodes of version 0.3 ignore headers that they do not know.
 const (
 	stepHeader     = "Kiss-Step"
 	draftsHeader   = "Kiss-Drafts"

@@ -85,7 +85,8 @@ func (s *rowStream) Flush() error {
 	return s.err
 }
 
-// end sends the last lines. A short result goes out with the end of the response, in one packet.
+// end sends the remaining lines. If the whole result is short, end writes it without a flush, so that net/http
+// can send the complete response in one packet.
 func (s *rowStream) end() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

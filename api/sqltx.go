@@ -16,7 +16,7 @@ type beginBody struct {
 	TimeoutMS wire.OptionalUint `json:"timeout_ms"`
 }
 
-// transactionMember names the SQL transaction that a request belongs to.
+// transactionMember holds the JSON field "transaction", which identifies the SQL transaction of a request.
 type transactionMember struct {
 	Transaction wire.OptionalText `json:"transaction"`
 }
@@ -78,9 +78,9 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}
 	setStep(w, tx)
 	id := tx.ID()
-	// The prefix draftsMark tells the client that statements may be answered before they are replicated.
-	// Such a client may then send ids of the form ID.POSITION (see transactionID), which nodes of version
-	// 0.4 reject. So add the prefix only after all nodes have been upgraded.
+	// The prefix draftsMark tells the client that statements may be answered before they are replicated. Add
+	// the prefix only after all nodes have been upgraded: a client that sees it may use ids of the form
+	// ID.POSITION (see transactionID), which nodes of version 0.4 reject.
 	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() {
 		id = draftsMark + id
 	}

@@ -23,17 +23,20 @@ const (
 	maxDraftsPause = 2 * time.Second
 )
 
-// A transactionID is the parsed id of an SQL transaction. A transaction may have drafts: statements that
-// one node has answered before they are in the log. Other nodes cannot see drafts, so the id carries the
-// information that they need to commit either all statements or none. See docs/decisions/0045-drafts.md.
+// A transactionID is the parsed id of an SQL transaction.
+//
+// A node may answer a statement before the statement is in the Raft log. Such a statement is called a draft.
+// Other nodes cannot see drafts, so they could commit the transaction with statements missing. To prevent that,
+// the id tells them that drafts may exist. See docs/decisions/0045-drafts.md.
 type transactionID struct {
 	// plain is the id as node.SQLTransaction.ID returns it.
 	plain string
 	// marked is true if the id began with draftsMark. The transaction may then have unreplicated
 	// statements, so its commit must identify the last statement in the Kiss-Step header.
 	marked bool
-	// lastDraft is set if the id has the form ID.POSITION, in which a client hands its transaction to
-	// another program. It is the position of the last statement that was unreplicated at that time.
+	// lastDraft is the POSITION in an id of the form ID.POSITION. A client creates such an id to share its
+	// transaction with another program. POSITION identifies the last statement that was not yet replicated when
+	// the client created the id.
 	lastDraft record.SQLPosition
 }
 

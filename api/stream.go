@@ -50,8 +50,8 @@ type stream struct {
 	window *streamWindow
 
 	events *event.Subscription
-	// positioned is true if the subscription continues right after the data already sent. Otherwise a
-	// snapshot must be sent first.
+	// positioned is true if s.events continues exactly where the client's data ends. If it is false, the stream
+	// must send a snapshot before any further events.
 	positioned bool
 	tx         txBoundary
 	reported   time.Time // the time of the last periodic progress event
@@ -232,7 +232,7 @@ func (s *stream) untilHeartbeat() time.Duration {
 	return max(due, time.Millisecond)
 }
 
-// heartbeat sends progress or a keepalive, if one is due.
+// heartbeat sends a progress event or a keepalive comment, if either is due.
 func (s *stream) heartbeat() error {
 	if s.progress && time.Since(s.reported) >= s.out.keepalive {
 		s.reported = time.Now()

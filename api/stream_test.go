@@ -85,8 +85,8 @@ func (l *eventReader) want(frames ...string) {
 	}
 }
 
-// wantAbort reads the stream to its end, and checks that the server has dropped the connection instead of
-// ending the response normally. That makes every client reconnect.
+// wantAbort reads the stream to its end, and checks that the server has dropped the connection. The server must
+// not end the response normally, because many clients would then not reconnect.
 func (l *eventReader) wantAbort() {
 	l.f.t.Helper()
 	b, err := io.ReadAll(l.body)

@@ -113,10 +113,12 @@ func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 	return snapshot.CheckWork(r.deadline())
 }
 
-// run sends the header at once, and then events until the client disconnects, its token
-// expires, or the node stops or is removed. If the stream has to wait, the status is 200
-// anyway: after any other status, a browser's EventSource gives up, but after a lost
-// connection it reconnects, perhaps to another node.
+// run sends the response header, and then sends events until the client disconnects, the token expires, or the
+// node stops or is removed.
+//
+// The header is sent at once with status 200, even if the node cannot deliver events yet. A browser's
+// EventSource gives up after any other status, whereas after a lost connection it reconnects, perhaps to
+// another node.
 func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart) error {
 	w.streaming = true
 	w.buf, r.body.buf, r.vectors = bytes.Buffer{}, nil, vectors{} // Free the buffers that a stream does not use.
@@ -144,8 +146,9 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	header["Content-Type"] = eventStreamType
 	header["Cache-Control"] = noCache
 	header["X-Accel-Buffering"] = noBuffering
-	// Subscribe before the header is sent. The client may write as soon as it sees the header, and from
-	// then on the event log must retain what this stream needs to deliver those writes.
+	// Subscribe before the header is sent, because the client may write to the store as soon as it sees the
+	// header. The subscription makes the event log retain the data needed to deliver the events of those
+	// writes.
 	s.events = s.log.Subscribe(s.log.Head(), s.filter, s.out.pacer)
 	defer s.events.Close()
 	head := s.log.Head()

@@ -16,7 +16,8 @@ const (
 	// turnWork is how long a stream may work before it releases its concurrency slot to other streams. A
 	// single step is never interrupted, so it may take longer.
 	turnWork = time.Millisecond
-	// mediumWork is the longest estimate that is assigned to the access.MediumFilters pool.
+	// Filter evaluations that are expected to take longer than mediumWork run in the access.SlowFilters pool
+	// instead of access.MediumFilters.
 	mediumWork = 50 * time.Millisecond
 )
 
@@ -30,7 +31,7 @@ type streamPacer struct {
 	pause func(context.Context, time.Duration) error
 
 	turn turn
-	work time.Duration // the estimated work done since the last call to Rest
+	work time.Duration // the estimated time spent on filters since the last call to p.Rest
 }
 
 // Work implements event.Pacer.
@@ -45,8 +46,8 @@ func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 	}
 	p.Rest()
 	if estimate == event.UnknownWork && !p.token.Limited() {
-		// A token without rate limits may scan the data without a concurrency slot, as it may in a find
-		// request.
+		// UnknownWork stands for a scan of the stored data. As in a find request, a scan needs a concurrency
+		// slot only if the token has rate limits.
 		return nil
 	}
 	return p.awaitTurn(ctx, estimate)

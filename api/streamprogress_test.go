@@ -51,8 +51,9 @@ func TestProgressEndsTransactions(t *testing.T) {
 	f.listen("/v1/stream?key_prefix=a&since=3", all).want("state_updated:8", "state_updated:9", "state_updated:11")
 }
 
-// TestProgressEndsTransactionsOnDisk replays transactions that span several blocks of the event files and
-// several batches of a cursor.
+// TestProgressEndsTransactionsOnDisk checks that a progress event marks the end of each partly filtered
+// transaction when a stream reads old events from disk. The transactions are so large that they span several
+// blocks of the event files, and are read in several batches.
 func TestProgressEndsTransactionsOnDisk(t *testing.T) {
 	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Events: event.Config{Ring: 7, SegmentBytes: 1 << 20, Retention: 8}})

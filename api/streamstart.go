@@ -16,9 +16,9 @@ import (
 const (
 	// headTimeout is the timeout for asking the leader for its newest offset.
 	headTimeout = 5 * time.Second
-	// headBackoff is the pause between two requests for the leader's offset. A follower may have already
-	// sent an event that the leader is still applying, so the leader is asked twice before an offset is
-	// considered unknown.
+	// headBackoff is the pause between two requests for the leader's newest offset. A client can briefly be
+	// ahead of the leader, because a follower may send it an event that the leader is still applying. The
+	// leader is therefore asked twice before the client's offset is considered unknown.
 	headBackoff = 250 * time.Millisecond
 )
 

@@ -117,11 +117,12 @@ func (s *stream) sendWindow(ctx context.Context) error {
 // advanceWindow applies a batch of events to the documents of a sorted or limited live view, and sends the
 // resulting changes.
 func (s *stream) advanceWindow(batch event.Batch) error {
-	// Use the context of the whole stream, so that the heartbeat timeout cannot interrupt Advance.
+	// The caller's context ends when the next heartbeat is due. That must not interrupt Advance, so use the
+	// context of the whole stream.
 	group, err := s.window.rows.Advance(s.out.ctx, batch)
 	if offset := s.window.rows.Offset(); offset > batch.Last {
-		// Advance has queried the store to refill the view, and the store was ahead of this batch. Skip the
-		// events that the view already reflects.
+		// Advance has queried the store to replace documents that left the view. The query saw writes that are
+		// newer than this batch, so skip the events of those writes.
 		s.seek(offset)
 	}
 	if err != nil || group == nil {

@@ -100,9 +100,9 @@ func TestWindowUnderRules(t *testing.T) {
 	want("a@2")
 }
 
-// TestWindowFindsRarely checks that a live view with a limit (a window) queries the store only when a
-// document leaves it and must be replaced. The test makes all writes before it feeds their events to the
-// window, so a query shows up as a jump to the store's latest offset.
+// TestWindowFindsRarely checks that a live view with a limit queries the store only when a document leaves the
+// view and must be replaced. To detect a query, the test makes all writes first, and then passes their events
+// to the view one by one. A query makes the view's offset jump to the store's latest offset.
 func TestWindowFindsRarely(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -121,7 +121,7 @@ func TestWindowFindsRarely(t *testing.T) {
 	}
 	f.put("/v1/doc/c/c", `{}`)             // Offset 2: document "c" sorts beyond the view's limit.
 	f.put("/v1/doc/c/a", `{}`)             // Offset 3: document "a" enters the view.
-	f.do("DELETE", "/v1/doc/c/a", "", nil) // Offset 4: "a" leaves the view, which must query the store.
+	f.do("DELETE", "/v1/doc/c/a", "", nil) // Offset 4: "a" leaves, so the view queries the store for a replacement.
 	f.do("DELETE", "/v1/doc/c/b", "", nil) // Offset 5: the query for offset 4 already sees this delete.
 	cursor := f.node.Events().Cursor(1)
 	for _, want := range []struct {

@@ -147,15 +147,16 @@ func appendProgress(dst []byte, offset uint64) []byte {
 	return appendEvent(dst, "progress", offsetData{offset}, idField(offset))
 }
 
-// txBoundary marks the end of a transaction with a progress event when a stream has sent some of the
-// transaction's events, but filters out its last event.
+// txBoundary tells the client where a partly filtered transaction ends. A client normally recognizes the end by
+// the transaction's last event. If the stream has sent some events of a transaction but filters out the last
+// event, txBoundary adds a progress event in its place.
 type txBoundary struct {
 	enabled bool
 	last    uint64 // the last offset of the partly sent transaction, or 0 if there is none
 }
 
-// track records that e is being sent. If e's transaction has further events, it remembers the transaction's
-// last offset.
+// track records that e is being sent. If e is not the last event of its transaction, track saves the offset at
+// which the transaction ends.
 func (b *txBoundary) track(e *event.Event) {
 	b.last = 0
 	if b.enabled && e.Offset < e.TxLast {

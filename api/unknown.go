@@ -168,9 +168,12 @@ func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 	return err
 }
 
-// unknownMember ignores or rejects a JSON field that s does not list. In a nested object, even a strict
-// request is rejected only if the name looks like a misspelling of a known field. Programs often write back
-// items that they have read, and such items have extra fields.
+// unknownMember handles a JSON field that s does not list. The field is normally ignored, but a request with
+// Kiss-Strict is rejected.
+//
+// Nested objects are checked more leniently, because programs often write back items that they have read, and
+// such items have extra fields. In a nested object, strict mode rejects only a name that looks like a
+// misspelling of a known field.
 func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
@@ -213,8 +216,9 @@ func (c *nameChecker) checkCondition(what, name, text string, s *wire.Shape) err
 	return nil
 }
 
-// namesTransaction reports whether an unknown name and its value appear to refer to an SQL
-// transaction. The name alone does not suffice: programs send ids of their own under such names.
+// namesTransaction reports whether an unknown field or parameter seems meant to identify an SQL transaction. It
+// checks the format of the value as well as the name, because applications also use names such as
+// "transaction_id" for their own ids.
 func namesTransaction(name, value string) bool {
 	if !node.IsSQLTransactionID(parseTransactionID(value).plain) {
 		return false

@@ -126,7 +126,7 @@ func errVectorTooLarge(values, maxDim int) error {
 		"vector too large: %d values, %s", values, wire.Limit{Max: maxDim, Setting: "MAX_VECTOR_DIM"})
 }
 
-// recycle returns the buffers of v for another body, unless they are too large to keep.
+// recycle returns a new decoder that reuses the buffers of v, unless the buffers are too large to keep.
 func (v *vectors) recycle() vectors {
 	if cap(v.rest) > maxPooled || cap(v.values) > maxPooled || cap(v.ends) > maxPooled/8 {
 		return vectors{}
@@ -140,7 +140,7 @@ type extractor struct {
 	*vectors
 	body []byte
 	i    int
-	// copied is the number of bytes of the body that have been processed into vectors.rest.
+	// body[:copied] has already been appended to vectors.rest, with each vector replaced by its index.
 	copied int
 }
 

@@ -52,8 +52,8 @@ func readPointFind(r *request, l *limits) (q *vector.FindQuery, err error) {
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
 		return nil, err
 	}
-	// The cursor is limited by MAX_KEY_LEN only if it is too long to be an id. Every valid id is thus
-	// accepted, even if MAX_KEY_LEN is below MAX_ID_LEN.
+	// The "after" field may be as long as the larger of MAX_ID_LEN and MAX_KEY_LEN. Checking only MAX_KEY_LEN
+	// could reject a valid id.
 	if len(q.After) > l.id.Max {
 		if err := l.key.CheckLength("after", len(q.After)); err != nil {
 			return nil, err

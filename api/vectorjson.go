@@ -32,7 +32,7 @@ func (r *refusal) postpone(err error) error {
 	return nil
 }
 
-// err returns the postponed error.
+// err returns the error that r.postpone has saved, or nil if there is none.
 func (r *refusal) err() error {
 	if r.refused == nil {
 		return nil
@@ -46,7 +46,7 @@ type vectorMember struct {
 	present bool
 }
 
-// decode decodes v, the value of the field name, which is "vector" or "vector_b64".
+// decode decodes the value v of a JSON field. The field's name must be "vector" or "vector_b64".
 func (m *vectorMember) decode(name []byte, v jsontext.Value, vectors *vectors) (err error) {
 	if wire.IsNull(v) {
 		return nil

@@ -247,9 +247,9 @@ func (h *pointHandlers) txUpsert(in txInput) (operation, error) {
 	return h.writeOperation(&put, put.Collection), p.err()
 }
 
-// maxTxPoints limits the total number of points in the batches of a transaction. It equals the number of
-// points that one delete by filter can remove, so that a later transaction can always replace all of them
-// at once.
+// maxTxPoints limits the total number of points in the batches of a transaction. A delete by filter has the
+// same limit. The points that one transaction has written can therefore always be replaced atomically by a
+// later transaction.
 const maxTxPoints = record.MaxDocDelete
 
 func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {

@@ -317,10 +317,11 @@ func (s *search) result(hits []vector.Hit) *searchResult {
 	return result
 }
 
-// score is a search score, which is encoded as the shortest number that parses back to the same value. Most
-// scores are exact float32 values. All other scores are above 1e38 or below 1e-37, and are formatted as
-// float64 by strconv. Their exponents have at least two digits, so strconv's zero padding (as in 1e-07)
-// never occurs.
+// score is a search score. It is encoded as the shortest number that parses back to the same value.
+//
+// A score is an exact float32 value unless it is above 1e38 or below 1e-37. Such extreme scores are formatted
+// as float64 by strconv. strconv pads one-digit exponents, as in 1e-07, but that does not matter here, because
+// the exponent of an extreme score has at least two digits.
 type score float64
 
 // MarshalJSONTo implements json.MarshalerTo.

@@ -130,7 +130,7 @@ type Limiter struct {
 
 	mu       sync.Mutex
 	accounts map[accountID]account
-	sweepAt  int // the number of accounts that triggers the next sweep
+	sweepAt  int // sweep evicts accounts when their number reaches sweepAt.
 	queues   map[poolID]*queue
 	streams  map[accountID]int64 // the number of open event streams of each account
 }
@@ -149,7 +149,7 @@ func NewLimiter() *Limiter {
 // Limited reports whether the token has any rate limit.
 func (t *Token) Limited() bool { return t != nil && t.Rate != Rate{} }
 
-// Request describes an incoming request to Admit.
+// Request describes an incoming request. It is the argument of Limiter.Admit.
 type Request struct {
 	// Bytes is the size of the request body.
 	Bytes int64

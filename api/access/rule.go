@@ -56,8 +56,9 @@ type rule struct {
 	// where is the rule's filter in compact JSON. Nil matches all items.
 	where []byte
 
-	// readable matches the items that the token may read in the collections that pattern selects. It is the
-	// union of the filters of all read rules whose pattern is the same or broader.
+	// readable is a filter for the items that the token may read in the collections that this rule's pattern
+	// selects. Other rules can allow reading these collections too, so readable is the union of the filters of
+	// all read rules that have the same pattern or a broader pattern.
 	readable *filter.Filter
 }
 
@@ -126,8 +127,8 @@ func (r *rule) String() string {
 	return fmt.Sprintf("%q %t %d %s", r.pattern.text, r.pattern.wildcard, r.allow, r.where)
 }
 
-// union combines the filters of several rules with $or. It includes each rule that allows verb and whose
-// pattern the selects callback accepts. A nil result matches all items. ok is false if no rule is included.
+// union combines the filters of several rules with $or. A rule is included if it allows the given verb and the
+// callback returns true for its pattern. A nil result matches all items. ok is false if no rule is included.
 func (rs rules) union(verb record.Verbs, selects func(pattern) bool) (where []byte, ok bool) {
 	var filters [][]byte
 	for _, r := range rs {

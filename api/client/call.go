@@ -41,7 +41,8 @@ type call struct {
 	unknown bool
 	// rekeyed is set once rekey has replaced the call's idempotency key, which happens at most once.
 	rekeyed bool
-	// unresponsive lists the endpoint of each attempt that failed before the client had reached any node.
+	// unresponsive lists the endpoints that have not responded to this call, with one element per failed
+	// attempt. Failures are recorded only until the client reaches a node for the first time.
 	unresponsive []*endpoint
 }
 
@@ -103,7 +104,7 @@ func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*
 	k := &call{Client: c, request: r}
 	var opened *http.Response
 	err := k.retry(ctx, func(e *endpoint) (err error) {
-		opened, err = k.openAt(ctx, e, extra) //nolint:bodyclose // by the caller
+		opened, err = k.openAt(ctx, e, extra) //nolint:bodyclose // the caller closes the body
 		return err
 	})
 	return opened, err
@@ -302,8 +303,9 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 	return tryAgain
 }
 
-// unreachable records that e did not respond, and reports whether no endpoint ever has.
-// In that case the endpoints are more likely misconfigured than down.
+// unreachable records that e did not respond. It returns true if the call has tried every endpoint and the
+// client has never reached a node. The endpoints are then more likely misconfigured than down. It always
+// returns false if Config.WaitForNodes is set.
 func (k *call) unreachable(e *endpoint) bool {
 	if k.core.cfg.WaitForNodes || k.core.reached.Load() {
 		return false
@@ -312,8 +314,9 @@ func (k *call) unreachable(e *endpoint) bool {
 	return k.untried() == nil && !k.core.reached.Load()
 }
 
-// untried returns an endpoint that the call has not tried yet, or nil. It returns nil unless the call has
-// failed and the client has never reached a node; such a call tries every endpoint before it gives up.
+// untried returns an endpoint that the call has not tried yet, or nil if there is none. Its purpose is to let a
+// client that has never reached a node try every endpoint before giving up. It therefore also returns nil if no
+// attempt has failed yet, or if the client has reached a node before.
 func (k *call) untried() *endpoint {
 	if k.unresponsive == nil || k.only != nil || k.core.reached.Load() {
 		return nil
@@ -423,8 +426,9 @@ func (k *call) finalError(ctx context.Context, err error) error {
 	return err
 }
 
-// definitive reports whether err is the store's final decision on the write. All attempts share one
-// idempotency key, so such an error proves that no earlier attempt took effect either.
+// definitive reports whether err is the store's final decision on the write. Such an error proves that no
+// earlier attempt took effect either: all attempts share one idempotency key, so the store would have replayed
+// the result of a successful attempt.
 func (k *call) definitive(err error) bool {
 	var refused *Error
 	if !errors.As(err, &refused) || refused.fromProxy() {

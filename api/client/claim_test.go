@@ -8,7 +8,8 @@ import (
 // TestClaimIsSmall checks that the update which claims a job is small enough to be accepted by a node whose
 // storage is full. Otherwise workers could not empty the queues to free space.
 func TestClaimIsSmall(t *testing.T) {
-	const smallUpdate = 64 // the most bytes of "set" and "add" that a full node accepts
+	// A node whose storage is full accepts an update only if its "set" and "add" fields fit in this many bytes.
+	const smallUpdate = 64
 	claim := claimUpdate(dueJobs(), 100*24*time.Hour, newClaimID())
 	var changes []byte
 	for _, member := range []any{claim.Set, claim.Add} {

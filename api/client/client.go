@@ -87,7 +87,8 @@ type Config struct {
 	// the new one.
 	Token func() string
 
-	// HTTP, if set, sends all requests, and TLS is ignored. Its Timeout also ends streams.
+	// HTTP, if set, is the HTTP client that sends all requests. The TLS field is then ignored. Note that
+	// HTTP.Timeout applies to streams too, and ends their connections.
 	HTTP *http.Client
 
 	// RetryFor is how long a call retries temporary errors, unless its context is done

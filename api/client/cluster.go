@@ -68,8 +68,8 @@ func (m *Member) Warnings() []Warning {
 	return m.lists.Warnings
 }
 
-// URLs returns all client URLs of the member, starting with URL, or nil if it has only
-// one. Some may be reachable only from another network.
+// URLs returns all URLs at which the member serves clients, starting with m.URL. It returns nil if m.URL is the
+// member's only URL. Some of the URLs may be reachable only from another network.
 func (m *Member) URLs() []string {
 	if m.lists == nil {
 		return nil

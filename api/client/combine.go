@@ -173,8 +173,8 @@ type groupCall struct {
 	fixed bool
 }
 
-// attempt sends the group's request to e once. Unless k.fixed is set, it first removes canceled calls from
-// the request.
+// attempt sends the group's request to e once. It first removes canceled calls from the request, unless an
+// earlier attempt may have taken effect (k.fixed).
 func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error) {
 	if k.fixed {
 		return k.call.attempt(ctx, e)
@@ -254,8 +254,8 @@ func (k *groupCall) refusal(err error) *Error {
 		return nil
 	}
 	if errors.Is(err, ErrUnknownOutcome) {
-		// Although an earlier attempt has an unknown outcome, it cannot have written anything: it was made
-		// with the same permissions, so the same operation was forbidden then too.
+		// An earlier attempt has an unknown outcome. But if the last attempt failed on a forbidden operation,
+		// the earlier attempt cannot have written anything either, because both had the same permissions.
 		if refused.Code == ErrForbidden && refused.Operation >= 0 {
 			return refused
 		}
@@ -268,7 +268,8 @@ func (k *groupCall) refusal(err error) *Error {
 	return refused
 }
 
-// notFoundError returns the error that a node would have sent for a single read.
+// notFoundError returns the error for a key that a combined read did not find. It equals the error that the
+// node would have sent if the key had been read in its own request.
 func notFoundError(message string, res *response) *Error {
 	e := newError(ErrNotFound, "%s", message)
 	e.Status, e.Offset, e.Node, e.RequestID = http.StatusNotFound, res.offset, res.node, res.header.Get("X-Request-Id")

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 )
 
-// endGroup finishes each attempt of g's shared request with the next element of endings, and repeats the
-// last element as needed. It returns the error of one of the combined calls. If a call is resent in its own
-// request, that request succeeds.
+// endGroup answers the attempts to send g's combined request: attempt i gets endings[i], and any further
+// attempts get the last ending. It returns the error of the put of the key "stays". If the client resends a put
+// in a separate request, that request succeeds.
 func endGroup(g *heldGroup, endings ...ending) error {
 	for attempt := 0; ; attempt++ {
 		select {

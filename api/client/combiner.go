@@ -54,9 +54,9 @@ type group struct {
 	// done is closed when send has returned.
 	done chan struct{}
 
-	// offer is a channel that exists while the group's request has been sent and may still take effect;
-	// otherwise it is nil. It is closed when that request has failed without effect, or when the send
-	// function has returned.
+	// offer lets a canceled call wait for an attempt that may still take effect. The channel is created when
+	// the group's request is sent. If the attempt fails without effect, the channel is closed and the field is
+	// reset to nil. Otherwise the channel is closed when the send function returns.
 	offer chan struct{}
 }
 
@@ -125,7 +125,8 @@ func (k *combiner) join(call *sharedCall, send func(context.Context, *group)) *g
 	return g
 }
 
-// gather yields the processor so that other goroutines can join the open group, and then sends the group.
+// gather yields the processor, so that other goroutines can add their calls to the unsent group, k.open. It
+// then sends that group unless the group must still wait.
 func (k *combiner) gather() {
 	runtime.Gosched()
 	k.mu.Lock()
@@ -133,9 +134,11 @@ func (k *combiner) gather() {
 	k.sendIfDue()
 }
 
-// leave removes a canceled call from g, so that later attempts can omit it. If the call has already been
-// sent and may still take effect, leave returns a channel that is closed when that is no longer so;
-// otherwise it returns nil. The group's request is canceled when its last call is removed.
+// leave removes a canceled call from g, so that later attempts can omit the call. Removing the last call
+// cancels the group's request.
+//
+// If the call has already been sent and may still take effect, leave returns a channel; otherwise it returns
+// nil. The channel is closed when the request has ended or will be retried without the call.
 func (k *combiner) leave(g *group, call *sharedCall) (offer <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -151,7 +154,8 @@ func (k *combiner) leave(g *group, call *sharedCall) (offer <-chan struct{}) {
 	return g.offer
 }
 
-// offer returns the calls for the next attempt of g. They count as sent until retract is called.
+// offer returns the calls to include in the next attempt to send g. It also records in g.offer that these calls
+// may now take effect. If the attempt has no effect, the caller must call k.retract.
 func (k *combiner) offer(g *group) []*sharedCall {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -198,7 +202,9 @@ func (k *combiner) sendIfDue() {
 			close(g.offer)
 		}
 		close(g.done)
-		runtime.Gosched() // Yield, so that the callers just woken can add their next calls to the open group.
+		// Yield, so that the callers that were waiting for g can add their next calls to the next group before
+		// k.exit sends it.
+		runtime.Gosched()
 		k.exit(epoch, calls)
 	}(k.epoch, len(g.calls))
 }

@@ -30,7 +30,7 @@ func (c *Counter) UnmarshalJSON(b []byte) error {
 // An AddOption configures [Client.Add]: [Min], [Max] or [InitialTTL].
 type AddOption func(*addition)
 
-// addition is the JSON form of an addition. Op and Key are set in a transaction.
+// addition is the JSON form of a call to Client.Add or Tx.Add. Only Tx.Add sets Op and Key.
 type addition struct {
 	Op  string `json:"op,omitempty"`
 	Key string `json:"key,omitempty"`

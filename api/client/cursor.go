@@ -33,9 +33,11 @@ type Cursor struct {
 }
 
 // QueryCursor is like [Client.QueryRows], but describes the columns even if there are no rows, and returns
-// infinity as 9e999 instead of null. It prefetches the first MiB of the result, so a node failure can
-// interrupt only larger results. If the client already has eight cursors open on larger results,
-// QueryCursor prefetches the whole result.
+// infinity as 9e999 instead of null.
+//
+// QueryCursor reads the first MiB of the result before it returns, so a node failure can interrupt the cursor
+// only if the result exceeds 1 MiB. A client streams at most eight such large results at a time. Beyond that
+// limit, QueryCursor reads the whole result before it returns.
 func (c *Client) QueryCursor(ctx context.Context, sql string, params ...any) (*Cursor, error) {
 	body := statementBody(sql, params)
 	body.Infinity = "numbers"
@@ -70,12 +72,12 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 	attempt := func(e *endpoint) (err error) {
 		watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 		defer stop()
-		// The request needs its own context, because the cursor keeps reading the body after the watchdog's
-		// context has ended.
+		// The context "watched" ends when this function returns, but the cursor keeps reading the response body
+		// afterwards. The request therefore needs its own context.
 		open, cancel := context.WithCancel(ctx)
 		unwatch := context.AfterFunc(watched, cancel)
 		header := http.Header{"Accept": {"application/x-ndjson"}}
-		res, err := k.openAt(open, e, header) //nolint:bodyclose // by Close or cancel
+		res, err := k.openAt(open, e, header) //nolint:bodyclose // Cursor.Close or cancel closes the body
 		if err == nil {
 			cursor = &Cursor{res: res, cancel: cancel}
 			err = cursor.start(prefetch)
@@ -128,7 +130,7 @@ func (c *Cursor) Next() (Row, error) {
 		return Row{}, io.EOF
 	case err != nil:
 		return Row{}, errRowsCut(err)
-	case line[0] == '{': // An object instead of a row reports an error.
+	case line[0] == '{': // Rows are JSON arrays. A JSON object reports an error.
 		failure, err := newResponse(c.res)
 		if err != nil {
 			return Row{}, err

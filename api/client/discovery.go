@@ -12,8 +12,8 @@ import (
 const (
 	// discoveryInterval is the time between rounds of discovery while all nodes are healthy.
 	discoveryInterval = 30 * time.Second
-	// While a node is down or there is no leader, the time between rounds doubles from discoveryMinBackoff
-	// to discoveryMaxBackoff.
+	// While a node is down or there is no leader, the time between rounds of discovery starts at
+	// discoveryMinBackoff and doubles up to discoveryMaxBackoff.
 	discoveryMinBackoff = 100 * time.Millisecond
 	discoveryMaxBackoff = 5 * time.Second
 	// discoveryMinGap is the minimum time between two rounds, however often they are requested.
@@ -99,11 +99,12 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 	return nil
 }
 
-// refreshMembers fetches the membership from a healthy node and reports whether there is a leader. After
-// false, discovery is repeated soon. If the token is not allowed to read the membership, the result is
-// therefore true, since repeating would not help.
+// refreshMembers fetches the membership from a healthy node. It returns false if discovery should be repeated
+// soon, because the request failed or the cluster has no leader. If the token is not allowed to read the
+// membership, it returns true, because repeating the request would not help.
 func (c *core) refreshMembers(ctx context.Context) bool {
-	// Any healthy node will do, even a distant one, because no call waits for this request.
+	// Passing nearAttempts turns off the preference for near nodes. A distant node will do, because this
+	// request runs in the background.
 	e, healthy := c.nodes.pick(toNear, nearAttempts)
 	if !healthy {
 		return false

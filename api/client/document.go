@@ -62,9 +62,9 @@ func (d *Document) Decode(into any) error {
 // documentKey returns the key under which a document is stored.
 func documentKey(collection, id string) string { return "doc:" + collection + ":" + id }
 
-// usualIDLength and usualCollection are the nodes' default limits for ids and collection names. Get
-// combines a read with other reads only if its names are within these limits. A combined request reads
-// documents as plain keys, so the node would not report an invalid name.
+// usualIDLength and usualCollection are the nodes' default limits for ids and collection names. If an id or a
+// name is outside these limits, Get sends the read in its own request, so that the node validates both. A
+// request that combines several reads fetches documents as plain keys, which skips that validation.
 const usualIDLength = 128
 
 var usualCollection = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)

@@ -32,7 +32,7 @@ const (
 	ErrRowsMismatch      Code = "rows_mismatch"      // ExpectRows did not hold
 	ErrDocumentsMismatch Code = "documents_mismatch" // ExpectDocuments did not hold
 	ErrOutOfRange        Code = "out_of_range"       // a sum would violate Min or Max, or overflow
-	ErrWrongType         Code = "wrong_type"         // the value to add to is not a number of the right type
+	ErrWrongType         Code = "wrong_type"         // an addition found a stored value of the wrong type
 	ErrTransactionEnded  Code = "transaction_ended"  // the SQL transaction is no longer open
 	// ErrDraftsMissing means that the cluster lacks earlier statements of an SQL transaction. An SQLTx
 	// resends them automatically.

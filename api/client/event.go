@@ -23,10 +23,11 @@ const (
 	VectorDeleted     = "vector_deleted"
 	SQLExecuted       = "sql_executed"
 
-	// Gap reports that the events from Event.From to Event.Offset are no longer retained. A
-	// consumer that derives state from events must read the store again. The stream
-	// continues after the gap. Event.Reason is "history_gone", "restored", or "other_cluster"
-	// if the position came from an unrelated cluster; the offsets then start over.
+	// Gap reports that the events from Event.From to Event.Offset are no longer retained. A consumer that
+	// derives state from events must read the store again. The stream continues after the gap.
+	//
+	// Event.Reason is "history_gone", "restored" or "other_cluster". The reason "other_cluster" means that the
+	// stream's previous offset came from an unrelated cluster, so the offsets start over.
 	Gap = "gap"
 	// Progress reports that all selected events up to Event.Offset have been delivered, even if the event
 	// at that offset was not selected. It is sent if Events.Progress is set, and at the end of a snapshot.
@@ -151,7 +152,7 @@ type eventWire struct {
 	} `json:"data"`
 }
 
-// decodeEvent decodes the frame of a change.
+// decodeEvent decodes a server-sent event that reports a change to the data.
 func decodeEvent(f *frame) (Event, error) {
 	var w eventWire
 	if err := json.Unmarshal(f.data, &w); err != nil {

@@ -97,7 +97,7 @@ func marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }
 
-// newRequest builds the HTTP request for an attempt at e.
+// newRequest builds the HTTP request that sends r to the endpoint e.
 func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header http.Header) (*http.Request, error) {
 	target := e.url + r.path
 	if len(r.query) > 0 {

@@ -16,11 +16,12 @@ const headLinger = 2 * time.Second
 // A head is an immutable record of which document comes first in a lock or a queue at a given offset. That
 // document is the holder of the lock, or the next job of the queue.
 type head struct {
-	// Event holds the document. Its ID is empty if there is no document.
+	// Event holds the first document. Event.ID is empty if the lock has no holder or the queue has no next job.
 	Event
-	// offset is the store offset that this head reflects, or zero while the initial state is still loading.
+	// offset is the store's offset at which the document came first. It is zero until the watch has loaded its
+	// first snapshot.
 	offset uint64
-	// received is the local time at which the view reached offset.
+	// received is the local time at which the client received this state from the node.
 	received time.Time
 	// err is the error that ended the view, or nil while the view is running.
 	err error

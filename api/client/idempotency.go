@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// newKey returns a new idempotency key, a UUIDv7. Nodes refuse a key whose timestamp is older than the keys
-// that they have already evicted, so the timestamp must follow the nodes' clock. skew is how far that clock
-// is ahead of the local clock.
+// newKey returns a new idempotency key. The key is a UUIDv7, so it contains a timestamp. Nodes eventually
+// forget old keys, and refuse any key that is older than the keys they have forgotten. The timestamp must
+// therefore follow the nodes' clock. skew is how far that clock is ahead of the local clock.
 func newKey(skew time.Duration) string { return uuid7(time.Now().Add(skew)) }
 
 // forPart returns the client with which to send request number "part" of a call that is split into several

@@ -8,10 +8,12 @@ import (
 	"time"
 )
 
-// A Job is a job of a [Queue] that this worker has claimed. The worker must settle it, which means ending
-// the claim with [Job.Ack], [Tx.Ack] or [Job.Retry]. The methods fail with [ErrClaimLost] if the job has
-// since been claimed or pushed again, deleted or settled. The worker may change the job's document, except
-// for the fields "due", "attempts" and "_claim". The methods are safe for concurrent use.
+// A Job is a job of a [Queue] that this worker has claimed. The worker must end the claim (settle the job) with
+// [Job.Ack], [Tx.Ack] or [Job.Retry]. The worker may change the job's document, except for the fields "due",
+// "attempts" and "_claim".
+//
+// The methods of Job fail with [ErrClaimLost] once the job has been settled, deleted, claimed again or pushed
+// again. They are safe for concurrent use.
 type Job struct {
 	ID       string
 	Payload  json.RawMessage
@@ -28,10 +30,11 @@ type Job struct {
 	settled  bool
 }
 
-// observe records doc, the job's document after a claim or an update, and returns its fields. It rebuilds
-// j.held, the filter that stops matching once another worker has claimed the job. The filter checks
-// "attempts" and "due" as well as the claim id, because workers of version 0.3 claim a job without changing
-// the claim id.
+// observe updates j from the job's document after a claim or an update, and returns the document's fields.
+//
+// It rebuilds the filter j.held, which must stop matching once another worker has claimed the job. Comparing
+// the claim id is not enough, because workers of version 0.3 claim a job without changing that id. The filter
+// therefore compares "attempts" and "due" too.
 func (j *Job) observe(doc Document) map[string]json.RawMessage {
 	j.revision = doc.Revision
 	var fields map[string]json.RawMessage
@@ -80,9 +83,9 @@ type txAck struct {
 	job *Job
 }
 
-// Ack acknowledges j atomically with the other operations, so that they take effect once per job. If the
-// claim is lost, the transaction fails with [ErrRevisionMismatch]. With [Client.WithKey], it also fails if
-// the job's document has changed since the claim was last extended.
+// Ack acknowledges j as part of tx, so that the other operations of tx take effect only once per job. If the
+// claim is lost, the transaction fails with [ErrRevisionMismatch]. If tx is committed by a client from
+// [Client.WithKey], it also fails if the job's document has changed since the claim was last extended.
 func (tx *Tx) Ack(j *Job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -110,9 +113,9 @@ func (a *txAck) refresh(ctx context.Context) (changed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
-	// The update above has itself increased the revision by one, so only a larger increase shows that
-	// someone else has modified the document. Otherwise the transaction caused the mismatch by changing the
-	// job before acknowledging it, and a retry would fail again.
+	// The update above has increased the revision by one. A larger increase means that the document was
+	// modified outside the transaction, so a retry with the new revision can succeed. An increase of exactly
+	// one means that the transaction itself changes the job before acknowledging it, so a retry would fail too.
 	changed = revision > a.IfRevision+1
 	a.IfRevision = revision
 	return changed, nil
@@ -166,7 +169,8 @@ func (j *Job) settle(ctx context.Context, u Update) error {
 	return err
 }
 
-// revoke is like settle, but does not count this claim as an attempt.
+// revoke applies u to the job and ends the claim. It also decrements "attempts", so that this claim does not
+// count toward MaxAttempts.
 func (j *Job) revoke(ctx context.Context, u Update) error {
 	u.Add = map[string]any{"attempts": -1}
 	return j.settle(ctx, u)
@@ -190,7 +194,7 @@ func (j *Job) update(ctx context.Context, u Update, settles bool) (revision uint
 		return 0, err
 	case len(updated) == 0:
 		return 0, j.lost()
-	case settles: // Keep the old revision, so that a later Tx.Ack fails.
+	case settles: // Leave j.revision outdated, so that a later Tx.Ack of this job fails its revision check.
 		j.settled = true
 	default:
 		j.observe(updated[0])

@@ -32,7 +32,7 @@ type distance struct {
 	pings     []time.Duration // the durations of recent pings, oldest first
 	latency   time.Duration   // the fastest ping, or zero if none was answered
 	median    time.Duration   // the median of the answered pings
-	pingAt    time.Time       // when the next round is due
+	pingAt    time.Time       // when the next round of pings is due
 	probeTook time.Duration   // duration of the last successful probe
 }
 
@@ -133,10 +133,10 @@ func (e *endpoint) isNear(limit time.Duration) bool {
 	return !e.down && e.latency > 0 && e.latency <= limit
 }
 
-// travelTime estimates the network delay of a readiness probe of e: three round trips to connect and send
-// the request, plus the time that e needs to consult its peers. The second part is estimated from the last
-// probe. That probe may also have waited for an election, so the estimate is capped at four round trips to
-// the most distant node.
+// travelTime estimates the network delay of a readiness probe of e. The client needs three round trips to
+// connect and send the request, and then e consults its peers. The time for that consultation is estimated from
+// the duration of the previous probe. It is capped at four round trips to the most distant node, because an
+// election may have delayed the previous probe.
 func (n *nodes) travelTime(e *endpoint) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()

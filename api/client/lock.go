@@ -145,8 +145,11 @@ func (l *Lock) lost(why string) error {
 }
 
 // checkHolder returns nil if l holds the lock, ErrLocked if l must wait, and ErrLockLost if l's document is
-// gone. The argument is the lowest id among the lock's documents, which identifies the holder. It must come
-// from a read that reflects the creation of l's document, at offset l.token.
+// gone.
+//
+// Each contender for a lock has a document, and the document with the lowest id holds the lock. The argument is
+// that lowest id. It must have been read at offset l.token or later, so that the read reflects the creation of
+// l's document.
 func (l *Lock) checkHolder(first string) error {
 	switch {
 	case first == l.id:
@@ -157,8 +160,8 @@ func (l *Lock) checkHolder(first string) error {
 	return newError(ErrLocked, "the lock %q is held", l.name)
 }
 
-// checkFirst reads the lock's document with the lowest id, which belongs to the current holder, and returns
-// nil if it is l's document. See checkHolder for the errors.
+// checkFirst asks the store who holds the lock, by finding the lowest id among the lock's documents. It returns
+// nil if l is the holder. See checkHolder for the errors.
 func (l *Lock) checkFirst(ctx context.Context) error {
 	reader := l.client.MinOffset(l.token)
 	reader.linearizable = false
@@ -209,9 +212,9 @@ func (l *Lock) Name() string { return l.name }
 // Token returns the fencing token, which is greater than the token of every earlier holder.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Context returns a context that is canceled when the lock is unlocked or lost. After a
-// loss, its [context.Cause] is [ErrLockLost]. If the cluster is unreachable, that happens
-// before the lock can pass to another holder.
+// Context returns a context that is canceled when the lock is unlocked or lost. After a loss, its
+// [context.Cause] is [ErrLockLost]. If the client cannot reach the cluster to renew the lock, the context is
+// canceled before the lock can pass to another holder.
 func (l *Lock) Context() context.Context { return l.ctx }
 
 // Unlock releases the lock. It returns [ErrLockLost] if the lock was lost before. After any

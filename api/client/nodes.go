@@ -22,7 +22,7 @@ type endpoint struct {
 	// The remaining fields are guarded by nodes.mu.
 	id       string // the member id, or empty if it is not known yet
 	down     bool   // whether the endpoint has failed or awaits its first probe
-	verified bool   // whether it is configured or has responded as the expected member
+	verified bool   // whether the URL is in Config.Endpoints, or the expected member has responded there
 	distance
 }
 
@@ -187,12 +187,13 @@ func (m *Member) urls() (urls []string) {
 	return urls
 }
 
-// hasURL reports whether url may still belong to the member. It is also true if the member has no list of
-// URLs, because nodes of earlier releases and nodes that are down do not report all their URLs.
+// hasURL reports whether url may still belong to the member. If the member reports no list of URLs, hasURL
+// returns true for any url. Such a member may have unreported URLs, because it may be down or run an earlier
+// release.
 func (m *Member) hasURL(url string) bool { return len(m.URLs()) == 0 || slices.Contains(m.urls(), url) }
 
-// safe reports whether a discovered URL may be used. If all configured endpoints are
-// encrypted, it must be encrypted too.
+// safe reports whether a discovered URL may be used. If all configured endpoints use https, a discovered URL
+// must use https too.
 func (n *nodes) safe(url string) bool {
 	if strings.HasPrefix(url, "https://") {
 		return true

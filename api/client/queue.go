@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// maxClaimBackoff limits the delay between attempts to claim a job that appears to be due, but that the
-// store does not return.
+// maxClaimBackoff limits the delay between attempts to claim a job. A worker backs off if it expects a job to
+// be due, but its claim request finds no due job.
 const maxClaimBackoff = 30 * time.Second
 
 // A Queue is a collection of jobs. Each job is given to one worker at a time, in the order in which the
 // jobs become due, until a worker acknowledges it. A Queue is safe for concurrent use.
 //
-// The clients in all languages store a job as a document with the fields "payload", "due" and "attempts". A
-// dead letter, which is a job that is no longer retried, has "failed_at" in place of "due". A job also
-// becomes a dead letter if it cannot be claimed, because "attempts" is not an integer or the document has
-// no room for "due".
+// The clients in all languages store a job as a document with the fields "payload", "due" and "attempts". A job
+// that is no longer retried is called a dead letter, and has "failed_at" in place of "due". A job becomes a
+// dead letter when it has used up its [MaxAttempts], or when it cannot be claimed. A claim is impossible if
+// "attempts" is not an integer, or if updating "due" would make the document too large.
 type Queue struct {
 	// client is the caller's client with its idempotency key removed.
 	client *Client
@@ -119,8 +119,9 @@ func (q *Queue) TryClaim(ctx context.Context, timeout time.Duration) (*Job, erro
 	return nil, ctx.Err()
 }
 
-// await waits until a job is due and claims it. It is called after a claim has found no job. Only one of a
-// client's waiters watches the queue at a time, so a new job triggers only one claim request.
+// await waits until a job is due and claims it. It is called after a claim request has found no job. If several
+// goroutines wait for the same queue through one client, they take turns, so that a new job triggers only one
+// claim request.
 func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) {
 	want := Events{Collection: q.name, Filter: Filter{"due": Filter{"$gte": 0}}, Sort: []string{"due"}, Limit: 1}
 	watch, leave := q.client.core.heads.join(q.client, headKey{only: q.client.only, collection: q.name}, want)
@@ -156,9 +157,9 @@ func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) 
 // untilClaim returns how long to wait before trying to claim the given job, which is the next job of its
 // queue. backoff is zero unless an earlier attempt to claim it has found no due job.
 //
-// Jobs become due by the store's clock, which the client can only estimate. first.Time is the store's time
-// at its last write, which may be long ago, so a wait computed from it is only an upper bound. If the job
-// is due sooner by the local clock, the shorter wait is used.
+// Jobs become due by the store's clock, which the client cannot read. untilClaim therefore estimates the wait
+// in two ways, and uses the shorter result. One estimate uses the local clock. The other uses first.Time, the
+// time of the store's last write. That write may be long ago, so this estimate is only an upper bound.
 func untilClaim(first *head, backoff time.Duration) time.Duration {
 	var fields map[string]json.RawMessage
 	if first.ID == "" || first.Decode(&fields) != nil {

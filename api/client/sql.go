@@ -16,8 +16,8 @@ import (
 	"strings"
 )
 
-// A Statement is an SQL statement with the values of its ? parameters, or with a single
-// [Named]. An [ExpectRows] may follow them.
+// A Statement is an SQL statement with its parameters. Params holds either one value for each ? in the
+// statement, or a single [Named] map. In both cases, an [ExpectRows] may be appended to Params.
 //
 // A value is nil, a bool, an integer, a float, a string or a []byte; a type that marshals
 // as one of these, such as time.Time or a UUID; or a struct that implements
@@ -36,8 +36,8 @@ func (s Statement) MarshalJSON() ([]byte, error) { return encode(s.wire()) }
 //	c.Query(ctx, "SELECT * FROM users WHERE id = :id", client.Named{"id": 7})
 type Named map[string]any
 
-// ExpectRows is the number of rows that a statement must change. Otherwise the error is
-// [ErrRowsMismatch], and nothing of the call is written. It follows the parameters:
+// ExpectRows is the number of rows that a statement must change. If the statement changes a different number of
+// rows, the call fails with [ErrRowsMismatch] and writes nothing. Pass ExpectRows after the parameters:
 //
 //	c.Exec(ctx, "UPDATE seats SET guest = ? WHERE id = 7 AND guest IS NULL", name, client.ExpectRows(1))
 type ExpectRows int64

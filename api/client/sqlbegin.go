@@ -85,8 +85,8 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 	var begun struct{ Transaction string }
 	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
 	if r.sql.timeout <= transactionLifetime {
-		// On a begin request, the timeout sets the lifetime of the whole transaction. Omit it unless it is
-		// longer than the default lifetime.
+		// A node uses the statement timeout of a begin request as the lifetime of the whole transaction. Omit a
+		// short timeout, so that it does not shorten the default lifetime.
 		r.sql.timeout = 0
 	}
 	r.sql.announcesDrafts = !c.core.cfg.NoDrafts

@@ -16,9 +16,9 @@ const sqliteBusy = "SQLITE_BUSY"
 // the Kiss-Step header, so that the node can detect missing statements.
 const draftsMark = "0"
 
-// WithBusyTimeout returns a client whose SQL requests wait at most timeout for the write lock. After that,
-// the error is [ErrOverloaded] with the SQLiteCode SQLITE_BUSY. Config.RetryFor limits the wait too, unless
-// there is a statement timeout.
+// WithBusyTimeout returns a client whose SQL requests wait for the write lock no longer than the given timeout.
+// A request that times out fails with [ErrOverloaded] and the SQLiteCode SQLITE_BUSY. Config.RetryFor limits
+// the wait too, unless [Client.WithStatementTimeout] is used.
 func (c *Client) WithBusyTimeout(timeout time.Duration) *Client {
 	s := *c
 	s.busyTimeout = new(max(timeout, 0))
@@ -34,8 +34,9 @@ type sqlCall struct {
 	timeout time.Duration
 	began   time.Time
 
-	// announcesDrafts makes a begin request tell the node that it may answer statements before they are
-	// replicated, because the client can resend them (see journal).
+	// announcesDrafts adds "Kiss-Drafts: allow" to the request that begins a transaction. The header allows the
+	// node to answer statements before they are replicated. If the node then fails, the client resends those
+	// statements (see journal).
 	announcesDrafts bool
 
 	// The field "after" identifies the transaction's previous statement, in the format of the Kiss-Step
@@ -82,7 +83,7 @@ func (s *sqlCall) waitedEnough(refused *Error) bool {
 	return s != nil && s.busyTimeout != nil && refused.SQLiteCode == sqliteBusy && s.busyLeft() <= *s.busyTimeout/8
 }
 
-// observe notes the header of a response.
+// observe saves the headers of a response in s.answer. It does nothing if s is nil.
 func (s *sqlCall) observe(header http.Header) {
 	if s != nil {
 		s.answer = header
@@ -130,9 +131,9 @@ func (j *journal) note(header http.Header, body []byte) {
 	j.drafts = j.drafts[max(len(j.drafts)-int(missing), 0):]
 }
 
-// redo resends the statements that may not be replicated yet, so that they are written to the Raft log. If
-// the transaction has already ended, redo returns nil; the caller then retries its own request, whose
-// response tells how the transaction ended.
+// redo resends the statements that may not be replicated yet, so that they are written to the Raft log. It is
+// called before the retry of a request that failed because these statements were missing. redo also returns nil
+// if the transaction has already ended, because the response to that retry will tell how it ended.
 func (j *journal) redo(ctx context.Context, c *Client) error {
 	if len(j.drafts) == 0 {
 		return newError(ErrTransactionEnded, "the cluster has lost statements of the transaction")

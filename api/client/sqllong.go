@@ -17,16 +17,18 @@ const (
 	// timeoutsPerCall is how long a call may take, as a multiple of its statement timeout: one timeout to
 	// wait for the write lock, one to run the statement, and two to wait for slower nodes.
 	timeoutsPerCall = 4
-	// longAttempt is the minimum duration of a failed attempt for the client to assume that the statement
-	// was running, rather than that the cluster was unavailable. See wasRunning.
+	// If an attempt fails in less than longAttempt, the client assumes that the cluster was unavailable. If it
+	// fails later, the statement may have been running. See wasRunning.
 	longAttempt = time.Second
 )
 
-// WithStatementTimeout returns a client whose SQL requests may each run for at most timeout. The timeout
-// replaces the nodes' limits on execution steps, database growth and time; with a token, it can only
-// tighten them. When it elapses, the error is [ErrSQLite] with the SQLiteCode SQLITE_INTERRUPT, and the
-// request has no effect. Zero means the usual limits, and the timeout is capped at [MaxStatementTimeout].
-// It does not affect [Tx.Exec].
+// WithStatementTimeout returns a client whose SQL requests may each run no longer than the given timeout. A
+// request that times out has no effect, and fails with [ErrSQLite] and the SQLiteCode SQLITE_INTERRUPT. The
+// timeout is capped at [MaxStatementTimeout], and does not affect [Tx.Exec].
+//
+// The timeout replaces the nodes' usual limits on execution steps, database growth and time. If the client
+// authenticates with a token, however, the timeout can only tighten these limits. A zero timeout selects the
+// usual limits.
 //
 // The retry period, Config.RetryFor, starts again when a node fails during the statement. A timeout above
 // five minutes also becomes the lifetime of the client's SQL transactions.
@@ -46,10 +48,12 @@ func (c *Client) AbortSQL(ctx context.Context) (aborted bool, err error) {
 	return out.Aborted, err
 }
 
-// wasRunning reports whether an attempt, sent at the given time, may have failed with err while its long
-// statement was still running. If so, the caller restarts the retry period (Config.RetryFor), which the
-// statement alone could use up. The result is false for retries that find the cluster unavailable, so an
-// outage ends the call as usual.
+// wasRunning reports whether a failed attempt may have been interrupted in the middle of a long statement. The
+// arguments are the attempt's number, its start time and its error.
+//
+// A long statement can use up the whole retry period (Config.RetryFor), so the caller restarts that period if
+// the result is true. The result is false for a retry that finds the cluster unavailable, so that the call
+// still gives up during an outage.
 func (s *sqlCall) wasRunning(attempt int, sent time.Time, err error) bool {
 	if s == nil || s.timeout == 0 || time.Since(sent) < longAttempt || time.Since(s.began) > timeoutsPerCall*s.timeout {
 		return false

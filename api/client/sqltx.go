@@ -25,12 +25,12 @@ type SQLMode string
 
 // Modes of SQL transactions.
 const (
-	// Immediate waits for the write lock when it begins.
+	// An Immediate transaction takes the write lock in Begin, and waits for the lock if necessary.
 	Immediate SQLMode = "immediate"
-	// Deferred takes the lock with its first write. That fails with SQLITE_BUSY_SNAPSHOT if
-	// the database has changed since the transaction read it.
+	// A Deferred transaction takes the write lock at its first write. That write fails with
+	// SQLITE_BUSY_SNAPSHOT if the database has changed since the transaction's first read.
 	Deferred SQLMode = "deferred"
-	// ReadOnly reads one snapshot and blocks nobody.
+	// A ReadOnly transaction reads from one snapshot, and does not block other transactions.
 	ReadOnly SQLMode = "read"
 )
 
@@ -39,13 +39,13 @@ type SQLTxOptions struct {
 	// Mode determines when the write lock is taken. The default is Immediate.
 	Mode SQLMode
 
-	// Timeout is how long after its last statement the cluster rolls the transaction back,
-	// at most one minute. Zero means five seconds.
+	// Timeout is the idle timeout: the cluster rolls the transaction back if it gets no statement for this
+	// long. The maximum is one minute. Zero means five seconds.
 	Timeout time.Duration
 
-	// KeepAlive sends statements in the background until Commit or Rollback, so that
-	// Timeout only ends the transaction of a program that has died or is cut off. No
-	// transaction lasts longer than five minutes, except with [Client.WithStatementTimeout].
+	// KeepAlive makes the client ping the transaction in the background until Commit or Rollback. The idle
+	// timeout then expires only if the program has died or cannot reach the cluster. A transaction still ends
+	// after five minutes, unless [Client.WithStatementTimeout] extends that limit.
 	KeepAlive bool
 }
 
@@ -109,8 +109,9 @@ func (tx *SQLTx) startKeepAlive(ctx context.Context, interval time.Duration) {
 // no longer open.
 func (tx *SQLTx) Ping(ctx context.Context) error {
 	k, sql := read, "SELECT 1"
-	// The first read of a deferred transaction fixes the snapshot that it sees, so a ping must not read.
-	// Instead, release a savepoint that does not exist, which fails without effect.
+	// A ping must not read in a deferred transaction, because the first read determines which snapshot the
+	// transaction sees. Release a savepoint that does not exist instead. That statement fails without changing
+	// any data, but still restarts the idle timeout.
 	if tx.mode == Deferred {
 		k, sql = write, `RELEASE "keep alive"`
 	}
@@ -118,8 +119,8 @@ func (tx *SQLTx) Ping(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Send the ping without a statement timeout. With one, it could time out while it waits behind a long
-	// statement, or extend the transaction's lifetime.
+	// Send the ping without a statement timeout. Otherwise the ping could time out while it waits for a long
+	// statement to finish. A statement timeout could also extend the transaction's lifetime.
 	r.sql.timeout = 0
 	if err := tx.c.do(ctx, r, nil); !errors.Is(err, ErrSQLite) {
 		return err
@@ -256,9 +257,9 @@ func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
 func (tx *SQLTx) end(path string) *request {
 	tx.stopKeepAlive()
 	tx.keepingAlive.Wait()
-	// Remove the prefix draftsMark from the id. With the prefix, a node requires the commit to identify the
-	// transaction's last statement (Kiss-Step), which is impossible if the transaction has not written
-	// anything.
+	// If the id has the prefix draftsMark, a node refuses a commit without a Kiss-Step header, which identifies
+	// the transaction's last statement. A transaction that has written nothing may have no value for that
+	// header, so remove the prefix.
 	body, _ := marshal(sqlBody{Transaction: strings.TrimPrefix(tx.id, draftsMark)}) // Encoding a string cannot fail.
 	return &request{kind: write, method: http.MethodPost, path: path, body: body, sql: &sqlCall{}}
 }

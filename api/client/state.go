@@ -256,7 +256,7 @@ func (c *Client) Write(ctx context.Context, b *Batch) error {
 	})
 }
 
-// set fills in the item from its result.
+// set fills in i from the node's result for one put, and from the value that was written.
 func (i *BatchItem) set(result json.RawMessage, value any) error {
 	if i.Err = resultError(result); i.Err != nil {
 		return nil //nolint:nilerr // it is the error of the item, not of the batch

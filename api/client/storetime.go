@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// An encoded StoreTime starts with storeTimeMark, which is storeTimePrefix with the letter "o" escaped.
-// Both mean the same in JSON, but the unusual spelling lets a plain text search tell a StoreTime from user
-// data that has a "$now" field.
+// The client searches encoded JSON for StoreTime values, and must not confuse them with user data that has a
+// "$now" field. A StoreTime is therefore encoded with an unusual spelling, storeTimeMark, in which the letter
+// "o" is escaped. To a JSON parser, storeTimeMark and storeTimePrefix are the same.
 const (
 	storeTimeMark   = `{"$n\u006fw":`
 	storeTimePrefix = `{"$now":`
@@ -26,7 +26,8 @@ func StoreTime(offset time.Duration) any {
 // something that looks like a [StoreTime]. Use it for data that comes from users.
 func Literal(value any) any { return map[string]any{"$literal": raw{value}} }
 
-// withStoreTime wraps a part of a request in which the node resolves a StoreTime.
+// withStoreTime marks a part of a request that may contain StoreTime values, because the node replaces them
+// there with actual times.
 type withStoreTime struct{ value any }
 
 // MarshalJSON implements json.Marshaler.

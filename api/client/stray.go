@@ -93,7 +93,7 @@ func documentTarget(collection, id string) target {
 func targetsOf(r *request) []target {
 	var segments [3]string
 	for i, escaped := range strings.SplitN(strings.TrimPrefix(r.path, "/v1/"), "/", len(segments)) {
-		segments[i], _ = url.PathUnescape(escaped) // A malformed path writes nothing.
+		segments[i], _ = url.PathUnescape(escaped) // Ignore the error: a node rejects a malformed path anyway.
 	}
 	model, name, id := segments[0], segments[1], segments[2]
 	switch posts := r.method == http.MethodPost; {
@@ -113,7 +113,7 @@ func targetsOfOperations(body []byte) (targets []target) {
 	var batch struct {
 		Operations []struct{ Op, Key, Collection, ID string }
 	}
-	_ = json.Unmarshal(body, &batch) // A malformed operation writes nothing.
+	_ = json.Unmarshal(body, &batch) // Ignore the error: a node rejects a malformed operation anyway.
 	for _, operation := range batch.Operations {
 		if strings.HasPrefix(operation.Op, "doc.") {
 			targets = append(targets, documentTarget(operation.Collection, operation.ID))

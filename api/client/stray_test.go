@@ -98,7 +98,9 @@ func TestGroupWithoutEffectDropsReturnedCalls(t *testing.T) {
 				g := holdGroup(t)
 				first := <-g.attempts
 				g.end(refusal)
-				<-g.attempts // The client backs off after the second attempt.
+				// The first retry is sent at once. Wait for it, because only later retries have a delay during
+				// which the put can be canceled.
+				<-g.attempts
 				var err error
 				if inFlight {
 					err = g.leave()

@@ -47,10 +47,12 @@ type Events struct {
 	// Progress makes the stream yield Progress events too.
 	Progress bool
 
-	// Snapshot makes the stream start with the current state: a Snapshot event, the selected
-	// items as StateUpdated or VectorUpserted events, and a Progress event. A new snapshot
-	// is sent in place of a Gap, and when the token's grants change. If After is set, the
-	// stream resumes there without a snapshot, which requires the same grants as before.
+	// Snapshot makes the stream start with the current state. The stream first yields a Snapshot event, then
+	// each selected item as a StateUpdated or VectorUpserted event, and then a Progress event. It yields a new
+	// snapshot instead of a Gap event, and also when the token's permissions change.
+	//
+	// If After is set, the stream skips the initial snapshot and resumes after that offset. The token must then
+	// have the same permissions as when the earlier events were received.
 	Snapshot bool
 
 	// Sort and Limit restrict the stream to the first documents of Collection: Sort orders them as [SortBy]
@@ -94,15 +96,15 @@ func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error
 type stream struct {
 	*Client
 	want Events
-	// position is the offset of the last event yielded, or Now or Oldest. If want.Snapshot is set, zero
-	// means that a snapshot is needed.
+	// position is the offset of the last event yielded, or one of the constants Now and Oldest. If
+	// want.Snapshot is set, zero means that a snapshot is needed.
 	position uint64
 	yield    func(Event, error) bool
 
 	// cluster is the id of the cluster that position belongs to, or empty if unknown.
 	cluster string
-	// gapDue is set if the position belonged to an unrelated cluster and the Gap event that reports this
-	// has not been yielded yet.
+	// gapDue is set when the stream finds that its offset came from an unrelated cluster. It stays set until a
+	// Gap event has reported this to the consumer.
 	gapDue bool
 	// connected is set once a node has accepted the stream.
 	connected bool
@@ -162,8 +164,8 @@ func (s *stream) request() (*request, error) {
 		if s.position != 0 {
 			query.Set("lastEventId", strconv.FormatUint(s.position, 10))
 		}
-	// Make a lagging node catch up with this client first, so that the stream does not start before changes
-	// that the client has already seen.
+	// On a lagging node, "now" could precede changes that this client has already seen. min_offset makes such a
+	// node catch up before it starts the stream.
 	case s.position == Now:
 		query.Set("since", "now")
 		query.Set("min_offset", strconv.FormatUint(s.requiredOffset(), 10))
@@ -316,9 +318,9 @@ func (s *stream) handleHello(f *frame, cluster string, minOffset uint64) error {
 	return nil
 }
 
-// resumesIn reports whether the stream can continue from its position in the cluster with the given id.
-// That includes a cluster restored from a backup of s.cluster, because its nodes send a Gap event for any
-// missing events.
+// resumesIn reports whether the stream can keep its position when it connects to the cluster with the given id.
+// A stream without snapshots can do so even if that cluster was restored from a backup of s.cluster, because a
+// restored cluster reports any missing events with a Gap event.
 func (s *stream) resumesIn(cluster string) bool {
 	switch {
 	case s.cluster == "" || s.cluster == cluster:

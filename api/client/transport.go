@@ -119,8 +119,8 @@ func (t *transport) release(c *inlineConn) {
 	t.idle[c.address] = append(idle, c)
 }
 
-// CloseIdleConnections closes the idle connections of both pools. http.Client.CloseIdleConnections calls
-// it.
+// CloseIdleConnections closes the idle connections of t and of the http.Transport that t wraps. It is called by
+// http.Client.CloseIdleConnections.
 func (t *transport) CloseIdleConnections() {
 	t.general.CloseIdleConnections()
 	t.mu.Lock()

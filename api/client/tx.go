@@ -217,8 +217,9 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 	for {
 		refusal := c.commit(ctx, tx)
 		ack := tx.refusedAck(refusal)
-		// A retry would change the revision in the request, so it is impossible if the caller has fixed the
-		// idempotency key.
+		// If a job's acknowledgment failed on an outdated revision, retry with the job's current revision. That
+		// is impossible if the caller has chosen the idempotency key, because a key cannot be reused for a
+		// different request.
 		if ack == nil || c.key != "" {
 			return refusal
 		}

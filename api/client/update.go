@@ -49,7 +49,7 @@ func (d Documents) Update(
 	return update(d.client, read, changeItem, options, put)
 }
 
-// A writer writes the result of an update through c.
+// A writer uses the given client to store the new value that an Update callback has returned.
 type writer[T any] func(c *Client, value any, options ...PutOption) (T, error)
 
 // update repeats a read-modify-write cycle until its conditional write succeeds.
@@ -93,8 +93,8 @@ func replace[T any](c *Client, old Item, value any, options []PutOption, write w
 		return written, err
 	}
 	now := time.Now()
-	// Use the node's clock. The Date header gives it only in whole seconds, so clamp the local time to that
-	// second.
+	// The remaining TTL must be computed by the node's clock. The Date header gives the node's time only in
+	// whole seconds, so use the instant within that second that is closest to the local time.
 	if !refused.date.IsZero() {
 		now = refused.date.Add(min(max(now.Sub(refused.date), 0), time.Second))
 	}

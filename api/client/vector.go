@@ -18,7 +18,7 @@ import (
 // A Metric is the similarity measure of a vector collection.
 type Metric string
 
-// The metrics.
+// These are the supported similarity metrics.
 const (
 	Cosine    Metric = "cosine"    // similarity from -1 to 1
 	Dot       Metric = "dot"       // inner product
@@ -118,8 +118,8 @@ type Collection struct {
 	Updated   time.Time
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It accepts both the description of one
-// collection and an element of the list, whose field names differ.
+// UnmarshalJSON implements json.Unmarshaler. It accepts the JSON of both [Vectors.Describe] and
+// [Client.Collections], which use different field names.
 func (c *Collection) UnmarshalJSON(b []byte) error {
 	var w struct {
 		Collection   string `json:"collection"`

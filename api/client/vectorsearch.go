@@ -103,8 +103,8 @@ func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
 	body := map[string]any{"searches": searches}
 	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
-		// Nodes of version 0.2 would silently ignore these options within a batch. They do reject unknown
-		// top-level fields, so add one that they do not know to make them refuse the request.
+		// Nodes of version 0.2 would silently ignore WithVector, Language and In within a batch. Make these
+		// nodes refuse the request instead, by adding a top-level field that they do not know.
 		body["include_vector"] = false
 	}
 	var out struct{ Results []struct{ Hits []Hit } }

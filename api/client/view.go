@@ -59,7 +59,7 @@ type viewBuilder struct {
 	view    *View
 	ordered bool    // whether Events.Sort or Events.Limit is set
 	loading bool    // whether a snapshot is being read into view
-	pending []Event // events of a transaction or group that is not yet complete
+	pending []Event // events that are held back until they can be applied as one change
 	yield   func(*View, error) bool
 }
 
@@ -83,8 +83,8 @@ func (v *viewBuilder) add(e Event) bool {
 		return true
 	case e.Type == Progress:
 		return v.commit(e.Offset)
-	// Before handling e, apply the pending events of any transaction that ended before e. Its end has gone
-	// unnoticed if its last event was filtered out.
+	// If the filter excluded the last event of the previous transaction, the other events of that transaction
+	// may still be pending. Apply them before handling e.
 	case !v.commit(e.Offset - 1):
 		return false
 	}
@@ -92,8 +92,8 @@ func (v *viewBuilder) add(e Event) bool {
 	return v.commit(e.Offset)
 }
 
-// commit applies the pending events and yields the view if their transaction has ended at
-// or before offset.
+// commit checks whether the transaction of the pending events ends at or before the given offset. If so, commit
+// applies these events and yields the view.
 func (v *viewBuilder) commit(offset uint64) bool {
 	if len(v.pending) == 0 {
 		return true

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// requestCheckInterval is how often the node of a pending request is probed.
+	// requestCheckInterval is how often the client checks a node's health while it waits for a response.
 	requestCheckInterval = 500 * time.Millisecond
 	// streamCheckInterval is how often the node of an open stream is probed.
 	streamCheckInterval = 5 * time.Second
@@ -19,10 +19,12 @@ const (
 
 var errNodeFailed = errors.New("the node is unhealthy and another node is ready")
 
-// watchdog returns a context for a request to e. While the request is pending, it probes e at each
-// interval, and cancels the context with errNodeFailed if e is unhealthy and another node is healthy.
-// Unlike a fixed timeout, this interrupts neither a slow search on a healthy node, nor a write during an
-// election, when no other node could do better. The caller must call stop when the request has ended.
+// watchdog returns a context for a request to e. While the request is pending, watchdog probes e at the given
+// interval. If e is unhealthy and another node is healthy, it cancels the context with errNodeFailed. The
+// caller must call stop when the request has ended.
+//
+// A fixed timeout would also interrupt requests that no other node could serve faster, such as a slow search on
+// a healthy node or a write during an election.
 func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
 	if c.only != nil {
 		return ctx, func() {} // There is no node to fail over to.

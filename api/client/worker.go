@@ -15,11 +15,13 @@ const (
 // Work calls handle for one job after another, until ctx is done or the store fails, and
 // returns the reason. Call it from several goroutines to work in parallel.
 //
-// If handle returns nil, the job is acknowledged. Otherwise it is retried after a second,
-// doubled for each further attempt up to five minutes. While handle runs, the claim is
-// extended, so timeout only determines how long the job of a dead worker is delayed. The
-// context of handle is canceled with ctx, or with the cause [ErrClaimLost]. If handle
-// then returns the error of ctx, the job is due again at once, and the attempt does not count.
+// If the callback returns nil, the job is acknowledged. Otherwise the job is retried after a delay, which
+// starts at one second and doubles with each attempt, up to five minutes. Work keeps extending the claim while
+// the callback runs, so the timeout only determines how long a job is delayed if its worker dies.
+//
+// The callback's context is canceled when ctx ends. It is also canceled, with the cause [ErrClaimLost], when
+// the claim is lost. If ctx has ended and the callback returns ctx.Err(), the job is due again at once, and the
+// attempt does not count.
 //
 // Work acknowledges a job and claims the next in one request, which halves the requests
 // of a loop over [Queue.Claim] and [Job.Ack].
@@ -42,7 +44,7 @@ func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(contex
 	}
 	working, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	// The claim must still be extended if handle keeps running after ctx has ended.
+	// The callback may keep running after ctx has ended, so extend the claim with a context that outlives ctx.
 	claimed, release := context.WithCancel(context.WithoutCancel(ctx))
 	extended := make(chan struct{})
 	timer := time.AfterFunc(timeout/3, func() {

@@ -163,8 +163,9 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 		switch {
 		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
 			return err
-		// Do not retry these writes in smaller groups. Even with PRAGMA foreign_keys=OFF, the constraints
-		// are checked at each commit, and a part of the group could violate them on its own.
+		// Do not retry these writes in smaller groups. Outside a transaction, each group is committed
+		// separately, and foreign keys are checked at each commit even with PRAGMA foreign_keys=OFF. A smaller
+		// group could thus violate a foreign key that the whole group satisfies.
 		case b.s.Tx.ID == "" && b.s.ForeignKeysOff:
 			return err
 		case b.s.Tx.ID != "" && b.s.db.ended(ctx, b.s.Tx.ID):
@@ -197,9 +198,9 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 	return true, err
 }
 
-// gather extends group, which begins at step i, with the following writes whose only condition is that the
-// previous step has succeeded. If it stops at a statement that has such a condition but is not a write, for
-// example a COMMIT, it returns that statement as its second result.
+// gather appends further steps to a group of statements that begins at step i. A step can join the group if it
+// is a write, and if its only condition is that the previous step has succeeded. If gather stops at a step only
+// because that step is not a write, such as a COMMIT, it returns the step's statement as its second result.
 func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx bool) (_ []*statement, next *statement) {
 	for size := 0; i >= b.groupFrom && len(group) < maxGroup && size < maxGroupBytes; {
 		j := i + len(group)

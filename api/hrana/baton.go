@@ -31,8 +31,8 @@ type state struct {
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
-	// CountersLost is set while last_insert_rowid() and changes() would not reflect the stream's last
-	// write. Their values are lost when the transaction of that write ends.
+	// CountersLost is true if last_insert_rowid() and changes() no longer describe the stream's last write. The
+	// nodes keep these two values only until the end of the transaction that made the write.
 	CountersLost bool        `json:"counters_lost,omitzero"`
 	Tx           transaction `json:"tx,omitzero"`
 }

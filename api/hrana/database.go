@@ -16,9 +16,9 @@ const (
 	// firstPause and maxPause bound the exponential backoff between retries.
 	firstPause = 5 * time.Millisecond
 	maxPause   = 250 * time.Millisecond
-	// No retry is started in the last quarter of a request's time, or in the last maxReserve if that is
-	// shorter. A retry that is cut off by the deadline could turn a definite failure into an unknown
-	// outcome.
+	// Retries stop some time before a request's deadline, because a retry that is cut off by the deadline could
+	// turn a definite failure into an unknown outcome. This safety margin is a quarter of the available time,
+	// but at most maxReserve.
 	maxReserve = 2 * time.Second
 )
 
@@ -47,9 +47,11 @@ func (d *database) transaction(tx string) *node.SQLTransaction {
 	return d.open
 }
 
-// flush replicates the statements of tx that so far have run only on this node, because the next request
-// may reach another node. It returns the position of the transaction's last statement. If replication has
-// failed, the next request notices that the log does not reach this position.
+// flush replicates the statements of tx that so far have run only on this node, because the client's next
+// request may reach another node. It returns the position of the transaction's last statement.
+//
+// flush ignores replication errors. The client sends the position back with its next request, and the node that
+// serves that request detects any statements that are missing from the log.
 func (d *database) flush(ctx context.Context, tx string) record.SQLPosition {
 	t := d.transaction(tx)
 	if t.Drafts > 0 {
@@ -87,8 +89,8 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 			case <-ctx.Done():
 			}
 		}
-		// If an earlier attempt may have taken effect, its error comes first, so that it determines the
-		// error code.
+		// The first of the joined errors determines the error code. If an earlier attempt may have taken
+		// effect, the client must learn that, so that attempt's error comes first.
 		return errors.Join(unknown, err)
 	}
 }

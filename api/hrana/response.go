@@ -67,7 +67,7 @@ type column struct {
 	Decltype *string `json:"decltype"`
 }
 
-// newColumns returns the columns of a result. types may be missing.
+// newColumns returns the column descriptions of a result. The types slice may be empty.
 func newColumns(names, types []string) []column {
 	columns := make([]column, len(names))
 	for i, name := range names {

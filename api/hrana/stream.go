@@ -180,7 +180,7 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 // would delete the rows that refer to the table.
 func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
 	if s.ForeignKeysOff || s.Tx.ForeignKeysOff != st.On || s.db.ReadOnly != nil {
-		return nil //nolint:nilerr // a reader has no rows to protect
+		return nil //nolint:nilerr // a read-only client cannot drop tables, so it does not need the pragma
 	}
 	_, err := s.exec(ctx, st.SQLStatement)
 	if err == nil {
@@ -201,8 +201,9 @@ func (s *stream) noteOutcome(err error) error {
 // autocommit reports whether the stream is outside a transaction.
 //
 // A transaction can be rolled back unexpectedly because of its timeout, a limit, or a conflict clause. The
-// stream returns to autocommit mode only when the client asks whether it is in that mode, or rolls back.
-// Until then, statements fail, so that the rest of a transaction never takes effect without its beginning.
+// client may then keep sending statements, which must not take effect without the statements that were rolled
+// back. So the stream stays in the ended transaction, where statements fail, until the client rolls back or
+// asks whether the stream is in autocommit mode.
 func (s *stream) autocommit(ctx context.Context) bool {
 	if s.Tx.Failed && s.db.ended(ctx, s.Tx.ID) {
 		s.leave()
@@ -339,7 +340,9 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 			return nil, err
 		}
 		return results[1:], nil
-	default: // The pragma takes the write lock, so it is sent before the first write instead of at BEGIN.
+	default:
+		// This is the transaction's first write, so turn foreign keys off now. Sending the pragma at BEGIN
+		// would have taken the write lock too early.
 		if _, err := s.db.exec(ctx, s.Tx.ID, foreignKeysOff); s.noteOutcome(err) != nil {
 			return nil, err
 		}

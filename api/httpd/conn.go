@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// listener wraps the connections that it accepts in conn.
+// listener is a net.Listener whose Accept returns connections of type *conn.
 type listener struct {
 	net.Listener
 	limiter       *limiter
@@ -27,12 +27,12 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &conn{Conn: raw, limiter: l.limiter, slot: l.limiter.acquire(raw), errorResponse: l.errorResponse}, nil
 }
 
-// conn is a connection that holds a slot of the limiter, and on which all errors have the
-// format of the API.
+// conn is a connection that counts against the limiter's connection limit. It also ensures that all error
+// responses use the API's JSON format.
 //
-// net/http answers requests that it cannot parse, such as an invalid percent-encoding or a
-// header that is too long, in plain text. Clients are promised one format for all errors, so
-// Write replaces those responses.
+// net/http sends a plain-text error if it cannot parse a request, for example because of an invalid
+// percent-encoding or a header that is too long. Clients are promised one format for all errors, so Write
+// replaces those responses.
 type conn struct {
 	net.Conn
 	limiter       *limiter

@@ -119,9 +119,8 @@ func (l *limiter) releaseLocked(s *slot) {
 	}
 }
 
-// setState records that a connection has become active or idle. If it becomes active and is a spare, which
-// means that it was accepted beyond the limit, it is promoted to a regular connection provided that there
-// is room again.
+// setState records that a connection has become active or idle. A connection that was accepted beyond the limit
+// (a spare) is promoted to a regular connection if there is room when it becomes active.
 func (l *limiter) setState(s *slot, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return

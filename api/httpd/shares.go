@@ -14,7 +14,8 @@ type shares struct {
 	total    int
 }
 
-// holding records where a slot is listed in shares. The zero value means that the slot is not listed.
+// holding records which token holder a connection is attributed to, and the connection's element in
+// shares.byBearer. The zero value means that the connection is not attributed to any holder.
 type holding struct {
 	bearer  string
 	element *list.Element

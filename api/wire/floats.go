@@ -95,7 +95,7 @@ const (
 func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 	i := 0
 	if b[0] == '-' {
-		i = 1 // This form compiles without a branch, which matters because signs are unpredictable.
+		i = 1 // This if statement compiles without a branch. The CPU could not predict a branch on the sign.
 	}
 	sign := uint32(i) << 31
 	whole := uint64(b[i] - '0')

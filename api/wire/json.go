@@ -1,8 +1,8 @@
 // Package wire reads and writes the JSON of the API, without knowing its routes.
 //
-// A body is read in two passes. The first checks its syntax, its UTF-8 and its names, so
-// that those errors take precedence. The second decodes it into a struct. All functions
-// that take a jsontext.Value assume that it is valid and has no surrounding white space.
+// A body is read in two passes. The first pass checks the syntax, the UTF-8 encoding and the field names, so
+// that those errors take precedence. The second pass decodes the body into a struct. All functions that take a
+// jsontext.Value assume that the value is valid and has no surrounding white space.
 //
 //	json.go     syntax, encodings, and walking a value
 //	member.go   the types of members in request bodies

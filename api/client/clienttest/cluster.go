@@ -111,7 +111,7 @@ func (c *Cluster) add(p node.Peer, listen string, set func(*node.Config)) *Membe
 		ID: p.ID, URL: m.URL, Version: "test",
 		Dir:         filepath.Join(c.dir, p.ID),
 		PeerAddress: p.Address,
-		LogBytes:    64 << 20, // With the default log size, each node would preallocate 64 MiB.
+		LogBytes:    64 << 20, // A small limit keeps the log's preallocated files small. By default they take 64 MiB.
 		Events:      event.Config{SegmentBytes: 64 << 10, Retention: 64, Ring: 256, BufferSize: 1024},
 		Logger:      c.options.Logger,
 	}
@@ -207,9 +207,9 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// serving returns an error while the node refuses reads or cannot vote. Start waits until it returns nil,
-// so that a test can safely stop any node. An initial member that is stopped before it can vote is treated
-// after a restart as if it had lost its data.
+// serving returns an error while the node refuses reads or cannot vote. Start waits until serving returns nil,
+// so that a test can safely stop any node. If a test stopped a founding member before that member could vote,
+// the restarted member would be treated as if it had lost its data.
 func (m *Member) serving() error {
 	for _, check := range m.Node.Health.Ready(context.Background()) {
 		if check.Name == "leader" && check.Err != nil {

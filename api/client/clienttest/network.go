@@ -19,7 +19,7 @@ type network struct {
 	cuts    map[link]bool
 	// dead maps each member id to a channel that is closed when the member is killed.
 	dead map[string]chan struct{}
-	// changed is closed and replaced whenever cuts changes.
+	// The channel "changed" is closed and replaced whenever a link is cut or healed.
 	changed chan struct{}
 	// done is closed when the network shuts down.
 	done chan struct{}
@@ -213,6 +213,6 @@ func tcpPair() (near, far net.Conn, err error) {
 		if far.RemoteAddr().String() == near.LocalAddr().String() {
 			return near, far, nil
 		}
-		far.Close() // Another process connected first.
+		far.Close() // This connection comes from another process, not from the dial above.
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Limits of the statements that are sent in one request.
+// These constants limit the number and the total size of the statements in one request.
 const (
 	// maxBatch is the maximum number of statements per request. It is well below a node's limit of 1,024,
 	// to leave room for the pragmas that the driver adds.
@@ -114,9 +114,9 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	return last, nil
 }
 
-// call runs the statements in text for Exec or Query. If they begin a transaction and then fail, even while
-// the rows are being read, the transaction is rolled back. Otherwise the pool would hand out a connection
-// with an open transaction that no caller knows of.
+// call runs the statements in text for Exec or Query. If the statements begin a transaction and then fail, the
+// transaction is rolled back, even if the error occurs later, while the rows are being read. Without the
+// rollback, the pool would hand out a connection with an open transaction that no caller knows of.
 func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) (*rows, error) {
 	before := c.tx
 	last, err := c.run(ctx, text, args)
@@ -190,7 +190,8 @@ func drain(r *rows) error {
 	}
 }
 
-// batchLen returns how many of the first statements are writes that fit into one request.
+// batchLen returns the number of consecutive write statements at the start of the slice, up to as many as fit
+// into one request.
 func batchLen(all []statement) (n int) {
 	bytes := 0
 	for ; n < min(len(all), maxBatch) && bytes < maxBatchBytes && all[n].kind() == write; n++ {

@@ -69,8 +69,8 @@ func (Driver) OpenConnector(name string) (driver.Connector, error) {
 	return c, nil
 }
 
-// NewConnector returns a connector for sql.OpenDB. Its reads have the consistency of c. The
-// caller closes c after the database.
+// NewConnector returns a connector for sql.OpenDB that sends its requests through c. Reads use the consistency
+// level of c. The caller must close c after closing the sql.DB.
 func NewConnector(c *client.Client) driver.Connector {
 	return &connector{shared: c.Arrays(), txMode: client.Immediate}
 }

@@ -96,7 +96,7 @@ func (c *conn) setBusyTimeout(timeout time.Duration) {
 	c.busyTimeout, c.client = timeout, c.shared.WithBusyTimeout(timeout)
 }
 
-// set runs a PRAGMA that concerns the connection.
+// set runs a PRAGMA that the driver handles itself, such as busy_timeout. It sends no request.
 func (c *conn) set(s *statement) *rows {
 	name, value, set := s.pragma()
 	on := isOn(value)

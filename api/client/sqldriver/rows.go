@@ -47,8 +47,8 @@ func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.declared[i] }
 // ColumnTypeScanType implements driver.RowsColumnTypeScanType.
 func (r *rows) ColumnTypeScanType(i int) reflect.Type { return r.scanTypes[i] }
 
-// ColumnTypeNullable implements driver.RowsColumnTypeNullable. An outer join can make any
-// column NULL.
+// ColumnTypeNullable implements driver.RowsColumnTypeNullable. It reports every column as nullable, because an
+// outer join can return NULL even for a NOT NULL column.
 func (*rows) ColumnTypeNullable(int) (nullable, ok bool) { return true, true }
 
 // Next implements driver.Rows.

@@ -92,7 +92,8 @@ func (s *source) set(key, value string) error {
 	return nil
 }
 
-// harmlessValues lists the options of SQLite's drivers that are not pragmas, with the values that change no result.
+// harmlessValues lists options of other SQLite drivers that do not correspond to a pragma. It maps each option
+// to the values that this driver can ignore without changing any result.
 var harmlessValues = map[string][]string{
 	"cache":        {"shared", "private"},
 	"immutable":    {"0", "false", "no", "off"},
@@ -115,7 +116,8 @@ var pragmaAliases = map[string]string{
 	"_vacuum":   "auto_vacuum",
 }
 
-// pragmaOption matches the value of the option _pragma. A + is a space that url.Values has encoded.
+// pragmaOption matches the value of the option _pragma, such as "busy_timeout(5000)". It treats "+" as a space,
+// because url.Values encodes spaces that way.
 var pragmaOption = regexp.MustCompile(`^(\w+)[ +]*[(=][ +]*['"]?([\w-]+)['"]?[ +]*\)?$`)
 
 // setSQLiteOption applies an option of mattn/go-sqlite3 or modernc.org/sqlite.

@@ -13,7 +13,7 @@ import (
 // maxParams is the highest parameter number that SQLite allows.
 const maxParams = 32766
 
-// A statement is one statement of a text, with the values of its parameters.
+// A statement is a single SQL statement with the values of its parameters.
 type statement struct {
 	sqltext.Statement
 	params []any // the parameter values, set by bind
@@ -83,9 +83,10 @@ func (s *statement) paramNames() (names []string) {
 	return names
 }
 
-// bind assigns args to the parameters of the statements. A parameter takes the argument with the same name,
-// or else the argument at its position. Positions are counted across all statements; if there is only one
-// statement, $2 takes the second argument. Surplus arguments are ignored.
+// bind assigns args to the parameters of the statements. A parameter takes the argument with the same name if
+// there is one. Otherwise the nth parameter, counted across all statements, takes the nth argument. As an
+// exception, if there is only one statement, a numbered parameter such as $2 takes the argument with that
+// number, wherever the parameter appears. Surplus arguments are ignored.
 func bind(all []statement, args []driver.NamedValue) error {
 	named := map[string]int{}
 	for i, arg := range args {

@@ -68,7 +68,8 @@ func scanType(declared string) reflect.Type {
 	return reflect.TypeFor[any]()
 }
 
-// decodeValue converts a value of a row. column is the scanType of its column.
+// decodeValue converts one JSON value of a result row to a driver.Value. The second argument is the type that
+// scanType returns for the value's column.
 func decodeValue(raw json.RawMessage, column reflect.Type) (driver.Value, error) {
 	isTime := column == reflect.TypeFor[sql.NullTime]()
 	switch {
