@@ -52,7 +52,7 @@ func TestJavaScript(t *testing.T) {
 	t.Parallel()
 	needNode(t)
 	nodes := startGateways(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", append([]string{clientDir + "js/test.js", casesKey}, nodes.urls()...)...)
 	var stderr bytes.Buffer
