@@ -71,7 +71,8 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 		}
 	}
 	o.Hooks = func(id string, h *node.Hooks) {
-		// With a shorter lease, the load of the parallel tests would make leaders step down.
+		// A leader steps down if it has not reached a majority within this timeout. With a shorter timeout,
+		// the load of the parallel tests would make leaders step down.
 		h.Heartbeat = time.Second
 		if own.Hooks != nil {
 			own.Hooks(id, h)

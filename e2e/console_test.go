@@ -200,8 +200,8 @@ func (p console) sql() {
 	p.click("Run")
 	p.wait(".result .error", "<i>none</i>")
 
-	// When the view is reopened, the editor restores a query or a text that has not run yet, but not a
-	// write statement that has run.
+	// When the SQL view is reopened, the editor shows its previous text if that text is a query or has not
+	// run yet. A write statement that has already run is not shown again.
 	reopen := func(want string) {
 		p.t.Helper()
 		p.open("access")
@@ -229,8 +229,9 @@ func (p console) transactions() {
 		p.click("Run")
 		p.wait(selector, text)
 	}
-	// stored checks the table's contents with a write. The write fails if a transaction was left open,
-	// because its wait for the lock is shorter than a transaction's idle timeout.
+	// stored checks the contents of the table tx. It uses an UPDATE rather than a SELECT, in order to detect
+	// a transaction that the console has left open. Such a transaction holds the write lock, and the UPDATE
+	// gives up waiting for the lock before the transaction times out.
 	stored := func(want string) {
 		p.t.Helper()
 		var res struct{ Rows []struct{ All string } }

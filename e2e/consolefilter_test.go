@@ -125,7 +125,8 @@ func (p console) filterDocuments() {
 	p.click("Export")
 	p.wait("#notices .error", "The filter")
 
-	// Adding a condition narrows the JSON filter, and entering a new JSON filter replaces the condition.
+	// The page has a text field for a JSON filter, and a form for conditions. A condition from the form
+	// applies in addition to the JSON filter. Entering a new JSON filter clears the form.
 	p.change(".filter .code", `{"tenant":"a"}`)
 	p.click("Add a condition")
 	p.change(".conditions input", "n")

@@ -60,7 +60,8 @@ func (p console) search() {
 	}
 }
 
-// typeAndSort searches for an unfinished word, sorts the hits, and filters them by a field of arrays.
+// typeAndSort searches for an unfinished word, sorts the hits, and filters them by a field whose value is an
+// array.
 func (p console) typeAndSort() {
 	p.t.Helper()
 	p.click("wood60")

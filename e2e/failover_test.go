@@ -67,8 +67,8 @@ func (l *load) note(w write, err error, over bool) {
 	}
 }
 
-// accepted returns how long after the given time the first write that was sent after that time was
-// answered. It returns 0 if no such write has been answered yet.
+// accepted considers only the writes that were sent at or after the given time. It returns the delay from
+// that time to the earliest response to such a write, or 0 if there is no response yet.
 func (l *load) accepted(at time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -180,9 +180,9 @@ func TestHaltedNodeIsRebuiltByLaterMembers(t *testing.T) {
 	later.command(true, "copying", "cluster", "rebuild", m.ID)
 }
 
-// TestDifferingLeaderStopsWrites checks that, if the leader's data diverges, both versions of the data
-// survive until an operator chooses one. This holds even if every node restarts and replaying the log gives
-// different results.
+// TestDifferingLeaderStopsWrites makes the leader's data diverge from the followers' data. Both versions of
+// the data must survive until an operator chooses one. They must even survive a restart of all nodes,
+// although replaying the log would no longer produce the leader's version.
 func TestDifferingLeaderStopsWrites(t *testing.T) {
 	t.Parallel()
 	c, faulty := startFaulty(t, 3)

@@ -19,7 +19,8 @@ type putResult struct {
 	replayed bool
 }
 
-// putIdempotent sends one write with the Idempotency-Key name to one node.
+// putIdempotent sends one put to the node at url. The parameter name is both the Idempotency-Key and the
+// value.
 func putIdempotent(ctx context.Context, hc *http.Client, url, name string, timeout time.Duration) (putResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -56,7 +56,8 @@ var manualBlock = regexp.MustCompile("(?ms)^```(sh|ini|html|go|js|python)\n(.*?)
 // interpreters maps a language to the command that runs a program from standard input.
 var interpreters = map[string]string{"js": "node --input-type=module", "python": "python3 -"}
 
-// threeNodes holds the default settings for an ini block that does not describe a whole node.
+// threeNodes holds the settings of the first node of a three-node cluster. They are prepended to each ini
+// code block in the manual that does not set NODE_ID.
 const threeNodes = `NODE_ID=n1
 BIND_ADDR=db1
 DATA_DIR=/var/lib/kissvdb

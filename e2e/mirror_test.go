@@ -82,7 +82,8 @@ func (s *shop) commit(operations ...string) uint64 {
 	return offset
 }
 
-// sell adds a customer, and moves the total to a new invoice, in one transaction.
+// sell commits one transaction that adds a customer and replaces the invoice of the previous sale. The total
+// of the new invoice is the new number of customers.
 func (s *shop) sell() uint64 { return s.sellAfter(0) }
 
 // sellAfter is like sell, but first inserts the given number of empty invoices, which precede the sale in

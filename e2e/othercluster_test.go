@@ -95,7 +95,8 @@ func TestConsoleMeetsAnotherCluster(t *testing.T) {
 	p.wait(".events .gap", "another cluster")
 }
 
-// startWithKeys starts a cluster of one node and writes a list of keys, each with the list as its value.
+// startWithKeys starts a cluster of one node and writes the given space-separated keys. The value of each key
+// is the whole string. For example, "a b" sets both a and b to "a b".
 func startWithKeys(t *testing.T, keys string) *Process {
 	t.Helper()
 	p := StartProcesses(t, 1).nodes[0]
@@ -199,8 +200,8 @@ func scriptCommand(t *testing.T, interpreter string, args ...string) *exec.Cmd {
 }
 
 // followEvents starts a stream client in the given language; `kissvdb watch` represents the Go client. The
-// returned function compares the next events with want, which names each event by its key, by the reason of
-// a gap, or as "snapshot".
+// returned function checks the next events against want, which has one word for each event. The word is the
+// key for a change, the reason for a gap, and "snapshot" for a snapshot.
 func followEvents(t *testing.T, language string, proxy *nodeSwitch, mode, after, cluster string) func(want string) {
 	t.Helper()
 	cmd := exec.Command(proxy.upstream.Load().args[0], "watch", "-o", "json", "--endpoints", proxy.URL)

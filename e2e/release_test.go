@@ -127,10 +127,12 @@ func expectRows(t *testing.T, v tree) {
 }
 
 // update tests a rolling upgrade: it replaces the nodes of a cluster one by one with another version.
-// Meanwhile the e2e/compose program writes and checks the stream; the argument writer selects that
-// program's version, and writerFlags are its flags. In every mix of versions, and under a leader of either
-// version, the nodes must have equal data. The continuous backup, which both versions have written, must
-// restore all data. roundTrip is the simulated round-trip time between the nodes.
+// Meanwhile the program e2e/compose writes data and checks the stream. The nodes must have equal data in
+// every mix of versions, and under a leader of either version. Both versions write to the continuous backup,
+// and a restore from that backup must yield all data.
+//
+// The parameters writer and writerFlags are the version and the flags of e2e/compose. roundTrip is the
+// simulated round-trip time between the nodes.
 func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writerFlags ...string) {
 	backup := t.TempDir() + "/"
 	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)

@@ -15,8 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// An exchange is a request that the last release accepts, and a part of the expected response. NAME stands
-// for a name that is unique to each round, and TX for the id of the most recent SQL transaction.
+// An exchange pairs a request that the last release accepts with a part of the expected response. Two
+// placeholders are available. NAME becomes a name that is unique to each call of mixedCluster.round. TX
+// becomes the id of the most recent SQL transaction.
 type exchange struct {
 	request, answer string
 	// ruled is set if the request is sent with a token that has ownerRule and senderRule.
@@ -27,7 +28,7 @@ type exchange struct {
 	draft bool
 }
 
-// exchanged is the response of an exchange.
+// exchanged is the response that a node has sent to the request of an exchange.
 type exchanged struct {
 	header http.Header
 	body   map[string]any
@@ -82,8 +83,8 @@ var documentExchanges = []exchange{
 	{request: `POST /v1/doc/large/delete {"filter":{"n":{"$lt":0}}}`, answer: `{"deleted":2}`},
 }
 
-// strictExchanges are requests whose responses would differ if a node encoded them in a record format older
-// than 8.
+// strictExchanges exercise the stricter validation of record format 8. Their responses would differ if a node
+// wrote the requests to the log in an older format.
 var strictExchanges = []exchange{
 	{request: `PUT /v1/doc/mail/NAME {"from":{"id":"ann"},"to":[{"id":"bob"}]}`, answer: `{"revision":1}`, ruled: true},
 	{request: `PUT /v1/doc/mail/NAME {"from.id":"ann","from":{"id":"bob"}}`, answer: `{"error":"forbidden"}`, ruled: true},
@@ -187,8 +188,9 @@ func (c *mixedCluster) awaitFormat(t *testing.T, p *Process, older tree) {
 	})
 }
 
-// rollBack starts the older version on the files that the upgraded node p has written as the leader: a
-// snapshot, and a log and an SQL file that are newer than the snapshot.
+// rollBack downgrades the upgraded node p, and checks that the older version can use p's files. It first
+// makes p the leader, has p take a snapshot, and sends more writes. The older version thus finds a snapshot,
+// and also finds later changes in the log and in the SQL file.
 func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
 	c.command(t, older, p, "cluster", "lead", p.ID)
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -223,9 +225,9 @@ func (c *mixedCluster) fill(t *testing.T) {
 	}
 }
 
-// round sends every request in the lists of exchanges and checks the responses. It also commits an SQL
-// transaction with a statement that was answered before it was in the log. In consecutive rounds, each
-// request goes to a different node.
+// round sends the requests of documentExchanges, strictExchanges and sqlExchanges, and checks the responses.
+// It also commits an SQL transaction that contains a draft (see draftedTx). Each call of round sends a given
+// request to a different node than the previous call did.
 func (c *mixedCluster) round(t *testing.T) {
 	c.rounds++
 	for i, e := range slices.Concat(documentExchanges, strictExchanges, sqlExchanges) {

@@ -25,7 +25,12 @@ import (
 
 const rulesKey = "a key of thirty-two bytes, or more"
 
-// In these requests, C is the collection, ID an id, and DOC a document of the sender.
+// These are the templates from which TestRulesAgainstTwins builds its requests. ruledItemRequests address a
+// single item, and ruledCollectionRequests address a whole collection. The test replaces three placeholders:
+//
+//   - "C" becomes the name of a collection.
+//   - "ID" becomes the id of an item.
+//   - "DOC" becomes a JSON document whose "owner" field names the user who sends the request.
 var (
 	ruledItemRequests = []string{
 		`PUT /v1/doc/C/ID DOC`, `PUT /v1/doc/C/ID DOC`, `PUT /v1/doc/C/ID?if_revision=2 DOC`, `PUT /v1/state/doc:C:ID {"value":DOC}`,
@@ -143,9 +148,9 @@ func TestRulesAgainstTwins(t *testing.T) {
 			}
 		}
 	}
-	// The streams must also work when a node no longer has the previous values of changed items, which it
-	// keeps only for a while. That might not have happened above. So resume from an early offset
-	// repeatedly, until the streams have delivered a gap and a new snapshot.
+	// A node keeps the previous values of changed items only for a while. Streams must also work once these
+	// values are gone, but the random steps above might not have reached that case. So resume from an early
+	// offset repeatedly, until the streams have delivered a gap and a new snapshot.
 	testenv.WaitFor(t, func() error {
 		for _, live := range []bool{false, true} {
 			users[0].lastID[live] = "3"

@@ -20,7 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// secondUser puts a key again and again, and follows its stream.
+// secondUser is a background client. It writes one key again and again, and follows these writes in the
+// stream.
 type secondUser struct {
 	t       *testing.T
 	node    *Process
@@ -65,7 +66,8 @@ func startSecondUser(t *testing.T, p *Process) *secondUser {
 	return u
 }
 
-// put writes the number of successful puts so far, and reports whether to continue.
+// put writes secondKey once. The value is the number of earlier successful puts. put returns false after an
+// unexpected error.
 func (u *secondUser) put() bool {
 	start, wasFull := time.Now(), u.refused.Load()
 	_, _, err := u.client.Set(u.t.Context(), secondKey, strconv.Itoa(len(u.waits)))

@@ -142,15 +142,16 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.start()
 	c.mustExec(createBulk, "CREATE TABLE kept AS SELECT 1 a", "DROP TABLE bulk")
 
-	// An empty node of this version replays the DROP TABLE.
+	// Wipe the first node and start it with the current version, so that this version replays the DROP TABLE.
 	wipe(c.nodes[0])
 	c.nodes[0].args[0] = now.program()
 	c.nodes[0].Start()
 	c.WaitReady()
 	c.checkSQLFiles(plainFile)
 
-	// Both versions can use a sparse database file. The third node is stopped, because its old version
-	// cannot free disk space.
+	// Check that both versions can use a sparse database file: two upgraded nodes free disk space, and one of
+	// them is then downgraded. Stop the third node first, because it runs the old version, which cannot free
+	// disk space.
 	c.replace(c.nodes[1], now)
 	c.nodes[2].stop()
 	upgraded := &Processes{t: t, nodes: c.nodes[:2]}

@@ -46,8 +46,8 @@ func (p *Process) cpuTime() (used time.Duration) {
 	return used
 }
 
-// fillKeysAndRows writes as many keys as the -keys flag says, a tenth of them documents, and three SQL rows
-// for every ten keys.
+// fillKeysAndRows writes test data whose size the -keys flag sets. With -keys 1000, it writes 900 plain keys,
+// 100 documents and 300 SQL rows.
 func fillKeysAndRows(t testing.TB, p *Process) *backupData {
 	t.Helper()
 	d := &backupData{t: t, dir: t.TempDir(), node: p, rng: rand.New(rand.NewPCG(1, 2))}
@@ -132,8 +132,9 @@ func (p *Process) wipe() error {
 	return os.RemoveAll(p.Dir)
 }
 
-// TestStart checks that a node with data in all models serves reads after it was killed and restarted. So
-// must an empty replica that copies all data, both at its first start and after it was wiped.
+// TestStart checks that a node with data in all models serves reads after it was killed and restarted. It
+// then checks that an empty replica copies the data and serves reads, both at its first start and after it
+// was wiped.
 func TestStart(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 1, "--sqlite-enabled")

@@ -29,15 +29,16 @@ type storedData struct {
 	}
 }
 
-// TestStoredData opens data that earlier releases have written. Never regenerate the samples: their
-// logs contain records that behave differently in later record formats.
+// TestStoredData opens data that earlier releases have written. Never regenerate the samples: their logs
+// contain records that behave differently in later record formats.
 //
-//   - format-2, of commit 1e10f4e: deletes by words, last_insert_rowid() in a transaction, and a
-//     renamed table.
-//   - format-3, of commit bc4af72: an unset through an array, and a member with a dot in its name under
-//     a rule. It also has counters, updates by filter, a checksum, and an open SQL transaction.
-//   - format-4, of commit 20ca275: quick and slow SQL requests that the leader has not classified as such
-//     in the log (see record.Schedule). It also has statements that were answered before they were in the
+//   - format-2 was written by commit 1e10f4e. It has deletes whose filters match words, a call of
+//     last_insert_rowid() in a transaction, and a renamed table.
+//   - format-3 was written by commit bc4af72. It has an "unset" whose path passes through an array, and a write
+//     under an access rule of a JSON field whose name contains a dot. It also has counters, updates by filter,
+//     a checksum, and an open SQL transaction.
+//   - format-4 was written by commit 20ca275. It has both short and long-running SQL requests, but no
+//     record.Schedule that tells them apart. It also has statements that were answered before they were in the
 //     log, a temporary table, and writes that only record format 8 and later refuse.
 func TestStoredData(t *testing.T) {
 	t.Parallel()

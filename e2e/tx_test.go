@@ -63,14 +63,14 @@ func show(balance int) operation {
 	return operation{"op": "vector.upsert", "collection": "shown", "id": "a", "vector": []int{balance}}
 }
 
-// account is the balance and revision of the account that is stored as a key or as a document.
+// account is the state of a bank account that is stored as a key or as a document. Value is the balance.
 type account struct {
 	Value    int
 	Revision uint64
 }
 
-// accounts reads the key account and the document account with one list request, so that both reflect the
-// same offset.
+// accounts reads two of the bank's accounts: the one stored as a key, and the one stored as a document. It
+// uses a single list request, so that both reflect the same offset.
 func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, doc account, offset uint64, err error) {
 	var items []struct {
 		Key string
@@ -86,9 +86,9 @@ func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, do
 	return items[0].account, items[1].account, offset, nil
 }
 
-// move transfers money between two accounts in a transaction. Callers must tolerate any error. The
-// transaction fails partway, and must then be undone, if another client has changed an account first, or if
-// an account is empty.
+// move transfers money between two accounts in a transaction. The transaction fails partway if another client
+// has changed one of the accounts first, or if the SQL account would be overdrawn. The store must then undo
+// the transaction's earlier operations. Callers must tolerate any error.
 func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
 	state, doc, _, err := b.accounts(ctx, m, "local")
 	if err != nil {

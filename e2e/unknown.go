@@ -80,10 +80,13 @@ func (s *resolver) classify(op porcupine.Operation) {
 	s.resolved = append(s.resolved, op)
 }
 
-// fill attributes revision to a write with an unknown outcome that was called no later than the time in the
-// argument end. It prefers a compare-and-set that expected the previous revision, because that write could
-// not have created any other revision. Otherwise the choice among the puts does not matter: higher
-// revisions never have an earlier deadline, so the remaining puts stay eligible for them.
+// fill picks the write that created revision, from among the writes with an unknown outcome. The parameter
+// end is the time by which revision is known to have existed, so the write must have been called by then.
+//
+// fill prefers a compare-and-set that expected revision-1, because such a write cannot have created any other
+// revision. Otherwise it takes any put that was called in time. The choice does not matter: end never
+// decreases from one revision to the next, so the other candidates remain candidates for the higher
+// revisions.
 func (s *resolver) fill(revision uint64, end int64) {
 	fits := func(kind opKind) int {
 		return slices.IndexFunc(s.open, func(op porcupine.Operation) bool {

@@ -14,18 +14,18 @@ import (
 // resultBytes is the approximate size of an encoded result.
 const resultBytes = 24
 
-// Apply applies the committed entry at index, which the leader of term wrote. It
-// returns one encoded result for each record, in order. The records become visible
-// together, with their events and the store's time.
+// Apply applies a committed log entry, which has the given index and term. It returns one encoded result for
+// each record, in order. The changes of all records, their events and the store's new time become visible
+// together.
 //
-// An error is an *ApplyError, and means that this node cannot continue: the entry cannot be
-// decoded, a newer version wrote it, the disk fails, apply has a bug, or there is a *Disagreement.
-// The node must stop. All later calls return the same error.
+// An error is an *ApplyError, and means that this node cannot continue: the entry cannot be decoded, a newer
+// version wrote it, the disk fails, apply has a bug, or there is a *Disagreement. The node must stop. All
+// later calls return the same error.
 //
-// Readers wait neither for the work nor for the disk. Changes are staged, then the
-// events are written, and only then the staged changes are put in place under the lock.
-// After a crash in between, the state is rebuilt from the snapshot and the log, and the
-// events after the snapshot are removed and written again with the same bytes.
+// Apply has three steps. It prepares (stages) the changes without making them visible, writes the events, and
+// finally takes the lock to make the changes visible. Readers wait only for the last step, and never for the
+// disk. If the node crashes between these steps, it rebuilds its state from the snapshot and the log. The
+// events after the snapshot are then removed and written again with the same bytes.
 func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return f.ApplyFirst(math.MaxInt, index, term, entry)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// keptChecksums is how many checksums a node reports, and how many frozen states may
-// wait to be hashed.
+// keptChecksums is how many checksums a node reports. It also limits how many copies of the stores may wait
+// to be hashed.
 const keptChecksums = 16
 
 // Checksum is the hash of all replicated data after the entry at Index. Nodes with the
@@ -76,7 +76,7 @@ type checksums struct {
 	closed  bool
 }
 
-// checksumJob is a state to hash.
+// checksumJob is an immutable copy of the stores whose checksum is to be computed.
 type checksumJob struct {
 	*frozen
 	version record.ChecksumVersion
@@ -96,8 +96,8 @@ func (c *checksums) request(change *record.Change, index uint64, rec []byte) (re
 	return record.Result{Kind: record.KindChecksum, Offset: change.Offset, Index: index}, err
 }
 
-// start queues z to be hashed and then released. It never blocks: if the queue is full,
-// the oldest state is dropped.
+// start queues z, an immutable copy of the stores. The background goroutine hashes z and then releases it.
+// start never blocks: if the queue is full, it drops the oldest queued copy.
 func (c *checksums) start(z *frozen) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,7 +196,7 @@ func (c *checksums) find(index uint64) (i int, found bool) {
 	})
 }
 
-// drain waits until no frozen state is left to hash.
+// drain waits until no checksum job is queued or running.
 func (c *checksums) drain() {
 	for {
 		c.mu.Lock()
@@ -297,9 +297,14 @@ func (c *checksums) close() {
 	c.notify()
 }
 
-// hash returns the hash of the position, the blocks of the state and the idempotency
-// table as they are in a snapshot, and a digest of each collection and the SQL
-// database. Derived and local data is not included.
+// hash computes the checksum. It covers:
+//
+//   - the store's offset, its time, and the hash chain of its events;
+//   - the keys and the idempotency table, encoded as in a snapshot;
+//   - a digest of each vector collection, and a digest of the SQL database;
+//   - the replicated state of the packages sqltx and plan.
+//
+// Derived data and data that is local to this node are not included.
 func (z *checksumJob) hash(ctx context.Context) (string, error) {
 	d := xxhash.New()
 	_, _ = d.Write(z.appendPosition(nil))

@@ -22,14 +22,15 @@ const (
 	// changes.
 	farAhead = 10 * time.Second
 	farSlew  = 1000
-	// stepAhead is how far the voters' estimate must be ahead of the store's clock before the leader jumps
-	// forward to that estimate.
+	// stepAhead applies when the voters can only estimate the store's time from their wall clocks. The
+	// leader's clock jumps forward to that estimate only if the estimate is ahead by more than stepAhead.
 	stepAhead = 2 * time.Second
 	// settleTime is the period after startup during which the machine's wall clock may still be corrected.
 	// Estimates based on the wall clock remain provisional until it has passed.
 	settleTime = 10 * time.Minute
-	// maxSavedAge applies to a clock reading that was saved before a restart. If the reading predates the
-	// newest entry by more than this, it counts only as an estimate.
+	// maxSavedAge limits the trust in a Reading that was saved before a restart. If Reading.After precedes
+	// the newest entry's timestamp by more than maxSavedAge, the reading counts only as an estimate, even if
+	// it is marked Sure.
 	maxSavedAge = time.Minute
 )
 
@@ -138,8 +139,8 @@ func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, 
 		c.floor = now
 	} else {
 		waited = min(waited, maxLag)
-		// Backdate a little further, because the clock may have run fast during the wait to catch up with
-		// the time of day.
+		// The wait was measured in real time. The store's clock may have advanced by up to 1/slew more,
+		// because it runs fast while it catches up with the time of day. Backdate by that amount too.
 		waited += waited / slew
 		c.floor = max(clampTime((c.read-waited.Microseconds())/1000), c.floor)
 	}
@@ -178,8 +179,10 @@ func (c *clock) applied(term uint64, ms int64) {
 			c.setReading(ms * 1000)
 		}
 	case term == c.source:
-		// The entry may arrive late, for example after an outage, so do not simply adopt its time. Set the
-		// clock back only by as much as the leader can have slowed its own clock since its previous entry.
+		// This node is a follower, and the previous entry came from the same leader. A timestamp in the past
+		// has two possible causes: the leader has slowed its clock, or the entry has arrived late, as after
+		// an outage. Set the clock back only by as much as the leader can have slowed its clock between the
+		// two entries.
 		c.setReading(max(ms*1000, c.read-max(ms-c.floor, 0)*1000/followSlew))
 	default:
 		c.setReading(ms * 1000)
@@ -209,7 +212,9 @@ func (c *clock) reading() Reading {
 		c.advance()
 	}
 	if c.floor != 0 && c.term == 0 && c.CaughtUp() {
-		c.adopt() // Entries that arrived late may have left this clock behind.
+		// A follower takes its time from entries, so its clock is behind if they arrived late. Catch up with
+		// the voters.
+		c.adopt()
 	}
 	return c.ownReading()
 }
@@ -227,17 +232,19 @@ func (c *clock) lead(term uint64) {
 	c.adopt()
 }
 
-// confirm consults the other voters if this node's reading is still an estimate.
+// confirm calls adopt to get the time from the voters, if this node's clock is still only an estimate.
 func (c *clock) confirm() {
 	if !c.sure && c.floor != 0 && c.CaughtUp() {
 		c.adopt()
 	}
 }
 
-// adopt moves the clock forward to the time that the voters report. If the voters only have estimates from
-// their wall clocks, a follower ignores them. A leader adopts them, but treats the result as provisional
-// for a while. The wall clock of a machine that has just booted may still be corrected, especially if it
-// shows a time in the past.
+// adopt moves the clock forward to the time that the voters report. If that time is only an estimate from
+// wall clocks, only a leader moves its clock.
+//
+// An estimate is provisional, because the wall clock of a machine that has just booted may still be
+// corrected. With an estimate, c.sure therefore stays false until settleTime has passed. It also stays false
+// while the estimate is behind this clock by stepAhead or more.
 func (c *clock) adopt() {
 	known, sure := c.votersTime()
 	ahead := time.Duration(known-c.read) * time.Microsecond
@@ -247,9 +254,12 @@ func (c *clock) adopt() {
 	c.sure = sure || ahead > -stepAhead && c.Steady()-c.started > settleTime
 }
 
-// votersTime returns the store's time according to the voters, in Unix microseconds. If any readings are
-// marked Sure, it returns the latest of them: a monotonic clock can stand still, as in a paused virtual
-// machine, but it never runs ahead. Otherwise it returns the lower median of the estimates.
+// votersTime returns the store's time according to the voters, in Unix microseconds.
+//
+// It prefers recent readings that come from monotonic clocks (see Reading.Sure). A monotonic clock can stand
+// still, as in a paused virtual machine, but it never runs ahead. The highest such reading is therefore the
+// best, and votersTime returns it with sure set to true. Without such a reading, it returns the lower median
+// of the voters' estimates.
 func (c *clock) votersTime() (us int64, sure bool) {
 	since := c.floor * 1000
 	if !c.sure {

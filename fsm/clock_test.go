@@ -86,8 +86,9 @@ func TestClockRunsAtTheMonotonicRate(t *testing.T) {
 	}
 }
 
-// TestClockSlews checks that the clock approaches the time of day gradually and never jumps. It corrects by
-// a tenth of the elapsed time, or by a thousandth if keys would otherwise expire much too early.
+// TestClockSlews checks that the store's clock approaches the time of day gradually and never jumps. The
+// clock normally runs 10% faster or slower to do so. If the time of day is far ahead, the clock runs only
+// 0.1% faster, because catching up could expire keys much too early.
 func TestClockSlews(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -271,8 +272,9 @@ func (c *clock) stamp(term uint64) int64 {
 	return ms
 }
 
-// TestLagIsLimited checks that an entry is not backdated by much more than maxLag. After an outage, an
-// entry contains recent writes as well as writes that have waited for long.
+// TestLagIsLimited checks that an entry is not backdated by much more than maxLag, however long its oldest
+// write was queued. The limit matters after an outage, when the same entry also contains recent writes, which
+// are backdated with it.
 func TestLagIsLimited(t *testing.T) {
 	c := newClock(Clocks{})
 	c.stampWaiting(1, 0, 0)

@@ -187,7 +187,7 @@ func TestClockAfterDowntime(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		reboot        bool
-		before, after time.Duration // the error of two of the three wall clocks
+		before, after time.Duration // how far two of the three wall clocks are ahead, before and after the downtime
 		want          time.Duration // how far the store's time should be ahead afterwards
 	}{
 		{"right clocks", true, 0, 0, 0},
@@ -276,11 +276,13 @@ func TestClockAfterPause(t *testing.T) {
 	within(t, "with the sleeper leading", w.write(), 0)
 }
 
-// TestClockModel injects random faults into clocks and nodes, while a majority runs or
-// restarts on machines that stayed up. Regardless of the wall clocks, the store's time
-// never advances much more than the true time since any earlier entry, so no key expires
-// early. Nor does it lag far: by a tenth at most if most clocks are slow, and by seconds
-// if they are right.
+// TestClockModel sets wall clocks wrong, changes leaders and stops nodes at random. All machines reboot
+// together only if most wall clocks are correct. The test checks two properties:
+//
+//   - Keys do not expire early. Between any two entries, the store's time never advances much more than the
+//     true time, whatever the wall clocks show.
+//   - Keys do not expire much too late. The store's time lags by at most a few seconds if most wall clocks are
+//     correct. Otherwise it may also lag by a tenth of the elapsed time.
 func TestClockModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(25) {

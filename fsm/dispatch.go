@@ -18,18 +18,19 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 		return record.Result{}, err
 	case r.Waiter != 0:
 		f.format = max(f.format, record.FormatQueued)
-		// A request of this format runs only after the leader has scheduled it, and the leader schedules
-		// requests only once f.format has reached record.FormatScheduled. Raise f.format now, or the
-		// request might never run.
+		// f.format is normally raised when a request runs. That would be too late for a request in
+		// record.FormatScheduled or newer. Such a request runs only after the leader has listed it in a
+		// record.Schedule, and the leader does that only once f.format has reached record.FormatScheduled.
 		if r.Format >= record.FormatScheduled {
 			f.format = max(f.format, r.Format)
 		}
 		return f.sql.Submit(&f.change, index, r)
 	case f.sql.Locked() && record.HasSQL(r.Operation):
 		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
-	// The leader has measured this entry's queued SQL in a trial run, which left out this request because
-	// it has no record.Queued wrapper. Its SQL can change the data and invalidate those measurements, so
-	// the remaining queued requests must wait for the next entry.
+	// This request has SQL but no record.Queued wrapper, so it bypasses the SQL queue. The leader chose the
+	// queued requests for this entry by measuring them in a trial run, which did not include this request.
+	// This request can change the data and invalidate the measurements, so the remaining queued requests must
+	// wait for the next entry.
 	case f.sql.HasSchedule() && record.HasSQL(r.Operation):
 		f.sql.DropSchedule()
 	}
@@ -64,16 +65,16 @@ func (s *staging) request(r *record.Request) (res record.Result, err error) {
 		res, err = f.idempotency.Do(c, r.Idempotent(), func() (record.Result, error) { return s.guarded(r) })
 	}
 	if r.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 && record.NeedsVersion(r.Operation) {
-		// Mark the events as one transaction, because all operations for which NeedsVersion is true are
-		// atomic. Checking r.Format would not be enough: a non-atomic operation also has a format if access
-		// rules apply to it.
+		// Mark the events of an atomic operation as one transaction. NeedsVersion serves as the test for
+		// atomicity, because it is true only for atomic operations. r.Format alone cannot tell, because it is
+		// also set for a non-atomic operation to which access rules apply.
 		c.Join(events)
 	}
 	return res, err
 }
 
-// guarded stages the operation of r with the access rules of r installed as Change.Guard, where the stores
-// consult them.
+// guarded stages the operation of r, subject to the access rules of r. It passes the rules to the stores in
+// Change.Guard.
 func (s *staging) guarded(r *record.Request) (record.Result, error) {
 	if r.Rules == nil {
 		return s.operation(r.Operation)

@@ -9,16 +9,17 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// errDropped is the error of Apply and Snapshot after a Restore that has dropped the data and failed.
+// errDropped means that Restore has freed the old data, and has then failed to load the snapshot. Apply and
+// Snapshot return it, because they have no data to work on.
 var errDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
 
 // minReturnedBytes is the minimum amount of dropped data for which drop returns the memory to the operating
 // system immediately.
 const minReturnedBytes = 16 << 20
 
-// drop frees the keys, documents, vectors and idempotency keys, so that the old data and the data of a
-// snapshot need not fit in memory at the same time. It keeps the position, the events and the SQL database.
-// See View.Dropped.
+// drop frees the keys, documents, vectors and idempotency keys before a snapshot is installed, so that the
+// old and the new data need not fit in memory together. It keeps the store's offset and time, the events and
+// the SQL database. See View.Dropped.
 func (f *FSM) drop() error {
 	f.checksums.drain()
 	for s := range f.snapshots.Range {

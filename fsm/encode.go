@@ -28,8 +28,9 @@ func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records
 	return e.Append(dst)
 }
 
-// prepare sets e.Stamp to the hash of this node's results so far, and fills e.Schedule by running the
-// pending SQL on trial. If the trial run hits a fatal error, the next Apply returns that error.
+// prepare fills in two fields of a new entry. e.Stamp gets the hash of this node's results so far. e.Schedule
+// gets the list of SQL requests to run. To build that list, prepare runs the pending SQL and rolls it back.
+// If this trial run hits a fatal error, the next Apply returns that error.
 func (f *FSM) prepare(e *record.Entry) {
 	if f.failed != nil || f.view.Dropped != nil || f.format < record.FormatStamps {
 		return
@@ -46,9 +47,9 @@ func (f *FSM) prepare(e *record.Entry) {
 	e.Schedule = schedule
 }
 
-// forecast implements sqltx.Forecast. To predict whether a transaction will be refused, it stages only the
-// single-key operations, because their conditions cause most refusals. It assumes that all other operations
-// succeed.
+// forecast implements sqltx.Forecast: it predicts whether a transaction will be refused. It tries only the
+// operations on single keys, because their conditions cause most refusals, and assumes that all other
+// operations succeed. The returned function undoes the operations that it has tried.
 func (f *FSM) forecast(operation []byte) (doomed bool, undo func()) {
 	if record.KindOf(operation) != record.KindTx {
 		return false, func() {}

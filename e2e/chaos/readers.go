@@ -28,9 +28,10 @@ type reader struct {
 	mu   sync.Mutex
 	text strings.Builder
 	last uint64
-	// begin is the offset after which the events since the last restore begin, as far as the reader knows.
+	// begin is the offset at which the stream resumed after the latest restore that the reader has noticed.
 	begin uint64
-	// past holds the text that was read before each restore, keyed by the value that begin had at the time.
+	// past holds the text of earlier streams. At each restore, the reader moves its text to past[r.begin],
+	// and then updates r.begin.
 	past map[uint64]string
 }
 

@@ -22,10 +22,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// epoch is the part of the event stream between the founding or a restore of the cluster and the next
-// restore.
+// epoch is a part of the event stream. It begins when the cluster is founded or restored, and ends at the
+// next restore.
 type epoch struct {
-	begin  uint64 // its first event is after this offset
+	begin  uint64 // the offset just before the epoch's first event
 	stream string
 }
 
@@ -115,10 +115,12 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	return errors.New("the leader reports no backup offset")
 }
 
-// restore creates a new cluster from the backup at source or, if source is empty, from the data directory
-// of the member passed as first. All nodes must be down, and restore starts them. The source must contain
-// all events up to minOffset. At least one data directory must contain all events of the source, because
-// the old cluster's stream is read from that directory.
+// restore creates a new cluster from the backup at source. If source is empty, it restores from the data
+// directory first.config.Dir instead. The restored data must contain all events up to minOffset. All nodes
+// must be down, and restore starts them.
+//
+// restore also reads the old cluster's stream from a data directory. At least one node must therefore still
+// have all the restored events in its directory.
 //
 // The work is done in a scratch directory, because this process serves the nodes' simulated disks and would
 // hang if it memory-mapped a file on them.
@@ -140,9 +142,9 @@ func (c *cluster) restore(first *member, source archive.Target, minOffset uint64
 			return err
 		}
 	}
-	// Name the cluster explicitly, because the backup also holds the clusters from before earlier restores.
-	// If such a cluster was restored from a surviving node, its backup can extend beyond the point from
-	// which the current cluster continued.
+	// Select the current cluster explicitly. Each restore creates a new cluster, and the backup holds the
+	// earlier clusters too. If an earlier restore used a surviving node's data, the old cluster's backup can
+	// extend beyond the point from which the current cluster continued.
 	point := offline.RestorePoint{Cluster: c.id}
 	if source.Name == "" {
 		source.Name, point = filepath.Join(aside, first.config.ID), offline.RestorePoint{}

@@ -16,7 +16,7 @@ import (
 // longestFault is how long faults may prevent all writes.
 const longestFault = 30 * time.Second
 
-// plan describes a run.
+// plan holds the settings of one chaos test: the cluster, the clients, the faults and the duration.
 type plan struct {
 	Seed     uint64
 	Duration time.Duration

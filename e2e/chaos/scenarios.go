@@ -32,9 +32,9 @@ func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) erro
 	defer follower.add(failpoint.BeforeApply, delay(200*time.Millisecond))()
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	// Make the leader take a snapshot, and delay its completion, so that it starts before the large batch
-	// is sent to the follower and ends afterwards. The delay also applies to any snapshot that directly
-	// follows.
+	// Make the leader take a snapshot, and slow the snapshot down. The snapshot must start before the leader
+	// sends the large batch to the follower, and end afterwards. If a second snapshot follows directly, it is
+	// slowed down too.
 	snapshot.Go(func() {
 		time.Sleep(lag / 2)
 		defer s.machine(leader.config.ID).traps.add(failpoint.BeforePersist, block(2*lag+lag/4))()
@@ -46,8 +46,8 @@ func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) erro
 	return nil
 }
 
-// deposeLeader isolates the leader while it has uncommitted entries. It also slows down the other nodes
-// while they prepare their first messages as the new leader.
+// deposeLeader isolates the leader while it has uncommitted entries. It also delays log reads on the other
+// nodes, so that the node that wins the election is slow to prepare its first messages.
 func (s *simulator) deposeLeader(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
 	if leader == nil {
@@ -76,27 +76,33 @@ func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 		stored := traps.after(0, failpoint.StableWrite, block(0))
 		c.cutTo(leader, false)
 		stored(stepTimeout)
-		// Let the write of the new term finish.
+		// Give the old leader time to finish writing the new term to its disk.
 		n.sleep(time.Microsecond)
 		return nil
 	})(stepTimeout)
 	return nil
 }
 
-// orphanEntry deposes the leader while it has an entry that no other node has. The old leader rejects all
-// messages until the new leader, whose disk is slow, has stored the first entry of its term. The rejections
-// make the new leader pause before it retries. As a result, it commits that first entry while it is
-// preparing a message to the old leader that does not contain the entry.
+// orphanEntry tempts a deposed leader to apply an entry that was never committed:
+//
+//  1. Leader A is isolated, and appends an entry that no other node gets: the orphan.
+//  2. Node B is elected. Its disk is slow to store the first entry of its term, E.
+//  3. Until B has stored E, A rejects all messages. The rejections make B pause before it retries.
+//  4. Because of that pause, B commits E while it is preparing a message to A that does not contain E.
+//
+// The commit index in that message can cover the orphan, which A still has. A must not treat the orphan as
+// committed.
 func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	leader := c.leader()
-	// Run only one such fault at a time, because a second would make the node reject messages for longer.
+	// Run only one orphanEntry at a time. Two overlapping calls would make the old leader reject messages for
+	// longer than intended.
 	if leader == nil || !s.orphaning.TryLock() {
 		return nil
 	}
 	defer s.orphaning.Unlock()
 	traps := &s.machine(leader.config.ID).traps
-	// This delay simulates the slow disk of the new leader. If it were longer, that node would hand its
-	// leadership to another node.
+	// This delay simulates the slow disk of the new leader. A longer delay would make the new leader hand
+	// over its leadership.
 	slow := block(between(r, c.tuning.Heartbeat, c.tuning.Heartbeat*3/2))
 	defer c.isolate(leader, false)
 	defer traps.add(failpoint.BeforeReceive, func(*simNode) error { return syscall.ECONNRESET })()
@@ -108,8 +114,8 @@ func (s *simulator) orphanEntry(c *cluster, _ *member, r *rand.Rand) error {
 	return nil
 }
 
-// awaitVote waits until one of nodes is granted a vote, and calls action at that failpoint. It gives up
-// after stepTimeout.
+// awaitVote waits until one of the given nodes receives a vote in an election. That node then calls action,
+// from the failpoint VoteGranted. awaitVote gives up after stepTimeout.
 func (s *simulator) awaitVote(nodes []*member, action func(*simNode)) {
 	var once sync.Once
 	voted := make(chan struct{})
@@ -162,7 +168,8 @@ func (s *simulator) replaceFounder(c *cluster, p *member, r *rand.Rand) error {
 	if err := inOrder(func() error { return loseMajority(c, p, r) }, c.waitReady, p.kill, p.wipe); err != nil {
 		return err
 	}
-	// Delay the snapshot's restore, so that the node joins in the meantime.
+	// Delay the installation of the snapshot on p, so that p can join the cluster before the installation
+	// ends.
 	defer s.machine(p.config.ID).traps.add(failpoint.BeforeRestore, delay(500*time.Millisecond))()
 	return s.isolateAt(c, p, failpoint.AfterRestore, r, p.start)
 }

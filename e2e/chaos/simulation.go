@@ -17,9 +17,9 @@ import (
 // seedDuration is how long faults are injected under one seed, in simulated time.
 const seedDuration = 90 * time.Second
 
-// simulationPlan derives a plan from seed: the cluster, its deliberately tiny limits, its clients, and a
-// subset of the faults. A subset can reach states that the full set would disrupt too early. If names is
-// not empty, the plan has exactly the named faults.
+// simulationPlan derives the settings of a simulation from seed. It chooses the cluster, deliberately tiny
+// limits, the clients, and a subset of the faults. It uses a subset because some states are reached only if
+// other faults do not interfere. If names is not empty, the plan has exactly the named faults.
 func simulationPlan(seed uint64, names []string, violated func(error)) (plan, error) {
 	const ms = time.Millisecond
 	r := rand.New(rand.NewPCG(seed, 1<<32))
@@ -46,8 +46,8 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			Traced:           r.IntN(10) == 0,
 			Uncompressed:     true,
 		},
-		// Only every other seed uses the lock and the queue, because lease renewals keep a cluster from
-		// being idle.
+		// Only odd seeds use the lock and the queue. Clients keep renewing what they hold, so a cluster with
+		// these clients is never idle.
 		Workload: workload{LargeValue: 2 << 10, BulkRows: 4, Coordinated: seed%2 == 1},
 	}
 	p.Workload.Products = []int{0, smallCatalog, largeCatalog, smallCatalog}[seed%4]
@@ -72,7 +72,8 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		return p, err
 	}
 	all = slices.DeleteFunc(all, func(f fault) bool { return f.needs != nil && !f.needs(p.Nodes, p.Tuning.Elastic) })
-	// Exclusive faults are picked less often, because they take a long time.
+	// Pick exclusive faults (those that take away a node's data or vote) less often, because they take a long
+	// time.
 	exclusiveOdds := choose(r, 3, 6, 12)
 	for p.Faults = nil; len(p.Faults) < 3; {
 		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
@@ -86,7 +87,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	return p, nil
 }
 
-// spread chooses the geography, and adapts the plan to it.
+// spread chooses the latency and the bandwidth between the nodes, and adapts the settings in p to them.
 func (s *simulator) spread(p *plan, r *rand.Rand) {
 	p.Tuning.Preferred = choose(r, "", "", "n1", "n3")
 	if s.geography = randomGeography(r); s.geography.local() {
@@ -96,8 +97,9 @@ func (s *simulator) spread(p *plan, r *rand.Rand) {
 	p.Progress += s.geography.needs(0, 30)
 	p.Tuning.Heartbeat = 2 * time.Second // the production default
 	p.Tuning.TLS = r.IntN(3) == 0
-	// If TrailingLogs is set, Raft drops the entries that a leader normally keeps for a member that is
-	// copying a snapshot. A copy that takes longer than the snapshot interval would then repeat forever.
+	// Leave TrailingLogs unset. While a member copies a snapshot, the leader normally keeps the entries that
+	// follow the snapshot. With TrailingLogs, Raft would drop these entries. If a copy took longer than the
+	// snapshot interval, the member would then need one snapshot after another, and never catch up.
 	p.Tuning.TrailingLogs = 0
 	// With a large log, a follower catches up from the log instead of a snapshot.
 	if r.IntN(2) == 0 {

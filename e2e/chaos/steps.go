@@ -58,8 +58,8 @@ func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove fu
 	}
 }
 
-// once makes action run once, at a randomly chosen one of the node's next few visits to the given
-// failpoint. The returned function waits for the action, as described for traps.after.
+// once is like traps.after, but ignores a random number of visits to the failpoint, from 0 to 3, before it
+// runs action.
 func (t *traps) once(
 	step failpoint.Name, r *rand.Rand, action func(*simNode) error,
 ) (wait func(timeout time.Duration)) {
@@ -203,9 +203,10 @@ func (s *simulator) exhaustFiles(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// cutPower crashes p between a write to its log and the fsync. Either the machine reboots at once, which
-// may lose the write, or p first restarts and finds the write in the page cache, and the machine reboots
-// later.
+// cutPower crashes p after p has written to its log, but before the fsync. It then picks one of two cases:
+//
+//   - The machine reboots at once, which may lose the write.
+//   - Only the process restarts, and finds the write in the page cache. The machine reboots later.
 func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
 	m := s.machine(p.config.ID)
 	reboot := func() error {
@@ -251,8 +252,9 @@ func (s *simulator) slowStep(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// stallStep blocks p twice at one failpoint. During the first stall, p falls behind. The second stall may
-// outlast Raft's timeout, so that the leader misses the response to a large batch.
+// stallStep blocks p twice at one failpoint. The first stall makes p fall behind, so that the leader then
+// sends it a large batch of entries. The second stall may outlast Raft's timeout, so that the leader misses
+// p's response to that batch.
 func (s *simulator) stallStep(_ *cluster, p *member, r *rand.Rand) error {
 	traps, step := &s.machine(p.config.ID).traps, choose(r, choose(r, blockingSteps...), failpoint.AfterAppend)
 	defer traps.add(failpoint.BeforeApply, delay(choose(r, time.Microsecond, 20*time.Millisecond)))()

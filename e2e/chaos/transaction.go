@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// sqlTransaction is an open SQL transaction on the tables of accounts and postings. If the field journal is
-// nil, its requests go to the nodes round-robin; otherwise the journal chooses the node.
+// sqlTransaction is an open SQL transaction on the tables of accounts and postings. Its requests go to the
+// nodes round-robin, unless the field journal is set. In that case the journal chooses the node.
 type sqlTransaction struct {
 	check.Transaction
 	w      *worker
@@ -21,8 +21,8 @@ type sqlTransaction struct {
 	id     string
 	mode   string
 	locked bool // whether the transaction holds the write lock
-	// journal is nil unless the transaction lets nodes answer statements before they are in the log
-	// (drafts).
+	// journal remembers the transaction's drafts, which are statements that a node has answered before they
+	// were in the Raft log. It is nil if the transaction does not allow drafts.
 	journal *journal
 }
 
@@ -74,9 +74,9 @@ func (t *sqlTransaction) begin(timeout time.Duration) error {
 	return err
 }
 
-// outdated reports whether err is SQLITE_BUSY_SNAPSHOT in a transaction that does not hold the write lock,
-// where that error is allowed. Even a query may get it, from a node that has restarted or installed a
-// snapshot.
+// outdated reports whether err is a legitimate SQLITE_BUSY_SNAPSHOT. That error is legitimate as long as the
+// transaction does not hold the write lock. Even a query may fail with it, if the node has restarted or has
+// installed a Raft snapshot.
 func (t *sqlTransaction) outdated(err error) bool {
 	return !t.locked && refusedAs(err, "SQLITE_BUSY_SNAPSHOT")
 }
@@ -168,8 +168,9 @@ func (t *sqlTransaction) readAndTransfer() error {
 	return t.post(&t.Queries[len(t.Queries)-1].Saw)
 }
 
-// post sends the two postings of a transfer in separate requests. If read is not nil, the new balances are
-// computed from it.
+// post sends the two postings of a transfer in separate requests. The parameter read is nil, or holds the
+// accounts as the transaction has read them. In the latter case, the new balances are computed from those
+// accounts.
 func (t *sqlTransaction) post(read *check.Accounts) error {
 	for _, p := range t.w.transfer() {
 		var base *int

@@ -37,10 +37,12 @@ func (r *run) compare() (string, error) {
 	return stream, errors.Join(err, r.compareRows(ctx, ops), r.measureLogs())
 }
 
-// measureLogs checks that the Raft log of every node is within its size limit. Segments may be deleted
-// during the check. The oldest segment is counted at no more than its nominal size, because one message
-// from the leader can overfill a segment, and a segment must be kept while it holds the last entry of the
-// newest snapshot.
+// measureLogs checks that the Raft log of every node is within its size limit. A node may delete segment
+// files during the check.
+//
+// If the oldest segment exceeds the nominal segment size, the excess is not counted, because the node cannot
+// avoid it. A single message from the leader can overfill a segment, and the node must keep that segment
+// while it holds the last entry of the newest snapshot.
 func (r *run) measureLogs() error {
 	for _, p := range r.cluster.nodes {
 		what := "the log of " + p.config.ID + " to be within its bound"

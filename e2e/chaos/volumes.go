@@ -58,8 +58,9 @@ func (c *cluster) checkWriter(p *member) error {
 // splitTime is how long a fault watches the nodes to make sure that they do not form a second cluster.
 const splitTime = 15 * time.Second
 
-// loseFounders restarts all founders of an elastic cluster on empty volumes. Later they get their old
-// volumes back. If the other nodes form a majority, the old volumes may be lost for good instead.
+// loseFounders restarts all founders (the nodes in CLUSTER_PEERS) of an elastic cluster on empty volumes.
+// Later the founders get their old volumes back. If the other nodes form a majority without the founders,
+// loseFounders sometimes deletes the old volumes instead.
 func loseFounders(c *cluster, _ *member, r *rand.Rand) error {
 	listed := c.nodes[:founders]
 	err := inOrder(
@@ -77,9 +78,13 @@ func loseFounders(c *cluster, _ *member, r *rand.Rand) error {
 	return each(listed, func(p *member) error { return restartAfter(p, r, p.kill, p.attach) })
 }
 
-// restoreAtStart makes the first node lose its volume and restore a backup at its next start, as an init
-// container would. The node starts either before all other nodes, or together with another founder that has
-// lost its volume too. Finally it is wiped, as an operator would do.
+// restoreAtStart simulates an init container that restores a backup after the first node has lost its volume.
+// The restored node must not serve writes as a second cluster. It starts in one of two situations:
+//
+//   - All other nodes are down, and start later.
+//   - The second node has lost its volume too, and starts at the same time.
+//
+// Finally restoreAtStart wipes the restored node, as an operator would, so that the node rejoins the cluster.
 func restoreAtStart(c *cluster, _ *member, r *rand.Rand) error {
 	first := c.nodes[0]
 	var early, late []*member

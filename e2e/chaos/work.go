@@ -26,7 +26,7 @@ const (
 	retryPause = 20 * time.Millisecond
 	// requestTimeout is how long a client waits for a response.
 	requestTimeout = 15 * time.Second
-	// largeEvery makes about one in this many values large.
+	// largeEvery sets how rare large values are: about one value in largeEvery is large.
 	largeEvery = 20
 )
 
@@ -36,7 +36,8 @@ type workload struct {
 	Think time.Duration
 	// LargeValue is the size in bytes of the occasional large values that fill the log.
 	LargeValue int
-	// BulkRows is the number of rows in the SQL table bulk; see the function tables.
+	// BulkRows is the number of rows in the SQL table "bulk", which a trigger rewrites regularly. See tables
+	// in clients.go.
 	BulkRows int
 	// Coordinated adds clients that use the lock and the queue.
 	Coordinated bool
@@ -48,7 +49,8 @@ type workload struct {
 type worker struct {
 	id  int
 	api clientAPI
-	// ledger picks the nodes for requests on the SQL ledger and the product catalog.
+	// ledger is the HTTP client that chooses the node for each request to the SQL accounts or the product
+	// catalog.
 	ledger httpClient
 	// token authenticates the ledger and catalog requests. If it is empty, the API key is used.
 	token    string
@@ -222,7 +224,8 @@ func (w *worker) clear(ctx context.Context) error {
 // grouped returns a unique JSON object that belongs to a random group.
 func (w *worker) grouped() string { return fmt.Sprintf(`{"v":%s,%s`, w.value(), w.group()) }
 
-// group picks a random group, and returns the JSON text with which the values of that group end.
+// group picks a random group. It returns the suffix that all JSON values in that group have, such as
+// `"g":2}`.
 func (w *worker) group() string { return fmt.Sprintf(`"g":%d}`, w.random.IntN(groups)) }
 
 // record adds the write op to the history, with the outcome that err implies. It returns an error if a

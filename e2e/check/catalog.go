@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The catalog is the collection that clients search, and update and delete by filter.
+// The catalog is a collection of documents. Clients use filters to search, update and delete these documents.
 const (
 	// Catalog is the name of the collection, whose documents are Products.
 	Catalog = "catalog"
@@ -29,8 +29,8 @@ type Product struct {
 }
 
 func parseProduct(value string) (p Product) {
-	// The error is ignored. No client writes a malformed value, so the checker atMostOnce reports it as a
-	// write without a request.
+	// The error can be ignored. Clients write only valid values, so atMostOnce would report a malformed value
+	// as a write that no client requested.
 	_ = json.Unmarshal([]byte(value), &p)
 	return p
 }
@@ -131,8 +131,8 @@ func (u *Update) diff(store Store, changes []Change) string {
 	return ""
 }
 
-// Products checks the updates by filter and the access rules of the catalog. The function Check covers its
-// puts, deletes and reads.
+// Products checks two things about the catalog: the results of updates by filter, and that access rules were
+// enforced. Puts, deletes and reads in the catalog are left to the function Check.
 func Products(ops []Op, stream []Event) []*Result {
 	return []*Result{updatesByFilter(ops, stream), rulesHold(ops, stream)}
 }
@@ -174,7 +174,7 @@ func updatesByFilter(ops []Op, stream []Event) *Result {
 		op      *Op
 		changes []Change
 	}
-	// happened groups the updates by the offset just before their events.
+	// happened maps an offset to the updates that ran against the state at that offset.
 	happened := map[uint64][]placed{}
 	unclaimed := effects(stream)
 	for i := range ops {

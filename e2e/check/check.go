@@ -51,11 +51,12 @@ type Read struct {
 	Filter *Filter
 	// Latest is set for a linearizable read.
 	Latest bool
-	// AtLeast is the minimum offset that the read must reflect.
+	// AtLeast is a lower bound for the offset of the response. The read must see all events up to AtLeast.
 	AtLeast uint64
 	Saw     Store
 
-	// First limits the result to this many items, in ascending order of value. Zero means no limit.
+	// First is the maximum number of items in the result. If it is not 0, the read returns the items with the
+	// lowest values, in ascending order.
 	First int
 	// Order lists the names of the items in the order of the response.
 	Order []string
@@ -87,7 +88,8 @@ type Op struct {
 	Add    *Add
 	Update *Update
 
-	// Transaction is the SQL part of the operation, if any. Writes takes effect atomically with it.
+	// Transaction is the SQL part of the operation, if any. The SQL and the changes in the field Writes take
+	// effect as one atomic unit.
 	Transaction *Transaction
 }
 

@@ -8,7 +8,7 @@ import (
 
 // The names that counters, the lock and the queue use.
 const (
-	// CounterPrefix is the prefix of the counter keys, which only additions change.
+	// CounterPrefix is the prefix of the keys that hold counters. Only Add operations change these keys.
 	CounterPrefix = "count"
 	// Fenced is the key to which clients write a Fence value. Each such write is conditional on the client
 	// still holding the lock.
@@ -65,7 +65,8 @@ func counted(ops []Op, stream []Event) *Result {
 		offset uint64
 		sum    int64
 	}
-	// steps holds the events of each counter and amount. sums holds the current value of each counter.
+	// steps groups the events by the counter that they changed and the amount that they added. sums holds the
+	// current value of each counter.
 	steps, sums := map[Add][]step{}, map[string]int64{}
 	for i := range stream {
 		if e := &stream[i]; strings.HasPrefix(e.Data.Key, CounterPrefix) {
@@ -132,7 +133,8 @@ func fenced(stream []Event) *Result {
 // queue.
 func settled(stream []Event) *Result {
 	v := &Result{Name: "every job is acknowledged once"}
-	store, places := Store{}, map[string]int{} // how often each payload is acknowledged or queued
+	// places counts, for each job's payload, the acknowledgments plus the copies that are still in the queue.
+	store, places := Store{}, map[string]int{}
 	var pushed []string
 	payload := func(value string) string {
 		// A job also has a payload field, so it can be decoded as a Receipt.

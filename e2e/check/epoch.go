@@ -4,7 +4,7 @@ import "slices"
 
 // Epoch is the part of the stream between two restores, or before the first or after the last.
 type Epoch struct {
-	Begin  uint64 // its first event follows this offset
+	Begin  uint64 // the offset just before the epoch's first event
 	Events []Event
 }
 

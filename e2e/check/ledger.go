@@ -30,7 +30,7 @@ type Posting struct {
 type Account struct {
 	Balance int
 	List    string // the ids of the latest postings, each preceded by a space
-	Drawn   int64  // the sum of Random and Now over the account's postings
+	Drawn   int64  // the sum of Posting.Random and Posting.Now over all postings of the account
 }
 
 // Accounts is a state of the ledger. The zero value is the initial one.
@@ -54,8 +54,8 @@ type Transaction struct {
 	// has undone.
 	Postings []Posting
 	Queries  []Query
-	// First and Last bound the offset of the snapshot that the transaction read. Each is 0 if no response
-	// has revealed it.
+	// The transaction has read a snapshot of the ledger. First and Last are the lowest and the highest offset
+	// that this snapshot can have. A bound is 0 if no response has revealed it.
 	First, Last uint64
 }
 
@@ -160,8 +160,9 @@ func versionAt(versions []version, offset uint64) int {
 	return next - 1
 }
 
-// diff describes the first query whose result differs from version s plus the transaction's own postings.
-// It returns "" if all queries match.
+// diff checks whether t can have read the ledger version s. Each query must have seen s, changed by the
+// postings that t had made before the query. diff describes the first query that saw something else, or
+// returns "".
 func (t *Transaction) diff(s version) string {
 	for i, q := range t.Queries {
 		if want := s.accounts.with(q.Own); q.Saw != want {

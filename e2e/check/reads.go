@@ -17,8 +17,9 @@ func realTimeOrder(ops []Op, stream []Event) *Result {
 	ended := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.End, b.End) })
 	called := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 	at := written(stream)
-	// before is the completed operation with the highest offset so far. next is the index in ended of the
-	// first operation that has not completed yet.
+	// The loop visits the operations in the order in which they were called. ended[:next] holds the
+	// operations that had completed when op was called, and the variable before is the one among them with
+	// the highest offset.
 	before, next := Op{}, 0
 	for i := range called {
 		op := &called[i]

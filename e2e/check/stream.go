@@ -30,7 +30,7 @@ type Event struct {
 		} `json:"changes"`
 	} `json:"data"`
 
-	epoch uint64 // the Begin offset of the event's Epoch
+	epoch uint64 // identifies the Epoch that contains the event; equal to Epoch.Begin
 }
 
 // Parse decodes a stream of server-sent events.

@@ -145,8 +145,9 @@ func cleared(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// clockSkew checks that the store's time is close to the clients', so that one wrong clock
-// cannot make items expire early or late. The history began at the given time.
+// clockSkew checks that the store's time stays within maxSkew of the clients' clock. A store that followed
+// one node's wrong clock would expire items early or late. The parameter began is the start time of the
+// history.
 func clockSkew(began time.Time, ops []Op, stream []Event) *Result {
 	v := &Result{Name: "the store's time is near that of its clients"}
 	for i := range ops {

@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestOneEndpoint gives a client one node of a cluster whose members also advertise a URL
-// that leads to another server, as container addresses do outside their network. The
-// client must discover the other nodes and fail over to them.
+// TestOneEndpoint gives a client the URL of only one node. The client must discover the other nodes and fail
+// over to them. Each node advertises two URLs, of which the first leads to an unrelated server. That can
+// happen when a container's address is used outside the container's network.
 func TestOneEndpoint(t *testing.T) {
 	t.Parallel()
 	var probes, leaked atomic.Int64

@@ -25,7 +25,7 @@ type goDriver struct {
 	token atomic.Value
 
 	held    map[string]*client.Lock // the held locks, by name
-	waiting chan acquired           // the result of the call lock.start
+	waiting chan acquired           // delivers the result of the attempt that a "lock.start" call has begun
 	jobs    map[string]*client.Job  // the claimed jobs, by the name of the claim
 }
 

@@ -84,7 +84,8 @@ func (c *goDriver) queues(name string, a *args) (any, error) {
 	return nil, errUnknownCall
 }
 
-// work runs a worker that does what the payloads ask for, and returns the ids of its jobs.
+// work runs a queue worker, and returns the ids of the jobs that the worker has handled. The payload of each
+// job tells the worker what to do, such as "fail" or "stop".
 func (c *goDriver) work(queue *client.Queue, a *args) (handled []string, err error) {
 	ctx, stop := context.WithCancel(c.ctx)
 	defer stop()

@@ -33,7 +33,7 @@ type gateways struct {
 	answered *gateway
 	// streaming is the gateway that served the last stream.
 	streaming *gateway
-	// lose drops the next response to a write.
+	// lose, if set, makes the gateways drop the response to the next write.
 	lose bool
 	// discovered is set once the client has fetched the list of members.
 	discovered bool
@@ -53,7 +53,8 @@ type gateways struct {
 	intercept interceptor
 }
 
-// An interceptor handles a request in place of a gateway, which it may call.
+// An interceptor receives a request before the gateway does. It can respond itself, or pass the request on to
+// the gateway.
 type interceptor func(w http.ResponseWriter, r *http.Request, gateway http.Handler)
 
 // A gateway is the reverse proxy of one node. It is down whenever its node is down.
@@ -92,7 +93,8 @@ func (f *gateways) urls() []string {
 	return urls
 }
 
-// endpoints resolves the endpoints argument of a case to URLs.
+// endpoints returns the URLs with which a client is opened. The second parameter is the value of "endpoints"
+// in cases.json, such as "one" or "closed". By default, the result has the URLs of all gateways.
 func (f *gateways) endpoints(t *testing.T, which any) []string {
 	switch which {
 	case "one":
@@ -350,7 +352,8 @@ func (f *gateways) restart(t *testing.T) {
 	}
 }
 
-// find resolves the node argument of a step.
+// find returns the gateway of the node that a step in cases.json refers to. The parameter node is "leader",
+// "answered", "streaming" or "any".
 func (f *gateways) find(t *testing.T, node string) *gateway {
 	t.Helper()
 	var leader *clienttest.Member

@@ -31,7 +31,8 @@ type generatedCall struct {
 // forbiddenKey is not covered by the token, so a node refuses any combined request that includes it.
 const forbiddenKey = "forbidden"
 
-// generateCalls returns the calls of one caller. Its values sort in the order of their puts.
+// generateCalls returns random gets and puts for the caller that owns key. The values of the puts are
+// numbered, so that a later value sorts after an earlier value.
 func generateCalls(rng *rand.Rand, key string) []generatedCall {
 	calls := make([]generatedCall, callsPerCaller)
 	for i := range calls {
@@ -72,7 +73,8 @@ func (r generatedReply) inDoubt() bool {
 	return r.Unknown || slices.Contains([]string{"unknown_outcome", "TimeoutError", "CancelledError"}, r.Error)
 }
 
-// checkCaller compares the replies to one caller with the values that the node has written to its key.
+// checkCaller checks the replies that one caller has received. The parameter written lists the values that
+// the node has stored under the caller's key, oldest first.
 func checkCaller(t *testing.T, calls []generatedCall, replies []generatedReply, written []string) {
 	if !slices.IsSorted(written) || len(slices.Compact(slices.Clone(written))) < len(written) {
 		t.Errorf("a put took effect twice, or after a later put: %v", written)

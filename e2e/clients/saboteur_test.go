@@ -32,14 +32,15 @@ const (
 	overRate            // The node's rate limit refuses the request.
 	requestLost         // The connection breaks before the node has the request.
 	responseLost        // The connection breaks after the node has responded.
-	proxyError          // A proxy replaces the response, and the token of a write expires meanwhile.
+	proxyError          // A proxy replaces the node's response with a 503. For a write, the token also expires.
 	tooLarge            // A proxy refuses a combined request as too large.
 )
 
 // hangUpTime is how long the saboteur waits to see whether a client has closed its connection.
 const hangUpTime = 5 * time.Second
 
-// generatedName matches a key of generateCalls, or a value, which begins with its key.
+// generatedName matches the keys and the values that generateCalls uses. A key begins with "gen-", and a
+// value has the form "{key}={number}".
 var generatedName = regexp.MustCompile(`gen-[\w-]+(=\d+)?`)
 
 // A saboteur injects failures into the requests of generated calls. It passes one request at a time to the
@@ -98,8 +99,8 @@ func (s *saboteur) nextMishap(calls string, shared bool) mishap {
 	return plan[0]
 }
 
-// planMishaps returns the failures to inject into the first attempts of a request. Requests that combine
-// several calls (shared) are rare, so they are made to fail more often.
+// planMishaps returns the failures to inject into the first attempts of a request. The parameter shared is
+// true if the request combines several calls. Such requests are rare, so they are made to fail more often.
 func planMishaps(rng *rand.Rand, shared bool) (plan []mishap) {
 	if !shared && rng.IntN(3) > 0 {
 		return nil

@@ -335,8 +335,9 @@ func TestDraftsOutliveTheirNode(t *testing.T) {
 	wantRows(t, c, string(want))
 }
 
-// TestCommitByTheIDIsWholeOrRefused commits a client's transaction on another node with nothing but its id,
-// as a proxy could. The commit must either include all statements or be refused.
+// TestCommitByTheIDIsWholeOrRefused runs an SQL transaction on one node, and sends a commit to another node.
+// The commit request has only the transaction's id, as a request from a proxy might. The node must either
+// commit all statements or refuse the request.
 func TestCommitByTheIDIsWholeOrRefused(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})

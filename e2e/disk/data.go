@@ -80,7 +80,8 @@ func (u *unsynced) truncate(size int64) error {
 	return err
 }
 
-// synced makes the current content durable, except for lost pages.
+// synced records a successful sync. The file's current content becomes durable, except for the pages in
+// u.lost, which an earlier sync failed to write.
 func (u *unsynced) synced() (err error) {
 	clear(u.old)
 	u.size, err = sizeOf(u.file)
@@ -155,9 +156,9 @@ func (u *unsynced) restore(p int64, content []byte, kept int64) error {
 	return err
 }
 
-// survivors returns a function that gives the number of bytes of each of n dirty pages that
-// reached the disk. It picks one of four patterns: no page, every page, a prefix that ends in
-// a torn page, or a random outcome for each page.
+// survivors decides how much of n dirty pages survives a power cut. The returned function tells how many
+// bytes of page i reached the disk. There are four patterns: no page survives; all pages survive; the first
+// pages survive and the next page is torn; or each page has a random outcome.
 func survivors(r *rand.Rand, n int) func(i int) int64 {
 	torn := func() int64 { return sectorBytes * r.Int64N(pageBytes/sectorBytes) }
 	switch kind := r.IntN(4); {

@@ -228,8 +228,9 @@ func TestMapped(t *testing.T) {
 	}
 }
 
-// mapFile writes "one" to the file, expects to read it through a mapping, and changes it to
-// "two" there. It runs in a child: the FUSE server must not map its own files.
+// mapFile maps the file into memory. It writes "one" with a write call, checks that the mapping shows it, and
+// then writes "two" through the mapping. It runs in a child process, because the test process is the FUSE
+// server, which must not map its own files.
 func mapFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -371,7 +372,8 @@ func TestLimit(t *testing.T) {
 
 const childEnv = "KISSVDB_DISK_CHILD"
 
-// child returns a command that runs an action of TestMain on path.
+// child returns a command that runs this test binary as a helper process. The first argument names the action
+// that TestMain then performs on path.
 func child(what, path string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], path)
 	cmd.Env = append(os.Environ(), childEnv+"="+what)
@@ -424,8 +426,8 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestConnectionStays checks that a child process does not inherit the FUSE connection, which would block
-// users of the disk after its server is killed.
+// TestConnectionStays checks that a child process does not inherit the FUSE connection. An inherited
+// connection would stay open after the FUSE server is killed, and every access to the disk would then block.
 func TestConnectionStays(t *testing.T) {
 	open(t)
 	files, err := exec.Command("ls", "-l", "/proc/self/fd").Output()

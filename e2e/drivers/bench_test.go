@@ -172,7 +172,8 @@ func BenchmarkQueries(b *testing.B) {
 			"scan":  "SELECT sum(delta) FROM history WHERE teller = 3",
 			"group": "SELECT max(total) FROM (SELECT sum(delta) total FROM history GROUP BY account)",
 		} {
-			// Write first, so that the query begins with an empty cache.
+			// A write invalidates SQLite's page cache for readers. Write first, so that the query begins with
+			// an empty cache.
 			mustExec(b, db, "UPDATE branches SET balance = balance + 1")
 			var got string
 			start := time.Now()

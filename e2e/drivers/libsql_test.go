@@ -30,7 +30,7 @@ func roundRobin(t *testing.T, urls []string) string {
 	return proxy.URL
 }
 
-// libsqlDB is a database or a transaction, whose errors fail the test.
+// libsqlDB wraps a database or a transaction. Its methods fail the test on an error.
 type libsqlDB struct {
 	t *testing.T
 	q interface {

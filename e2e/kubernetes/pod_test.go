@@ -36,7 +36,8 @@ func (c *cluster) newPod(name string, template *core.PodTemplateSpec) *pod {
 	return &pod{name: name, container: c.network + "-" + name, template: template, address: c.lastAddress}
 }
 
-// start runs the init containers of a pod and starts its container. Only then is its name published.
+// start runs the init containers of a pod, and then starts its main container. It publishes the pod's DNS
+// name only after the startup probe has succeeded.
 func (c *cluster) start(set *apps.StatefulSet, name string) {
 	c.t.Helper()
 	p := c.newPod(name, &set.Spec.Template)

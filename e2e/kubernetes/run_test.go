@@ -16,8 +16,8 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// values puts the backup on a volume, and sets the pause between pod restarts to the five seconds for which
-// pods cache host names.
+// values holds the Helm values that the tests share. The backup goes to a volume. The pause between pod
+// restarts is five seconds, because pods cache host names for that long.
 const values = "{drainSeconds: 0, minReadySeconds: 5, backup: {to: /backup, claim: backups}}"
 
 // TestScaleAndUpdate scales a release up and down and changes its settings while a client writes. It checks
@@ -64,9 +64,8 @@ func TestBackup(t *testing.T) {
 	expect(t, "restored rows", c.query(books), "Ficciones")
 }
 
-// undoDrop restores the table or collection named by the argument part, from the point in the backup just
-// before it was dropped. It runs the commands that find this point and that restore the data as the chart's
-// Job.
+// undoDrop restores a dropped table or collection, which the argument names. It runs the chart's Job to find
+// the point in the backup just before the drop, and runs the Job again to restore the data from that point.
 func (c *cluster) undoDrop(part string) {
 	c.t.Helper()
 	var moment []string
@@ -126,8 +125,9 @@ func (c *cluster) expectMembers(want string) {
 	})
 }
 
-// startClient starts e2e/compose, which writes to all models and follows the stream. finish stops
-// it, and fails if a write has failed, or is missing or doubled on a pod that ran at the start.
+// startClient starts the program e2e/compose, which writes to all data models and follows the stream. The
+// returned function stops the program, and fails the test if any write has failed, is missing, or was applied
+// twice. Only the pods that were running when startClient was called are checked.
 func (c *cluster) startClient() (finish func()) {
 	program, container := filepath.Join(c.dir, "client"), c.network+"-client"
 	build := exec.Command("go", "-C", "../..", "build", "-o", program, "./e2e/compose")

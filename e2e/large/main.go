@@ -24,7 +24,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// plan is what a run measures.
+// plan holds the settings of a measurement.
 type plan struct {
 	image, memory    string
 	port             int
@@ -109,7 +109,7 @@ type vectorStep struct {
 func (p *plan) steps(ctx context.Context, n *node, vectors client.Vectors) []vectorStep {
 	set := newSet(p.dim, p.queries, p.k)
 	load := []vectorStep{{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }}}
-	// The new vectors equal the old vectors, so that the searches have the same answers.
+	// Overwrite the vectors with identical values, so that the expected search results stay the same.
 	replace := []vectorStep{{"replace", func() (string, error) {
 		return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100)
 	}}}

@@ -14,7 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// The scripts that the node and sqlite3 both run. The rebuild is the procedure of docs/SQL.md.
+// Both the node and the sqlite3 program run these scripts. rebuildSQL rebuilds a table as docs/SQL.md
+// describes.
 const (
 	loadSQL = `CREATE TABLE visits (id INTEGER PRIMARY KEY, visitor INTEGER, page TEXT);
 		INSERT INTO visits SELECT value, value * 2654435761 %% 1000003, 'page-' || (value %% 1000)
@@ -129,9 +130,9 @@ func (r *sqlRun) putMeanwhile(ctx context.Context) (stop func() (longest time.Du
 	}
 }
 
-// waitIdle waits until the node has used little CPU time for a while. Its background checkpoint and
-// snapshot are thereby included in the measured put latency, and do not slow down the sqlite3 run that
-// follows.
+// waitIdle waits until the node has used little CPU time for a while. After a large SQL write, the node runs
+// a checkpoint and a snapshot in the background. Waiting for this work lets the caller measure its effect on
+// the latency of puts, and keeps it from slowing down the measurement of sqlite3 that follows.
 func (n *node) waitIdle(ctx context.Context) {
 	const period = 3 * time.Second
 	for busy := true; busy && ctx.Err() == nil; {
@@ -164,7 +165,7 @@ func (r *sqlRun) shareDir() []string {
 	return []string{"--volume", r.dir + ":/work", "--user", fmt.Sprint(os.Getuid())}
 }
 
-// command runs kissvdb in a container with the memory of the node.
+// command runs kissvdb with args in a new container, which has the same memory limit as the node.
 func (r *sqlRun) command(args ...string) error {
 	run := append([]string{"run", "--rm", "--network", "host", "--memory", r.memory}, r.shareDir()...)
 	run = append(run, r.image)

@@ -92,8 +92,8 @@ func withTempDir(f func(dir string) error) error {
 	return f(dir)
 }
 
-// simulated returns the mutations that affect the replication directory or a third-party module, each
-// changed so that the chaos simulation must detect it.
+// simulated returns the mutations that affect the replication directory or a third-party module. In each
+// returned mutation, the chaos simulation replaces the check that normally has to detect the bug.
 func simulated(all []mutation) (picked []mutation) {
 	for _, m := range all {
 		if m.module != "" || strings.HasPrefix(m.file, "replication/") {

@@ -31,8 +31,9 @@ func measureFailovers(ctx context.Context, kissvdb, etcd *cluster) error {
 	return nil
 }
 
-// failover sends a signal to the leader and returns the longest interval in which a follower
-// acknowledged no put, until there is a new leader. Then it brings the old leader back.
+// failover sends signal to the leader while a client writes through a follower. It waits until writes succeed
+// under a new leader, and then brings the old leader back. It returns the longest interval in which no write
+// was acknowledged.
 func failover(ctx context.Context, c *cluster, signal syscall.Signal) (time.Duration, error) {
 	// Wait until every node has recovered from the previous failover.
 	for _, n := range c.nodes {

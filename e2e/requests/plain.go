@@ -79,9 +79,9 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 	}, nil
 }
 
-// execPlain runs sql in a transaction on db. mustFail means that the node has refused the script. In that
-// case execPlain sets a timeout, because the node might have refused it without running any of it, so it
-// could be arbitrarily slow.
+// execPlain runs sql in a transaction on db. mustFail means that the node has refused the same script. The
+// node might not have run any of the script then, so the script could be arbitrarily slow. execPlain
+// therefore sets a timeout if mustFail is true.
 func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
 	defer func() {
 		if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
@@ -126,7 +126,8 @@ func plainSQL(req *grammar.Request) (sql string, ok bool) {
 }
 
 // copyDatabase returns an in-memory copy of the database at path. It returns nil if the database is larger
-// than maxCompared, or if its schema matches the pattern departures.
+// than maxCompared, or if the schema uses a feature in which KissVDB deliberately differs from SQLite (see
+// departures).
 func copyDatabase(path string) (*sqlite3.Conn, error) {
 	file, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READONLY)
 	if err != nil {
@@ -151,10 +152,12 @@ func copyDatabase(path string) (*sqlite3.Conn, error) {
 	return db, nil
 }
 
-// registerModules registers the FTS5 and R*Tree modules, and then reloads the schema. Registration loads
-// the schema before the modules are known, so SQLite does not recognize their internal ("shadow") tables. A
-// query forces the reload at once, because a CREATE TABLE would check its table name before it triggered
-// the reload.
+// registerModules registers the FTS5 and R*Tree modules, and then reloads the schema.
+//
+// The reload is needed because registration makes SQLite load the schema before it knows the modules. SQLite
+// then fails to recognize the modules' internal ("shadow") tables. The PRAGMA only discards the loaded
+// schema, and the SELECT loads it again. Without the SELECT, a following CREATE TABLE would check its table
+// name before the schema is reloaded.
 func registerModules(db *sqlite3.Conn) error {
 	const reload = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"
 	return errors.Join(fts5.Register(db), rtree.Register(db), db.Exec(reload))

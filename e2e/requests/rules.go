@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
-// ruleOracle checks access rules: a bearer with a write rule may write only its own items, and a read-only
-// bearer must not change anything.
+// ruleOracle checks that the access rules in tokens are enforced. A user with a write rule may write only
+// that user's own items, and a read-only user must not change anything.
 func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 	if req.Bearer == "key" {
 		return nil, nil

@@ -102,9 +102,9 @@ var (
 	header = regexp.MustCompile(`^ @\S+`)
 )
 
-// reductions proposes ways to shorten a step at one position. The step's text is before+rest, and each
-// result is a shorter replacement for rest that lowers a count, drops a header, or drops an element of a
-// list.
+// reductions proposes ways to shorten a step at one position. The two arguments are the step's text to the
+// left and to the right of that position. Each result is a replacement for the right part. It has a lower
+// repetition count, or lacks a header or a list element.
 func reductions(before, rest string) []string {
 	var shorter []string
 	switch {

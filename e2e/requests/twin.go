@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// maxExamined is the maximum number of items that a state machine is allowed to test against filters while
-// it applies one record, not counting the items that it changes. It is the work budget for one log entry,
-// as defined in the package named plan, divided by the minimum cost of testing an item.
+// maxExamined limits how many items a state machine may test against filters while it applies one record.
+// Items that the record changes do not count. The value is the work budget of one log entry (entryWork in
+// fsm/plan), divided by the minimum cost of testing an item.
 const maxExamined = 32_000_000 / 60
 
 // twin is a second state machine that applies the primary's log. Between entries it is snapshotted,
@@ -30,10 +30,12 @@ type twin struct {
 	progress func()  // called for each entry
 }
 
-// meterScale returns a random factor by which the second state machine multiplies the step count of an SQL
-// request, so that it disagrees with the node on which requests exceed the step limit. The factor is
-// usually between 0.5 and 2. Few requests come near the limit, so it is sometimes so large that almost any
-// request exceeds the limit.
+// meterScale returns a random factor for sqlite.Config.MeterScale. The second state machine (the twin)
+// multiplies the step count of each SQL request by this factor. The twin and the node then disagree on which
+// requests exceed the step limit.
+//
+// The factor is usually between 0.5 and 2. That affects only the few requests near the limit, so one factor
+// in eight is large enough to push almost any request over the limit.
 func meterScale() float64 {
 	if rand.IntN(8) == 0 {
 		return 1e6

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// maxSlowdown allows for a busy machine: a step may take this many times its CPU time before the watchdog
-// counts it as blocked.
+// maxSlowdown is the ratio of elapsed time to CPU time that a busy machine can explain. The watchdog counts a
+// step as blocked only if its ratio is higher.
 const maxSlowdown = 50
 
 // watchdog distinguishes a hang from slow progress. It detects an endless loop by its CPU time, and a

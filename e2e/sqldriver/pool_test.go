@@ -43,7 +43,7 @@ func TestPoolAfterFailure(t *testing.T) {
 		other.exec("DELETE FROM t WHERE a = 2")
 	}
 
-	// A transaction that an earlier call began stays open after a refused statement.
+	// If one call begins a transaction and a later call is refused, the transaction stays open.
 	pool.exec("BEGIN; INSERT INTO t VALUES (1)")
 	_ = pool.fails("UNIQUE", "INSERT INTO t VALUES (0)")
 	other.want("[0]", "SELECT a FROM t")
@@ -129,8 +129,8 @@ func TestBusyTimeout(t *testing.T) {
 	c.want("[2]", "SELECT a FROM t")
 }
 
-// TestManyOpenResults checks that 20 large results can be open at once, although a node keeps only 16
-// queries waiting for their clients.
+// TestManyOpenResults checks that a program can have 20 large, unread results open at once. That is more than
+// the 16 queries that a node keeps open while it waits for clients to read their rows.
 func TestManyOpenResults(t *testing.T) {
 	db := openDB(t, serve(t))
 	var open []*sql.Rows

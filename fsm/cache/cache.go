@@ -84,14 +84,14 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
-// MaxStep returns the maximum number of bytes that one step of a build may add, for builds whose steps
-// cannot be as small as StepBytes. If c is nil, there is no maximum.
+// MaxStep returns the maximum number of bytes that one step of Entry.Build may add. It is meant for callers
+// that cannot keep their steps as small as StepBytes. If c is nil, there is no maximum.
 func (c *Cache) MaxStep() int64 {
 	if c == nil {
 		return math.MaxInt64
 	}
-	// The memory of a step is counted only when the step ends. Until then it must fit in the eighth of the
-	// limit that makeRoom keeps free.
+	// The memory of a step is counted only when the step ends. makeRoom keeps an eighth of the limit free for
+	// such uncounted memory, so a step must fit in that space.
 	return max(StepBytes, c.Stats().Limit/8)
 }
 

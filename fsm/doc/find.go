@@ -38,11 +38,11 @@ type order struct {
 	selective bool
 }
 
-// Prepare attaches a suitable ordered index to r, if there is one. Afterwards, every find on r must use the
-// same filter and sort. If the index for the sort is still being built, Prepare returns a channel that is
-// closed when the build ends.
+// Prepare attaches to r an ordered index that suits the given filter and sort, if there is one. Afterwards,
+// every find on r must use that filter and sort. If the ordered index is still being built, Prepare returns a
+// channel that is closed when the build ends.
 //
-// The index must not have changed since r was created, and any call of r.Within must come first.
+// x must not have changed since r was created. If r.Within is needed, it must be called before Prepare.
 func (x *Index) Prepare(r *Reader, f *filter.Filter, by *filter.Sort) (built <-chan struct{}) {
 	_, single := f.ID()
 	if r.documents < x.minSorted || single || by.IsByScore() {
@@ -131,9 +131,9 @@ func (f *finder) run(ctx context.Context) error {
 		matches[i] = f.matches((*buffers)[i][0][:], f.filter, i)
 		count += matches[i].Count()
 	}
-	// If the matches are spread evenly over the ordered index, filling the page from the index reads limit
-	// * documents / count entries. Do so if that is less than count, the number of documents that would
-	// otherwise have to be sorted.
+	// Choose the cheaper way to fill the page. Sorting has to read all matches, whose number is count.
+	// Walking the ordered index reads about limit*documents/count entries, if the matches are spread evenly
+	// over the index.
 	if f.order != nil && count*count > f.page.limit*f.documents && f.walk(ctx, count) {
 		return ctx.Err()
 	}

@@ -29,7 +29,7 @@ const (
 type Keys struct {
 	prefix, after string
 	readers       []*Reader // one reader for each collection in the range, in key order
-	more          bool      // whether the range has more collections than readers covers
+	more          bool      // whether the range has further collections, for which there is no reader
 }
 
 // Keys returns a view of the "docidx:" keys that start with prefix and sort after the key given as after.
@@ -213,7 +213,8 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int, roo
 	return items, nil
 }
 
-// termPage collects the first limit terms in byte order, with the ids of their documents.
+// termPage collects terms, which are strings of the form "{field}:{value}", with the ids of their documents.
+// It keeps the terms that come first in byte order, at most termPage.limit of them.
 type termPage struct {
 	limit int
 	room  *Room

@@ -303,8 +303,8 @@ func (w *world) span(all []document) span {
 			s.want = append(s.want, fmt.Sprintf("%s %q", key, ids[key]))
 		}
 	}
-	// There are four collections. If Keys is limited to fewer, it must report when its list may be
-	// incomplete.
+	// Let Index.Keys cover from one to all four of the test's collections. With fewer than four, Keys.List
+	// must report when its result may be incomplete.
 	for few := range 4 {
 		s.keys = w.index.Keys(prefix, after, few+1, w.offset, w.change.Time, state.AllKeys)
 		s.check(w.t, few == 3)
@@ -348,8 +348,9 @@ func (w *world) checkKey(key string, ids []string) {
 	}
 }
 
-// TestModel compares the index with a scan of all documents. It uses readers both immediately and after
-// many more changes, while other changes are staged, and with ample, little and no memory for indexes.
+// TestModel compares the results of the index with a scan of all documents. It checks readers when they are
+// new, and again after many more changes. Uncommitted changes are pending during the checks. The test runs
+// with ample, little and no memory for indexes.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ ids, steps, every, memory int }{

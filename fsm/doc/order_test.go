@@ -67,9 +67,10 @@ func TestOrderedIndexIsAnEntryOfTheCache(t *testing.T) {
 	}
 }
 
-// TestLogAdoptsTheIndexOfAFind applies record.DocIndex records for an index that a find has already built
-// in this node's cache. Updates must not see the index until a record declares it, and the declared index
-// must then take over the cached index and its memory.
+// TestLogAdoptsTheIndexOfAFind lets a find build an ordered index in this node's cache, and then declares the
+// same index with a record.DocIndex. Before the declaration, the index is not replicated state, so updates
+// must not use it. After the declaration, the store must own the index, and its memory must no longer count
+// toward the cache.
 func TestLogAdoptsTheIndexOfAFind(t *testing.T) {
 	t.Parallel()
 	store, _, change := people(t, 2000)

@@ -48,13 +48,13 @@ func (q *Query) splitAfter() (fields, id string, err error) {
 	return q.After[:d.InputOffset()], q.After[d.InputOffset():], nil
 }
 
-// page collects the first limit documents in a sort order.
+// page collects one page of results. It keeps the documents that sort first, at most page.limit of them.
 type page struct {
 	by      *filter.Sort
 	after   *position // the position after which the page begins, or nil for the first page
 	limit   int
 	entries []entry
-	cutoff  *position // the position from which documents no longer fit, or nil until the page is full
+	cutoff  *position // once the page is full, only documents that sort before cutoff can enter; nil until then
 
 	values filter.Place // a buffer that the position method reuses
 }
@@ -86,7 +86,8 @@ func (p *page) add(item *state.Item, score float64) {
 	}
 }
 
-// admits reports whether the given position lies between the start of the page and its cutoff.
+// admits reports whether a document at the given position can belong to the page. The position must sort
+// after p.after and before p.cutoff.
 func (p *page) admits(at *position) bool {
 	return (p.after == nil || p.after.less(p.by, at)) && (p.cutoff == nil || at.less(p.by, p.cutoff))
 }

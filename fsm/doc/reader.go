@@ -16,8 +16,9 @@ import (
 // Reader is a read-only view of the documents of a collection at one offset.
 type Reader struct {
 	name string // the collection's name followed by a colon
-	// segments holds the collection's segments. The writer can still append to the final segment, so the
-	// field last holds the rows that this segment had when the Reader was created.
+	// segments holds the collection's segments. The writer can still append rows to the final segment, and
+	// the Reader must not see them. Reader.last therefore holds the final segment's rows as of the Reader's
+	// creation.
 	segments  []*segment
 	last      []row
 	documents int // the number of documents, including expired and out-of-scope documents

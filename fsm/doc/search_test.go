@@ -22,7 +22,9 @@ import (
 // sorting them.
 func TestSortedSearch(t *testing.T) {
 	t.Parallel()
-	const size = 3000 // This is more than the number of matches for which a search computes a word order bonus.
+	// A search computes the score bonus for word order only for a limited number of matches. Use more
+	// documents than that.
+	const size = 3000
 	store, change, random := state.New(), record.Change{}, rand.New(rand.NewPCG(1, 2))
 	for i := range size {
 		text := ""

@@ -32,7 +32,7 @@ func number(events []record.Event, first uint64) {
 	}
 }
 
-// BenchmarkAppend appends and publishes an entry of 128 events.
+// BenchmarkAppend appends and publishes 128 events at a time.
 func BenchmarkAppend(b *testing.B) {
 	l := open(b, benchConfig(b.TempDir()))
 	events := benchEvents(128, 1)
@@ -46,7 +46,8 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkFanOut measures 500 cursors that each read and render an entry of 128 events from the ring.
+// BenchmarkFanOut appends 128 events at a time. Each of 500 cursors then reads them from memory and renders
+// them.
 func BenchmarkFanOut(b *testing.B) {
 	l := open(b, benchConfig(b.TempDir()))
 	events := benchEvents(128, 1)

@@ -27,8 +27,9 @@ func (v *view) oldest() uint64 {
 	return v.segs[0].first
 }
 
-// find returns the segment for offset, which must be retained. limit is the last visible offset in the
-// segment's file. It is less than offset if the event has not been written to the file yet.
+// find returns the segment that holds the event at offset. The log must still retain that event. The second
+// result, limit, is the last visible offset in the segment's file. If the event has not been written to the
+// file yet, limit is less than offset.
 func (v *view) find(offset uint64) (seg *segment, limit uint64) {
 	seg = v.segs[segmentOf(v.segs, offset)]
 	return seg, min(v.head, seg.last)
@@ -48,7 +49,7 @@ type catalog struct {
 
 	mu      sync.Mutex     // guards the following fields, and serializes updates of view
 	segs    []*segment     // a copy-on-write list that ends with the active segment
-	expired []string       // files beyond the retention limit to which the current view may still refer
+	expired []string       // files that exceed the retention limit, but may still be part of the current view
 	trash   []string       // files to delete once they are unpinned
 	pins    map[string]int // the number of snapshots that need each file, keyed by path
 }

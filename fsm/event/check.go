@@ -91,9 +91,9 @@ type verifiedSet struct {
 	segs map[*segment]bool
 }
 
-// intactSuffix verifies segs and returns the segments that follow the newest damaged segment, or all of
-// segs if none is damaged. It reports damage to d, and replaces the set with the sealed segments of the
-// result.
+// intactSuffix verifies segs and returns the segments that follow the newest damaged segment, or all of segs
+// if none is damaged. It reports damage to d. It also replaces the contents of v with the sealed segments
+// that it returns.
 func (v *verifiedSet) intactSuffix(d *directory, segs []*segment) []*segment {
 	v.mu.Lock()
 	skip := maps.Clone(v.segs)
@@ -112,8 +112,9 @@ func (v *verifiedSet) intactSuffix(d *directory, segs []*segment) []*segment {
 	return segs
 }
 
-// replace replaces the set with the sealed segments in segs. The segments in skipped were not verified
-// again, so they are not added back if Check has removed them in the meantime.
+// replace replaces the contents of v with the sealed segments in segs. The map skipped holds the segments
+// that the caller did not verify, because they were already in v. A concurrent Log.Check may since have found
+// damage in such a segment and removed it from v. replace does not add that segment back.
 func (v *verifiedSet) replace(segs []*segment, skipped map[*segment]bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -43,8 +43,9 @@ func newReaders(current func() *view, dir *directory, previous *previousValues, 
 	}
 	r.dispatcher = newDispatcher(r)
 	previous.horizon = func() uint64 {
-		// Read the head first. A subscription that joins too late to be seen by horizon needs the previous
-		// values only of events after this head, so the result is safe for it too.
+		// Read the head before calling dispatcher.horizon, which can miss a subscription that joins
+		// concurrently. Such a subscription needs previous values only for events after this head. The result
+		// is never higher than this head, so these values are kept.
 		head := current().head
 		return r.dispatcher.horizon(head, func(in *inbox) bool { return in.needsPrevious })
 	}
@@ -160,8 +161,9 @@ func (c *Cursor) behindRing() bool {
 	return c.pos < v.head && v.ring.get(c.pos+1) == nil
 }
 
-// readRing returns up to limit events from the ring, or more if needed to complete a transaction. The first
-// event has the offset from. It returns nil if that event is not in the ring.
+// readRing returns events from the in-memory ring, starting at the given offset. It returns at most limit
+// events, unless more are needed to complete a transaction. It returns nil if the first event is not in the
+// ring.
 func readRing(v *view, from uint64, limit int) []*Event {
 	e := v.ring.get(from)
 	if e == nil {

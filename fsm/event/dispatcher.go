@@ -32,13 +32,14 @@ type inbox struct {
 	// needsPrevious is set if the filter examines the content of items, and therefore needs their previous
 	// values.
 	needsPrevious bool
-	// woken signals the subscription that new events are due. It has capacity 1.
+	// woken tells the subscription that it has new events to read. It has capacity 1.
 	woken chan struct{}
 	// sends is set if the subscription's last batch had events to send. The dispatcher uses it to estimate
 	// how much CPU time waking the subscription costs.
 	sends atomic.Bool
-	// reading is the offset after which the subscription is currently reading. It holds the constant idle
-	// once the subscription has read all events that it has taken from the inbox.
+	// reading is the subscription's position: the subscription is reading the events after this offset. Once
+	// it has read all events that it has taken from the inbox, the field is set to the sentinel value named
+	// idle.
 	reading atomic.Uint64
 
 	// due is the range of offsets that the subscription has yet to take from the inbox. It covers every
@@ -129,8 +130,8 @@ func (d *dispatcher) join(f *Filter, in *inbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.inboxes) == 0 {
-		// raise ignores new events while d.active is false. Set it before reading the head, so that no
-		// event after the head is missed.
+		// d.raise ignores new events while d.active is false. Set d.active before reading the head, so that
+		// no event after the head is missed.
 		d.active.Store(true)
 		d.pos = d.readers.view().head
 		d.cursor.pos = d.pos
@@ -264,8 +265,8 @@ func (d *dispatcher) take(in *inbox, pos uint64) (from, until uint64) {
 	return from, due.last
 }
 
-// horizon returns the offset, at most head, up to which no subscription needs events any more. It considers
-// only the subscriptions for which counts returns true.
+// horizon returns the highest offset such that the subscriptions need only later events. The result is at
+// most head. The callback counts selects the subscriptions to consider.
 func (d *dispatcher) horizon(head uint64, counts func(*inbox) bool) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

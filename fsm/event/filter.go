@@ -29,7 +29,7 @@ type Filter struct {
 // Params are the query parameters that select the events of a stream. Each []string field holds the values
 // of one parameter, and is nil if the parameter is absent.
 type Params struct {
-	Types      []string // comma-separated names; at least one must be known
+	Types      []string // comma-separated event types, of which this version must know at least one
 	KeyPrefix  []string
 	Collection []string
 	Tables     []string      // comma-separated names
@@ -145,9 +145,10 @@ func (f *Filter) Content() *filter.Filter { return f.content }
 // Scope returns the scope that limits which items the reader may see.
 func (f *Filter) Scope() *filter.Scope { return f.scope }
 
-// key returns a JSON path and a list of values such that every selected item has one of the values at that
-// path. It derives them from the content filter or from the reader's scope; see filter.Filter.Key. f must
-// have a collection.
+// key returns an equality condition that every selected item meets: the item has one of the returned values
+// at the returned JSON path. For example, the filter {"owner":"ann"} yields a condition on "owner". The
+// condition comes from the content filter or from the reader's scope; see filter.Filter.Key. f must select a
+// collection.
 func (f *Filter) key() (path string, values []string, ok bool) {
 	documents, vectors := f.scope.Of(record.Documents, f.Collection()), f.scope.Of(record.Vectors, f.Collection())
 	path, values, ok = f.content.Key()
@@ -253,7 +254,7 @@ func (f *Filter) selectContent(e *Event, oldOf func(*Event) record.Old, m *match
 	}
 	switch old := oldOf(e); {
 	case old.Known && !(old.Found && matches(old.JSON)):
-		return nil // The item did not match before either, so the client does not have it.
+		return nil // The item matched neither before nor after e, so the client has nothing to remove.
 	case !old.Known && visible != nil && !(written && m.match(visible, ref.ID, item)):
 		return e.placeholder()
 	case written:

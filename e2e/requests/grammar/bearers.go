@@ -19,9 +19,11 @@ var Owners = map[string]string{"ann": "owner", "bob": "from.id"}
 // Unruled is the collection in which the users' writes are not restricted by an access rule.
 const Unruled = "w"
 
-// Token returns the credential of the named bearer. The bearer "key" gets APIKey. The bearers in Owners may
-// write keys, SQL, the collection Unruled, and their own items. Any other bearer may only read the items of
-// "ann".
+// Token returns the credential of the user named bearer:
+//
+//   - The user "key" gets APIKey.
+//   - A user in Owners gets a token that may write keys, SQL, the collection Unruled, and the user's own items.
+//   - Any other user gets a token that may only read the items of the user "ann".
 func Token(bearer string, rate access.Rate) (string, error) {
 	if bearer == "key" {
 		return APIKey, nil

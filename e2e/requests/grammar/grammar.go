@@ -51,15 +51,15 @@ type Generator struct {
 	spread  float64
 	reuse   float64 // the probability that a rule repeats an earlier expansion
 	weights map[*alternative]float64
-	bound   map[string]string   // the expansions of <%name>
-	fixed   map[string]term     // the alternatives of <@name>
+	bound   map[string]string   // the text chosen for each <%name>, which is kept for the whole seed
+	fixed   map[string]term     // the alternative chosen for each <@name>, which is kept for the whole seed
 	earlier map[string][]string // the expansions of each rule, oldest first
 	scene   scene
 }
 
 // scene holds the generator's state for the current scene, which is a short sequence of related requests.
 type scene struct {
-	bound        map[string]string // the expansions of <$name>
+	bound        map[string]string // the text chosen for each <$name>, which is kept for the whole scene
 	depth, rules int
 	heavy        bool // whether an expensive alternative was already chosen
 }
@@ -105,7 +105,8 @@ func (g *Generator) weight(a *alternative) float64 {
 	return g.weights[a]
 }
 
-// chance reports true with probability p, unless the expansion is too large.
+// chance returns true with probability p. It always returns false while the generator is at the limit
+// maxDepth or maxRules.
 func (g *Generator) chance(p float64) bool {
 	return g.scene.depth < maxDepth && g.scene.rules < maxRules && g.rand.Float64() < p
 }
