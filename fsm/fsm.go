@@ -51,10 +51,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/watermark"
 )
 
-// Version identifies the SQL engine, which is the only thing that Apply depends on besides the state and
-// the entry. Nodes with different versions may produce different results, so they refuse to work together.
-// A release that changes the result of Apply for an existing entry must add a number here. New kinds of
-// records are versioned by record.Format instead.
+// Version identifies the SQL engine, which is the only thing that Apply depends on besides the state and the
+// entry. Nodes with different versions may produce different results, so they refuse to work together. If a
+// release changes the result of Apply for an existing entry, it must change this string by adding a number
+// to it. New kinds of records are versioned by record.Format instead.
 const Version = "sqlite " + sqlite.Version
 
 // SQLiteVersion is the version of the SQL engine.
@@ -73,9 +73,9 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// CheckSpace returns an error if a file of the given size does not fit on the disk. The parameter frees
-	// is true for a snapshot, which frees space in the end because older snapshots can then be removed. If
-	// CheckSpace is nil, space is not checked.
+	// CheckSpace returns an error if a file of the given size does not fit on the disk. Its second
+	// argument is true if writing the file will eventually free space. That is the case for a snapshot,
+	// because older snapshots can then be removed. If CheckSpace is nil, space is not checked.
 	CheckSpace func(bytes int64, frees bool) error
 	// IncrementalBytes is the threshold for incremental snapshots. Once the keys or the SQL database reach
 	// this size, a snapshot may share unchanged keys or pages with earlier snapshots. Zero means 256 MiB.
@@ -86,8 +86,10 @@ type Config struct {
 	// are loaded on demand. Only the applying goroutine may then read the stores. View.Docs stays empty,
 	// and snapshots and checksums are unavailable.
 	Spill bool
-	// Audit is used when a restore replays a log from before record.FormatScheduled. It detects whether the
-	// replay and the original cluster disagree about which SQL requests were slow. It may be nil.
+	// Audit is used when a restore replays a log from before record.FormatScheduled. Such a log does not
+	// say which SQL requests were slow enough to run in the background, so the replay decides that
+	// again. Audit detects when these decisions differ from those of the original cluster. It may be
+	// nil.
 	Audit *sqltx.Audit
 	// Failpoint lets a test inject an error after the records of an entry have been staged. It may be nil.
 	Failpoint func(entry []byte) error
@@ -119,8 +121,9 @@ type View struct {
 	// Examined counts the items that apply has compared with a filter since Open.
 	Examined uint64
 
-	// Dropped is normally nil. It is set when Restore drops the old data, and is closed when a Restore
-	// succeeds. In between, State, Docs and Vectors are empty and must not be used to answer requests.
+	// Dropped is normally nil. Restore creates the channel when it drops the old data, and the channel
+	// is closed when a Restore succeeds. While the channel is open, State, Docs and Vectors are empty
+	// and must not be used to answer requests.
 	Dropped chan struct{}
 }
 
@@ -154,7 +157,8 @@ type FSM struct {
 	format         uint64   // becomes View.Format when the entry is published
 	agreement      agreement
 	idempotency    *idempotency.Table
-	// repacker copies the tree nodes of view.State, so that they stop retaining replaced values.
+	// repacker frees the replaced values that the B-trees of view.State still point to. It does so by
+	// copying the tree nodes.
 	repacker *state.Repacker
 	queries  plan.Executor
 	runs     *runs // runs manages the files in which incremental snapshots store view.State. It is guarded by mu.
@@ -241,8 +245,8 @@ func (f *FSM) Close() error {
 	return errors.Join(f.view.SQL.Close(), f.view.Vectors.Close(), f.events.Close(), f.spill.Close())
 }
 
-// View calls fn with the stores as they are after a whole entry. They do not change
-// until fn returns. fn must be short and must not keep v.
+// View calls fn with a view of the stores in which no log entry is partly applied. The stores do not change
+// until fn returns. fn must return quickly and must not retain v.
 func (f *FSM) View(fn func(v *View)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -276,8 +280,8 @@ func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
 // Now returns the store's current time in Unix ms. On a follower it is an estimate.
 func (f *FSM) Now() int64 { return f.clock.now() }
 
-// Reading returns this node's clock reading, for the other voters and for its own next
-// start.
+// Reading returns this node's clock reading. The node shares the reading with the other voters, and saves it
+// for use after a restart.
 func (f *FSM) Reading() Reading { return f.clock.reading() }
 
 // NextExpiry returns when the next key or vector expires, in Unix ms.

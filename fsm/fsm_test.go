@@ -31,7 +31,8 @@ func inMemory() fsm.Config {
 
 func open(t testing.TB, cfg fsm.Config) *fsm.FSM {
 	t.Helper()
-	// Only the step count should decide whether SQL is slow, however busy the machine is.
+	// SQL moves to the background if its trial run takes too many steps or too much time. Raise the time
+	// limit, so that a busy machine does not affect that decision.
 	cfg.SQL.RehearsalTime = cmp.Or(cfg.SQL.RehearsalTime, time.Hour)
 	f, err := fsm.Open(cfg)
 	if err != nil {

@@ -26,7 +26,8 @@ func newGuard(rules []record.Rule, format uint64) (*guard, error) {
 type guard struct {
 	// rules holds the access rules of each collection. Its keys have an empty ID.
 	rules map[record.Ref][]rule
-	// strict is true for requests of record.FormatStrictRules or later.
+	// strict enables AmbiguousPath and Conceals. It is true for requests of record.FormatStrictRules or
+	// later.
 	strict bool
 
 	// verdicts caches the results of expensive filter matches against stored items, because several

@@ -17,9 +17,9 @@ func sql(text string) *record.SQLExec {
 	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(text)}}}
 }
 
-// TestIdempotentRecords repeats records of all data models: within one entry, in a later entry, and on a
-// node that was restored in between. Each record, even if it is refused, must run once and always return
-// the same result.
+// TestIdempotentRecords sends records of all data models repeatedly under the same idempotency keys. It
+// repeats each record in the same entry, in a later entry, and on a node restored from a snapshot. Each
+// record, even if it is refused, must run only once and always return the same result.
 func TestIdempotentRecords(t *testing.T) {
 	t.Parallel()
 	one := []byte{0, 0, 128, 63}

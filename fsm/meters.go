@@ -29,9 +29,10 @@ type Report func(stored int64, took time.Duration)
 // watch is a callback that was registered with Meters.Watch.
 type watch struct{ report Report }
 
-// Watch registers the callback report, which receives the cost of rec when rec is applied. Calling the
-// returned function cancels the registration. A request with slow SQL is reported twice: when its SQL moves
-// to the background, and when it completes. rec is the Body of a record.Request.
+// Watch registers a callback that receives the cost of rec when rec is applied. rec is the Body of a
+// record.Request. Calling the returned function cancels the registration. If the request's SQL is slow
+// enough to run in the background, the callback is called twice: when the SQL moves to the background, and
+// when it completes.
 func (m *Meters) Watch(rec []byte, report Report) (forget func()) {
 	hash, w := xxhash.Sum64(rec), &watch{report}
 	m.mu.Lock()

@@ -41,7 +41,7 @@ type runs struct {
 
 	writing sync.Mutex // held while files are written or removed, and locked before mu
 
-	mu       sync.Mutex // guards the fields below; changing them requires both locks
+	mu       sync.Mutex // guards the fields below; changing them also requires the lock runs.writing
 	progress state.Progress
 	files    []runFile // oldest first
 	ratio    float64   // compressed size divided by uncompressed size
@@ -70,8 +70,8 @@ func restoredRuns(old *runs, files []runFile, ratio float64) *runs {
 }
 
 // cost estimates how many bytes the next snapshot will write, and reports whether it should be a full
-// snapshot rather than an incremental one. size describes the key-value store. The parameter others is the
-// size in bytes of additional data that compresses similarly.
+// snapshot rather than an incremental one. The first argument describes the key-value store. The second is
+// the size in bytes of additional data, which is assumed to compress by the same ratio.
 func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

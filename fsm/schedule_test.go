@@ -142,8 +142,9 @@ func TestCommitNeedsANodeThatKeptTheLimits(t *testing.T) {
 }
 
 // TestSurpriseEndsTheSchedule checks that the leader's measurements are discarded when a request has a
-// different outcome than in the leader's trial run. A statement is quick only if the preceding transaction
-// succeeds. Apply unexpectedly refuses that transaction, and must then not run the statement.
+// different outcome than in the leader's trial run. The test sends a transaction, followed by an INSERT that
+// is quick only if the transaction succeeds. The transaction succeeds in the trial run but is refused in
+// apply, so the INSERT must wait for a later entry.
 func TestSurpriseEndsTheSchedule(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
@@ -175,9 +176,10 @@ func TestCompetingTransactionsShareAnEntry(t *testing.T) {
 	l.wantRows(opened(t, inMemory()), 0, "0 2 4")
 }
 
-// TestRehearsalHasTheRandomNumbersOfApply checks that the leader's trial run and apply use the same random
-// numbers. It sends statements that fail for half of all random numbers. If any outcome differed from the
-// trial run, the remaining statements would be left waiting.
+// TestRehearsalHasTheRandomNumbersOfApply checks that a statement gets the same random numbers in apply as
+// in the leader's trial run. It sends statements that fail for half of all random numbers. Apply postpones
+// the remaining statements as soon as one outcome differs from the trial run, so the test checks that no
+// statement is left waiting.
 func TestRehearsalHasTheRandomNumbersOfApply(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)

@@ -37,8 +37,8 @@ type frozen struct {
 	queries     *plan.Frozen
 }
 
-// freeze returns a copy of the stores in O(1), which must be released. The copy can be written to a
-// snapshot only if the parameter files is true.
+// freeze copies the stores in O(1). The caller must release the copy. The second argument must be true if
+// the copy will be written to a snapshot.
 func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if f.spill != nil {
 		return nil, errSpilled
@@ -82,9 +82,9 @@ func (f *FSM) patchesSQL() bool {
 	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
 }
 
-// BeginBackup stops snapshots from appending changed SQL pages as patches, until the returned function is
-// called. Each page then stays at its position in the file, where a backup can compare it with its previous
-// version.
+// BeginBackup disables SQL patches until the returned function is called. A patch is a set of changed pages
+// that a snapshot appends to a file of an earlier snapshot. Without patches, each page keeps its position in
+// the file, so a backup can compare the page with its previous version.
 func (f *FSM) BeginBackup() (end func()) {
 	f.backups.Add(1)
 	return func() { f.backups.Add(-1) }

@@ -165,9 +165,10 @@ func withoutEvents(t testing.TB, snap []byte) []byte {
 	return cut
 }
 
-// TestDamagedSnapshotIsRefused truncates a snapshot, or flips one of its bits, at many positions. Each
-// damaged snapshot must be refused, and an intact snapshot must be accepted afterwards. In between, the
-// events are kept, and the view reports that the other data is dropped.
+// TestDamagedSnapshotIsRefused truncates a snapshot, or flips one of its bits, at many positions. Restore
+// must refuse each damaged snapshot, and must leave the node's event log unchanged. Restore drops the node's
+// in-memory data once it has accepted a snapshot's header, so View.Dropped must be set after these failures.
+// Finally, restoring the intact snapshot must succeed.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	t.Parallel()
 	from := opened(t, onDisk(t.TempDir()))

@@ -17,9 +17,9 @@ func openSpilled(t *testing.T) *fsm.FSM {
 	return opened(t, cfg)
 }
 
-// TestSpillEqualsMemory checks that a store which keeps its keys in a file (Config.Spill) behaves like a
-// normal node when both apply the same entries. The store is repeatedly recreated from a full or
-// incremental snapshot of the node.
+// TestSpillEqualsMemory applies the same entries to two FSMs, and checks that they behave alike. The first
+// keeps its keys in memory, and the second in a file (Config.Spill). The second FSM is repeatedly recreated
+// from a full or incremental snapshot of the first.
 func TestSpillEqualsMemory(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(7, 8))

@@ -25,8 +25,8 @@ func newDrafting(t *testing.T) *drafting {
 
 func (d *drafting) handle() sqltx.Handle { return d.f.SQLTransaction(d.id, nil) }
 
-// try reports whether the node agrees to run a step without logging it, regardless of whether the answer
-// arrives in time.
+// try asks the node to run a step of the transaction without logging it first, and reports whether the node
+// has accepted the step. It ignores the step's result, which might not arrive in time.
 func (d *drafting) try(op record.SQLStepOp, text string) bool {
 	before := len(d.handle().Drafts())
 	d.handle().Draft(d.t.Context(), d.after, op, sqlStep(d.id, op, text).Data, d.now)
@@ -162,9 +162,10 @@ func TestDraftsFollowTheLog(t *testing.T) {
 	}
 }
 
-// TestDraftWindow checks for how long after a logged step further steps can run without being logged. That
-// period must be longer than distant nodes need to replicate a begin, except while the leader might be
-// running version 0.4. The leader must extend the idle timeout by exactly that period.
+// TestDraftWindow checks the length of the draft window. This is the period after a logged step of a
+// transaction in which further steps may run without being logged. The window must be longer than distant
+// nodes need to replicate an SQLBegin. A shorter window applies while the leader might be running version
+// 0.4. The leader must extend the transaction's idle timeout by exactly the length of the window.
 func TestDraftWindow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

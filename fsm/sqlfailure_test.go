@@ -28,8 +28,8 @@ func sqlScript(t *testing.T, text string, open bool) *record.SQLExec {
 	return x
 }
 
-// complete applies r with the given record format. If r is slow, it also applies the entry that completes
-// r.
+// complete applies r with the given record format, and returns its final result. If the SQL of r runs in the
+// background, it also applies the later entry that delivers the result.
 func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 	l.t.Helper()
 	c := l.call(r, 1000)
@@ -38,8 +38,8 @@ func (l *sqlLog) complete(format uint64, r record.Record) *record.Result {
 		c.Progress = record.SQLProgress{}
 	}
 	l.apply(c)
-	// Allow two more entries, because the leader cannot schedule the very first SQL request of a log until
-	// the entry after it.
+	// The result can take two more entries. The very first SQL request of a log needs one more entry to
+	// be scheduled by the leader, and a request that runs in the background needs one to complete.
 	for i := 0; i < 2 && c.done() == nil; i++ {
 		l.apply(l.advance())
 	}

@@ -31,8 +31,8 @@ type collectionInterest struct {
 	// all is the topic of all events of the collection.
 	all *topic
 	// unknown is the topic of the events for which the item's previous value is not available. Such an
-	// event might concern any topic in the field values, so all subscribers of those topics also subscribe
-	// to this topic.
+	// event might belong to any topic in collectionInterest.values, so the subscribers of those topics
+	// also subscribe to this topic.
 	unknown *topic
 	// values has a topic for each subscribed pair of JSON path and value. An event belongs to the topic if
 	// its item has that value at that path, before or after the event.

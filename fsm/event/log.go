@@ -182,11 +182,12 @@ func (l *Log) Stats() Stats {
 // Saved returns the offset of the newest event that is in a snapshot.
 func (l *Log) Saved() uint64 { return l.saved.Load() }
 
-// Shrink frees about the given number of bytes by removing the oldest segments, and returns how many it has
-// removed. It is called when the disk is nearly full. It never removes the active segment, or events at or
-// after the offset that Saved returns. It makes the active segment close early, so that a later call can
-// remove that segment too. A file that is shared with a snapshot takes up space until the snapshot is
-// deleted.
+// Shrink frees about the given number of bytes by removing the oldest segments, and returns the number of
+// removed segments. It is called when the disk is nearly full.
+//
+// Shrink never removes the active segment, or events at or after the offset l.Saved(). It does request an
+// early switch to a new active segment, so that a later call can remove the current one. A file that is
+// shared with a snapshot takes up space until the snapshot is deleted.
 func (l *Log) Shrink(bytes int64) (dropped int) {
 	if l.cfg.Dir == "" {
 		return 0

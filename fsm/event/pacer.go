@@ -43,8 +43,9 @@ type matcher struct {
 	err   error
 }
 
-// match reports whether f matches item, after waiting for the pacer. Requests refuse a filter that is too
-// expensive for an item, but streams do not: a stream would fail at the same event after every reconnect.
+// match waits for the pacer, and then reports whether f matches item. An ordinary request fails if its
+// filter is too expensive for an item, but match has no such limit. With a limit, a stream would fail at the
+// same event after every reconnect.
 func (m *matcher) match(f *filter.Filter, id, item string) bool {
 	if f == nil {
 		return true

@@ -44,7 +44,7 @@ type previousValues struct {
 	mu     sync.Mutex    // guards the following fields and the content of the groups
 	groups []*valueGroup // the groups in offset order; spilled groups come first
 	bytes  int           // the total size of the groups that are in memory
-	growth int           // the size of the new values written since bytes exceeded maxPreviousInMemory
+	growth int           // the payload size of the events added since maxPreviousInMemory was exceeded
 }
 
 // valueGroup holds the previous values for a range of consecutive events. It is spilled or dropped as a

@@ -10,11 +10,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// segmentReader is a position in a segment. It does not hold the file, which is passed
-// to each call, so a cursor can keep it.
+// segmentReader is a read position in a segment. The segment's file is passed to each call, so a cursor can
+// keep its segmentReader without keeping the file open.
 type segmentReader struct {
 	seg   *segment
-	next  uint64 // offset of the record that frame returns next
+	next  uint64 // the offset of the next record to return
 	buf   []byte // frames that were read but not returned yet
 	block int    // the index of the next block to read
 
@@ -85,9 +85,9 @@ func (r *segmentReader) fillBlock(f io.ReaderAt, dec *zstd.Decoder) error {
 	return nil
 }
 
-// events returns events with offsets in the range [from, last]. It stops at the first transaction boundary
-// after limit events or batchBytes. If split is set, it also stops inside a transaction, at about
-// splitBytes. The segment must contain last.
+// events returns events with offsets in the range [from, last], which must end within the segment. Once the
+// number of events reaches limit or their size reaches batchBytes, it stops at the next transaction
+// boundary. If split is true, it also stops at about splitBytes, even inside a transaction.
 func (r *segmentReader) events(
 	f io.ReaderAt, dec *zstd.Decoder, from, last uint64, limit int, split bool,
 ) ([]*Event, error) {

@@ -220,8 +220,8 @@ func (s *Staged) Commit() error {
 	return nil
 }
 
-// install renames the staging directory, which makes the restore permanent, and then moves
-// its files into place. Cursors see the new history before the old files are deleted.
+// install makes the restore permanent by renaming the staging directory. It then moves the staged files into
+// the log's directory. Cursors see the new history before the old files are deleted.
 func (s *Staged) install() error {
 	l := s.log
 	restored := filepath.Join(l.cfg.Dir, fmt.Sprintf("%s%06d", restoredName, s.first))

@@ -16,11 +16,11 @@ type ring struct {
 	high  uint64 // the newest offset in the ring
 	base  uint64 // the hash chain before the event at low
 	bytes int64
-	limit int64 // the maximum for bytes; zero means no limit
+	limit int64 // the memory limit in bytes; zero means no limit
 }
 
-// newRing returns an empty ring that holds up to size events and limit bytes. Its first event will follow
-// offset, and chain is the hash chain at offset.
+// newRing returns an empty ring whose first event will be at offset+1. size is the maximum number of events,
+// limit is the memory limit in bytes, and chain is the hash chain at offset.
 func newRing(size int, limit int64, offset, chain uint64) *ring {
 	return &ring{
 		slots: make([]atomic.Pointer[Event], max(size, 1)), limit: limit,

@@ -63,8 +63,8 @@ func (s *sealer) run(ctx context.Context) {
 	}
 }
 
-// sealNext seals the oldest full segment that is not in failed. If sealing fails, it adds the segment to
-// failed. It reports whether it found a segment to seal.
+// sealNext seals the oldest full segment, skipping the given set of failed segments. If sealing fails, it
+// adds the segment to that set. It reports whether it found a segment to seal.
 func (s *sealer) sealNext(failed map[*segment]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

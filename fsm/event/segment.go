@@ -23,8 +23,8 @@ const (
 	headerSize    = 28
 	frameHeader   = 8
 
-	// maxRecord is the largest valid length of a frame. No event is larger, because the Raft log and the
-	// limit on patches both cap a value at 64 MiB, which leaves room for the key.
+	// maxRecord is the largest valid length of a frame. Every event fits: the Raft log and the limit on
+	// patches both cap a value at 64 MiB, and the extra MiB leaves room for the key.
 	maxRecord = 65 << 20
 )
 

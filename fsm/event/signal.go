@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// wakeCost is the approximate CPU time of a stream that is woken: a read, a write
-	// to its socket, two context switches.
+	// wakeCost is the approximate CPU time that a stream uses each time it is woken. It covers reading
+	// the events, writing them to the socket, and two context switches.
 	wakeCost = 20 * time.Microsecond
 	// silentWakeCost is the approximate CPU time of a woken stream whose filter selects nothing.
 	silentWakeCost = 2 * time.Microsecond
@@ -37,8 +37,8 @@ func newSignal() *signal {
 	return &signal{raised: make(chan struct{}, 1), ch: make(chan struct{})}
 }
 
-// wait returns a channel that is closed after the next raise. The caller must check the
-// view once more before it blocks.
+// wait returns a channel that is closed after the next call of raise. The caller must check for new events
+// again before it blocks on the channel, because events might have been published just before this call.
 func (s *signal) wait() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,8 @@ func (s *signal) run(ctx context.Context) {
 	}
 }
 
-// pause sleeps for cost, the estimated CPU time of the woken streams, but for at most maxPause.
+// pause sleeps to give the woken streams time to run. The duration is their estimated CPU cost, capped at
+// maxPause.
 func pause(ctx context.Context, timer *time.Timer, cost time.Duration) {
 	d := min(cost, maxPause)
 	if d < minPause {

@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// A snapshot of the log consists of a manifest, the segments that have no sealed file
-// yet, each as a sealed segment in chunks, and the attached sealed files. All parts
-// have checksums.
+// A snapshot of the log has three parts, all of which have checksums. The first part is a manifest. The
+// second part holds the segments that are not sealed yet, which are converted to the sealed format and
+// written in chunks. The third part consists of the sealed segments, which are attached as files.
 //
 //	manifest: magic u32, version u32, head u64, chain u64, number of segments u32,
 //	          per segment: first u64, last u64, bytes of the attached file u64 (0 if in chunks),
@@ -173,7 +173,7 @@ func (c *chunkReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// exactReader reads exactly left bytes, and fails if there are fewer.
+// exactReader is like io.LimitedReader, but fails if the input ends before the limit.
 type exactReader struct {
 	r    io.Reader
 	left int64

@@ -32,7 +32,7 @@ type spillFile struct {
 type extent struct {
 	file    *os.File
 	at      int64 // the byte position in the file
-	written int64 // the same position, counted without wrapping around
+	written int64 // the byte position that the group would have if the file never wrapped around
 	size    int
 	sum     uint64
 }

@@ -133,8 +133,8 @@ func (s *Subscription) read(ctx context.Context, limit int) (Batch, error) {
 }
 
 // cutAt handles a batch in which the filter could not tell whether the reader is allowed to see an event.
-// The parameter undecided is the offset of that event, or of the start of its transaction. cutAt returns
-// the part of b before that offset, or a Gap if that part has no events.
+// The second argument is the offset of that event, or of the start of its transaction. cutAt returns the
+// part of b before that offset, or a Gap if that part has no events.
 func (s *Subscription) cutAt(b Batch, undecided uint64) Batch {
 	events := slices.DeleteFunc(b.Events, func(e *Event) bool { return e.Offset >= undecided })
 	if len(events) > 0 {

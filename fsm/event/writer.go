@@ -11,12 +11,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A segment without an index is read forward, so each block begins with a label. It is a
-// skippable frame of zstd, which decoders ignore:
+// Each block begins with a label that describes the block, so that a segment can be read from its start even
+// if it has no index yet. The label is a zstd skippable frame, which decoders ignore. Its layout is:
 //
 //	magic u32, length of the rest u32, last offset u64, hash chain after it u64,
-//	length of the compressed data u32, before compression u32, 1 if it ends inside a transaction u32,
-//	xxhash64 of the label before it and the compressed data u64
+//	length of the compressed data u32, uncompressed length u32, 1 if the block ends inside a transaction u32,
+//	xxhash64 of the preceding fields and the compressed data u64
 const (
 	labelMagic = 0x184d2a51
 	labelSize  = 44

@@ -5,9 +5,9 @@ package filter
 // typically results from a program omitting the condition's fields.
 func (f *Filter) HasEmpty() bool { return f != nil && f.root.hasEmpty(true) }
 
-// hasEmpty implements HasEmpty for the subtree at nd. The parameter counts says whether an empty object at
-// this position is reported. It is false under a single $not, for example, where an empty object excludes
-// documents instead of selecting them all.
+// hasEmpty implements HasEmpty for the subtree at nd. If nd itself is an empty object, it is reported only
+// if the argument is true. For example, the argument is false under a single $not, where an empty object
+// excludes documents instead of selecting them all.
 func (nd *node) hasEmpty(counts bool) bool {
 	switch nd.op {
 	case opObject:

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxUnsorted is the largest number of candidate rows that Selection.Page scans in arbitrary order. If
-	// more rows are missing from the cached list that is sorted by id (idOrder), it adds them to the list
-	// first.
+	// maxUnsorted is how many candidate rows may be missing from the cached list of rows sorted by id
+	// (see idOrder). Selection.Page scans the missing rows one by one. If more rows are missing, Page
+	// first adds them to the list.
 	maxUnsorted = 512
 	// rangeRows is the size of the row ranges in which a Selection reads and sorts its candidates.
 	rangeRows = 1 << 16

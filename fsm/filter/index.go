@@ -54,8 +54,8 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	return dst
 }
 
-// superset is like Rows, but does not scan the rows that the cache had no room to index. The result is
-// correct for each row < exact, and can contain false positives among the later rows.
+// superset is like Rows, but does not scan the rows that the cache had no room to index. The returned bitmap
+// is correct for the row range [0, exact). It can contain false positives among the later rows.
 func (x *Index) superset(dst Bitmap, f *Filter, n uint32, source Source) (rows Bitmap, exact uint32) {
 	dst = dst.sized(n)
 	q := queryPool.Get().(*query)
@@ -74,8 +74,8 @@ type extent struct {
 }
 
 // CheckWork returns the error of Filter.Check if f is too expensive to evaluate on any of the first n rows.
-// It ignores rows that the callback sees rejects. The check does not use the cached columns, so whether a
-// request is refused does not depend on what happens to be cached.
+// It skips a row if sees(row) is false. The check does not use the cached columns, so the state of the cache
+// cannot decide whether a request is refused.
 func (x *Index) CheckWork(f *Filter, n uint32, source Source, sees func(row uint32) bool) error {
 	if f == nil || f.Work(x.largestBelow(n, source)) <= MaxWork {
 		return nil

@@ -216,9 +216,9 @@ func isPlainNumber(text string) bool {
 	return len(digits) <= maxPlainDigits
 }
 
-// appendNumber appends the canonical form of a number: plain if that takes no
-// more than maxPlainDigits digits, else as a whole number that does not end in 0,
-// with an exponent.
+// appendNumber appends the canonical form of d. A number that fits in maxPlainDigits digits is written
+// without an exponent. Any other number is written as an integer without trailing zeros, followed by an
+// exponent. For example, 1.5e30 becomes 15e29.
 func appendNumber(dst []byte, d decimal) []byte {
 	if d.digits == "" {
 		return append(dst, '0')

@@ -264,9 +264,9 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	return nd, err
 }
 
-// isOperatorObject reports whether object is a set of operators rather than a filter. $and, $or, $not and
-// $text can occur in both. If the object contains only these, its kind cannot be determined, and the result
-// known is false.
+// isOperatorObject reports whether object is a set of operators, such as {"$gt":1}, rather than a filter,
+// such as {"a":1}. The names $and, $or, $not and $text can occur in both. If the object and its operands
+// contain no other name, the object could be either, and the second result is false.
 func isOperatorObject(object string) (yes, known bool) {
 	if kindOf(object) != kindObject {
 		return false, false

@@ -67,8 +67,8 @@ type walk struct {
 	open int
 }
 
-// object consumes the object that starts at s, at depth level, and searches it for the queries. It stops
-// early once all values are final.
+// object consumes the JSON object at the position of s, and looks up the queried paths in it. level is the
+// object's nesting depth. The scan stops early once no later member could change any of the values found.
 func (w *walk) object(s *scanner, queries []pathQuery, level int) {
 	// Declare the buffer outside the loop, so that it does not escape to the heap.
 	var few [4]pathQuery

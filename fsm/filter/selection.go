@@ -36,8 +36,8 @@ type Selection struct {
 	matches Bitmap
 }
 
-// Select returns the rows below n that are alive and match all filters, which may be nil. The ids
-// of live rows must be distinct. n and source are as in Rows.
+// Select returns a Selection of the live rows in [0, n) that match all filters. Nil filters are ignored. A
+// row is live if alive(row) is true, and live rows must have distinct ids. n and source are as in Rows.
 func (x *Index) Select(n uint32, source Source, alive func(row uint32) bool, filters ...*Filter) *Selection {
 	s := &Selection{index: x, rows: n, source: source, alive: alive, size: int(n)}
 	var chosen *node

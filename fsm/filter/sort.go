@@ -90,8 +90,8 @@ func SortByScore(f *Filter) (*Sort, error) {
 	return &Sort{fields: []sortField{{path: scoreField, descending: true}}, name: ByScore, text: f}, nil
 }
 
-// IsByScore reports whether SortByScore returned s. The order then depends on the filter,
-// too, and not on String alone.
+// IsByScore reports whether s was created by SortByScore. Such an order depends on a filter, so s.String()
+// is not enough to identify it.
 func (s *Sort) IsByScore() bool { return s != nil && s.text != nil }
 
 // String returns a name that uniquely identifies the sort order, or "" if s is nil.

@@ -49,8 +49,8 @@ func terms(doc string) iter.Seq[string] {
 // termsName is the key of the term index in Index.words. It cannot collide with a path.
 const termsName = "$terms"
 
-// Terms calls visit for each term in the rows below n that starts with prefix and is not less than from. A
-// term is the string "name:text" for a top-level string field. Terms are visited in no particular order,
+// Terms calls visit for each term in the first n rows that has the given prefix and satisfies term >= from.
+// A term is the string "name:text" for a top-level string field. Terms are visited in no particular order,
 // possibly more than once, and are valid only during the call. visit returns false if it needs neither this
 // term nor any greater term.
 func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(term string, row uint32) bool) {

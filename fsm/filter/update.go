@@ -180,7 +180,7 @@ func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error
 		i := slices.IndexFunc(edits, func(e edit) bool { return e.value != "" || e.strict && array })
 		switch {
 		case i < 0:
-			return append(dst, object...), nil // The edits only remove members, and this value has none.
+			return append(dst, object...), nil // All edits are removals, and a non-object has nothing to remove.
 		case object != "":
 			return nil, fault.New(fault.WrongType,
 				"%s cannot be changed: the value that would contain it is not an object", quote(edits[i].path))

@@ -60,9 +60,10 @@ func (t *Table) Trim(now int64) (more bool) {
 // victim returns the largest account that has an evictable row at the given time, and the queue of that
 // row. It returns nil if nothing should be evicted.
 //
-// The result spared is the number of larger accounts that were skipped because their rows are too recent to
-// evict. Smaller accounts should not lose rows because of them. When victim decides whether the table is
-// too large, it therefore counts each skipped account as no larger than the account under consideration.
+// A larger account is skipped if its rows are too recent to evict, and the third result counts the skipped
+// accounts. A small account should not lose rows just because a skipped account fills the table. So when
+// victim decides whether the table is too large, it counts each skipped account as no larger than the
+// account under consideration.
 func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
 	rest := t.ledger.bytes // the size of the table without the accounts skipped so far
 	t.ledger.bySize.Scan(func(candidate *account) bool {
@@ -116,7 +117,8 @@ func (t *Table) evict(a *account, q *queue, now int64) {
 	t.store(a, &row{key: r.key, sum: r.sum, time: now})
 }
 
-// forget removes the oldest row of q, a queue of the account a. Unlike evict, it never keeps the row's key.
+// forget removes the oldest row of q, which must belong to the given account. Unlike evict, it never keeps
+// the row's key.
 func (t *Table) forget(a *account, q *queue) {
 	r := q.pop()
 	t.index.remove(r.key)

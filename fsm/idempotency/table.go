@@ -1,9 +1,10 @@
 // Package idempotency stores the results of writes with an idempotency key, so that a
 // retry returns the first result instead of being applied again.
 //
-// Only the applying goroutine uses a Table. Which results it keeps, and for how long, is
-// a pure function of the records and the store's time. It has no readers, so nothing is
-// staged; a copy for a snapshot shares the rows, which are immutable.
+// Only the applying goroutine uses a Table. Which results the table keeps, and for how long, is a pure
+// function of the records and the store's time. No other goroutine reads the table, so changes take effect
+// at once instead of being staged. Each result is stored as an immutable row, which a snapshot can share
+// with the live table.
 //
 //	table.go    applying a record with a key
 //	key.go      the time in a key
@@ -68,9 +69,11 @@ type Table struct {
 
 	accounts btree.Map[string, *account] // the non-empty accounts, keyed by principal
 	// shared holds the rows that were stored before the first record.Bounds, when rows were not yet
-	// assigned to principals. shared.evictedUpTo, the time up to which rows may have been evicted, applies
-	// to all principals. When an empty account is deleted, that time is raised to cover the account's
-	// evictions.
+	// assigned to principals.
+	//
+	// Its evictedUpTo field applies to all principals: any row up to that time may have been evicted.
+	// When an empty account is deleted, shared.evictedUpTo is raised to at least that account's
+	// evictedUpTo, so that the account's evictions are not forgotten.
 	shared *account
 
 	encoded []byte // a reusable buffer for encoding a result
@@ -104,10 +107,9 @@ func (t *Table) Bounds() (keys, answers uint64) {
 	return uint64(t.bounds.keys), uint64(t.bounds.answers)
 }
 
-// Do applies a record with an idempotency key. For a new key, it calls apply and stores
-// the result, even a refusal, unless that is due to overload. For a known key, it returns
-// the stored result. It refuses a different record with a known key, and a key that may
-// have been evicted. Errors are fatal.
+// Do applies a record with an idempotency key. For a new key, it calls apply and stores the result. Refusals
+// are stored too, unless they are due to overload. For a known key, Do returns the stored result. Do refuses
+// the record if its key was used for a different record, or may have been evicted. Errors are fatal.
 func (t *Table) Do(
 	c *record.Change, rec *record.Idempotent, apply func() (record.Result, error),
 ) (record.Result, error) {
@@ -140,8 +142,9 @@ func (t *Table) Do(
 	return res, nil
 }
 
-// MinGroup is the number of puts and deletes from which a transaction's result can be large enough to be
-// evicted early. Only such transactions benefit from record.FormatGroups, which prevents that eviction.
+// MinGroup is the minimum number of puts and deletes that a transaction needs to benefit from
+// record.FormatGroups. That format protects the transaction's result from the early eviction of large
+// results. The result of a shorter transaction is too small to be evicted early.
 const MinGroup = largeOutcome / operationOutcome
 
 // isGroup reports whether res, whose encoding has the given size, is the result of a transaction of small
@@ -187,7 +190,7 @@ func (t *Table) evictedUpTo(own *account) int64 {
 }
 
 // payer returns the account in which a new row of the given principal is stored, and creates the account if
-// necessary. The parameter own is the principal's existing account, or nil.
+// necessary. The first argument is the principal's existing account, or nil if it has none.
 func (t *Table) payer(own *account, principal []byte) *account {
 	switch {
 	case !t.bounds.set():

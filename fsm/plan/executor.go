@@ -30,7 +30,8 @@ const (
 	workPerChange = 100
 )
 
-// needsPlan is the message by which NeedsPlan recognizes the refusal, so it must not change.
+// needsPlan is the error message for a request that lacks an up-to-date record.Plan. NeedsPlan recognizes
+// the error by this text, so the text must not change.
 const needsPlan = "the items that the filter searches change too fast: try again"
 
 // NeedsPlan reports whether apply has refused a request because its matches have to be computed in advance
@@ -80,8 +81,9 @@ type Executor struct {
 	step    int          // the index of the current operation
 	events  int          // the number of events in the entry before the current operation
 	changed changes      // the items that may differ from what the plan assumed; nil if unknown
-	// contended is true if other requests have reduced the budget, or have written to a searched collection
-	// since the plan was made.
+	// contended is true if other requests have interfered with this request. Either they have left it
+	// less than its full work budget, or they have written to a collection after this request's matches
+	// in that collection were precomputed.
 	contended bool
 }
 
@@ -111,8 +113,8 @@ func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
 // collectChanges finds the items that other requests have written since the plan was made.
 func (x *Executor) collectChanges(c *record.Change) {
 	if x.budget.limit <= leastWork {
-		// Leave the changes unknown, because reading the journal of recent writes might cost more than the
-		// whole budget.
+		// The request has only the minimum work budget, and reading the journal of recent writes
+		// might cost more than that. Leave x.changed nil, which means that the changes are unknown.
 		return
 	}
 	changed := changes{}
@@ -166,8 +168,8 @@ func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) 
 // record format in the log so far.
 func (x *Executor) Commit(c *record.Change, format uint64) {
 	x.spent, x.budget, x.plan, x.changed = 0, budget{}, nil, nil
-	// Keep the journal empty until the log reaches this format. All nodes must have the same journal, and
-	// the snapshots of older releases contain none.
+	// Keep the journal empty until the log reaches record.FormatPlans. All nodes must have the same
+	// journal, and a node that restores the snapshot of an older release gets no journal.
 	if format < record.FormatPlans {
 		x.journal.from = c.Offset
 		return

@@ -57,8 +57,8 @@ func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
 	return true
 }
 
-// apply returns the plan step for st. If any of the given later steps searches the same collection, it also
-// records the predicted writes of st.
+// apply returns the record.PlanStep for the operation st. If a later operation of the transaction searches
+// the same collection, apply also adds the predicted writes of st to the forecast.
 func (f *forecast) apply(st *step, later []step) record.PlanStep {
 	if batch, ok := st.op.(*record.VectorPutAll); ok {
 		return f.applyToBatch(batch, later)

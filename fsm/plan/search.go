@@ -125,8 +125,8 @@ func (s *search) rank(candidates iter.Seq2[string, string], n int) (hits []hit, 
 }
 
 // revise updates the matches that an earlier search has found. It returns the first n matches, or fewer if
-// the rest cannot be determined without a scan. The set changed must contain every item that was written
-// since that search, but need not contain deleted items.
+// the rest cannot be determined without a scan. The given set of ids must contain every item that was
+// written since the earlier search, but need not contain deleted items.
 func (s *search) revise(old matches, changed idSet, n int) (found matches, err error) {
 	candidates := changed
 	if id, ok := s.Filter.ID(); ok && len(changed) > 0 {

@@ -10,9 +10,8 @@ const (
 // Entry is an entry of the Raft log: the leader's time and a batch of records, which
 // are applied in order and become visible together.
 //
-// Layout, version 1: version byte, time (ms), number of records, then each record as a
-// byte string. Version 2 has the lag, which is not 0, after the time. Version 3 has the lag, the
-// stamp and the schedule after the time.
+// Layout of version 1: version byte, time (ms), number of records, then each record as a byte string.
+// Version 2 inserts a nonzero Lag after the time. Version 3 inserts Lag, Stamp and Schedule after the time.
 type Entry struct {
 	// Time is set by the leader, in Unix ms. It becomes the store's time when the entry is applied.
 	Time int64
@@ -22,8 +21,8 @@ type Entry struct {
 	// Stamp is the leader's hash of all results up to its last applied entry, which other nodes compare
 	// with their own. It is zero before FormatStamps.
 	Stamp Stamp
-	// Schedule lists the SQL requests that run in this entry, and says which of them are slow. It is empty
-	// unless the entry has a Stamp.
+	// Schedule lists the SQL requests that run in this entry, and says which of them are slow and must
+	// run in the background. It is empty unless the entry has a Stamp.
 	Schedule Schedule
 	Records  [][]byte
 }

@@ -86,8 +86,8 @@ const (
 	// FormatSQLKeys is the format from which SQL events include the primary keys of the changed rows.
 	FormatSQLKeys = 7
 
-	// FormatNoOverload is the format from which a fault.Overloaded refusal is never stored under an idempotency
-	// key, even for the kinds that are older than FormatRetryOverloaded.
+	// FormatNoOverload is the format from which a fault.Overloaded refusal is never stored under an
+	// idempotency key. It extends the rule of FormatRetryOverloaded to all kinds of records.
 	FormatNoOverload = 7
 )
 
@@ -137,12 +137,13 @@ const (
 	// the statements that the connection has run earlier.
 	FormatFullTextSettings = 8
 
-	// FormatSearchQuota is the format from which expensive single steps of SQLite's virtual machine, such
-	// as a full-text search, count toward the decision whether a request is slow.
+	// FormatSearchQuota is the format from which the work inside a single SQLite instruction, such as a
+	// full-text search, counts toward a request's cost. That cost decides whether the request runs in
+	// the background.
 	FormatSearchQuota = 8
 
-	// FormatFullIndex is the format from which SQLITE_FULL is reported with its own message. Older formats report
-	// it as excessive growth.
+	// FormatFullIndex is the format from which SQLITE_FULL is reported with its own message. Older
+	// formats use the message for a statement that grows the database too much.
 	FormatFullIndex = 8
 
 	// FormatDeepStack is the first record format for which SQLite runs on a larger stack.
@@ -169,7 +170,8 @@ const (
 	FormatTemporary = 8
 )
 
-// Format 9 (release 0.5.0) extends entries, so that nodes compare their results and agree on which SQL is slow.
+// Format 9 (release 0.5.0) adds fields to log entries. With these fields, nodes compare their results, and
+// agree on which SQL requests run in the background.
 const (
 	// FormatStamps is the format that adds Entry.Stamp and KindNoop.
 	FormatStamps = 9
@@ -195,8 +197,9 @@ const (
 
 // Format 10 (release 0.5.0) changes which results the idempotency table evicts.
 const (
-	// FormatGroups is the format from which the result of a transaction of small writes is kept for as long as its
-	// idempotency key.
+	// FormatGroups is the format from which the idempotency table keeps the result of a transaction of
+	// small writes for as long as it keeps the key. In older formats, that result can be evicted early
+	// if it is large.
 	FormatGroups = 10
 )
 

@@ -240,8 +240,8 @@ func TestEveryKindIsGolden(t *testing.T) {
 // TestFormatOfEveryKind checks that no record kind claims an older format than the format that introduced
 // it.
 func TestFormatOfEveryKind(t *testing.T) {
-	// The slice released holds the highest kind number of each earlier format. All higher kinds belong to
-	// the newest format.
+	// released[f] is the highest kind number in format f. Kinds above the last element belong to the
+	// newest format.
 	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38, 9: 40, 10: 40, 11: 40}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {

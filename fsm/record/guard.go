@@ -100,9 +100,8 @@ type Guard interface {
 	// Allows reports whether verb is permitted on item. It is permitted if the item's collection has no
 	// rules, or if a single rule allows verb and matches all the given versions of the item.
 	Allows(item Ref, verb Verbs, versions ...string) bool
-	// AmbiguousPath returns a field path that the collection's rules use, and that is ambiguous in the
-	// item's new JSON, which is passed as version. For example, "a.b" is ambiguous if it can name both a
-	// nested field and a field with a dot in its name.
+	// AmbiguousPath looks for a field path in the collection's rules that is ambiguous in the given new
+	// version of the item. For example, the path "a.b" is ambiguous in {"a.b":1,"a":{"b":2}}.
 	AmbiguousPath(item Ref, version string) (path string, ok bool)
 	// Conceals reports whether the existence of item must be hidden from the client. That is the case if
 	// the client may not read the item, and could not discover it by creating an item with the same id.

@@ -1,7 +1,7 @@
 package record
 
-// Plan lists the items that a request's updates and deletes by filter match. The proposing node searches
-// for them in advance, outside apply, and sends the plan in a Versioned record.
+// Plan holds precomputed matches for a request that updates or deletes items by filter. The proposing node
+// searches for the matches in advance, outside apply, and sends the plan in a Versioned record.
 //
 // Layout: offset, time, number of steps, then for each step: model, collection, complete, ids, writes.
 type Plan struct {

@@ -21,9 +21,10 @@ type Queued struct {
 // Layout, if After is set: After, number of drafts, then the position, op and data of each draft. Done
 // follows if it is set.
 type SQLProgress struct {
-	// Done is set for a commit. It is the SQLPosition.Chain of the last step that the proposing node has
-	// run without exceeding a limit. If the transaction began before FormatScheduled, Done is the number of
-	// steps that the node has run.
+	// Done is set only for a commit, and says how far the proposing node has run the transaction without
+	// exceeding a limit. It is the hash (SQLPosition.Chain) of the steps up to that point. If the
+	// transaction began before FormatScheduled, Done is instead the number of steps that the node has
+	// run.
 	Done Optional
 	// After is the position of the last step whose result the client has received. It is zero if the client
 	// did not send a position.
@@ -104,8 +105,8 @@ func DecodeQueued(rec []byte) (Queued, error) {
 
 func (r *Reader) sqlProgress() (p SQLProgress) {
 	ahead := *r
-	// If only p.Done is set, the progress is encoded as a single varint. Any longer input must begin with
-	// p.After.
+	// No flag says whether p.After is present, so look ahead. If only one varint remains, that varint is
+	// p.Done. Any longer input begins with p.After.
 	if ahead.Uint("progress"); ahead.Len() > 0 {
 		p.After, p.Drafts = r.sqlDrafts()
 	}

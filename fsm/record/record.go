@@ -46,8 +46,7 @@ func Validate(r Record) error { return r.validate() }
 // Encode returns the encoded record in newly allocated memory.
 func Encode(r Record) []byte { return r.Append(make([]byte, 0, r.size())) }
 
-// overhead is the maximum size of an encoded record, or of an item in one, without its
-// byte strings.
+// overhead is the maximum encoded size of a record or of a batch item, not counting its byte strings.
 const overhead = 48
 
 // MaxBatch is the maximum number of operations in a batch. It is part of the format;

@@ -42,7 +42,7 @@ type Result struct {
 type resultFields uint16
 
 const (
-	borrowed        resultFields = 1 << iota // the record returns a result of another kind
+	borrowed        resultFields = 1 << iota // returns another kind's result, as a Versioned wrapper does
 	headerOnly                               // encodes only the header
 	withRevision                             // encodes Revision and ExpiresAt
 	withValue                                // encodes Value

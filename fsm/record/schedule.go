@@ -17,7 +17,7 @@ type Turn struct {
 // change.
 type Verdict uint8
 
-// The possible outcomes of a rehearsal.
+// These are the possible outcomes of the leader's trial run of an SQL request.
 const (
 	// VerdictKept means that the request was quick and succeeded in the leader's trial run, so the
 	// following requests were tried with its changes in place.
@@ -50,9 +50,11 @@ func (r *Reader) schedule() (s Schedule) {
 	return s
 }
 
-// SQLAbort refuses a slow SQL request that the leader could not finish, usually because the request
-// exceeded a limit on the leader. From FormatSQLLimits on, an operator can also use it to end any
-// transaction that holds the SQL write lock. Layout: kind, transaction, step, result as a byte string.
+// SQLAbort ends an SQL request that is running in the background, and refuses it. It is proposed when the
+// leader could not finish the request, usually because the request exceeded a limit there. From
+// FormatSQLLimits on, an operator can also use it to end any transaction that holds the SQL write lock.
+//
+// Layout: kind, transaction, step, result as a byte string.
 type SQLAbort struct {
 	Transaction uint64
 	Step        uint64 // how many SQL records of the request precede the refused record

@@ -1,8 +1,10 @@
 package record
 
-// Selection lists the matches of a delete by filter. Nodes of record format 7 propose it ahead of the
-// delete, so that the delete need not scan. It does not affect results, and this version ignores it.
-// Layout: kind, delete as a byte string, offset, last, number of ids, ids.
+// Selection lists the items that match the filter of an upcoming delete. Only releases whose newest record
+// format is 7 propose it, so that the delete need not scan the collection. A Selection does not affect
+// results, and this release ignores it.
+//
+// Layout: kind, Delete as a byte string, Offset, Last, number of ids, ids.
 type Selection struct {
 	Delete []byte // a record of KindDocDelete or KindVectorDeleteMatching
 	Offset uint64

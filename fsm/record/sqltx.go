@@ -100,17 +100,18 @@ func stepFrees(rec []byte) bool {
 	return err == nil && (s.Op != StepExec || onlyDeletes(s.Data))
 }
 
-// SQLAdvance advances the queue of requests that wait for the SQL write lock. Nodes propose it on their
-// own, not on behalf of a client. Layout: kind, waiter, number of ends, then the transaction and the
-// activity of each end.
+// SQLAdvance advances the queue of requests that wait for the SQL write lock. Nodes propose it on their own,
+// not on behalf of a client.
+//
+// Layout: kind, Withdraw, length of Ends, then the Transaction and Activity fields of each SQLEnd.
 type SQLAdvance struct {
-	// Withdraw is the Queued.Waiter of a request to remove from the queue because its client has gone, or
-	// zero.
+	// Withdraw, if not zero, removes a request from the queue because its client has gone. It holds the
+	// request's Queued.Waiter.
 	Withdraw uint64
 	Ends     []SQLEnd
 }
 
-// SQLEnd rolls back an idle transaction, or completes a slow request.
+// SQLEnd rolls back an idle transaction, or completes a request whose SQL has run in the background.
 type SQLEnd struct {
 	Transaction uint64
 	// Activity is the number of steps that the transaction had when the SQLEnd was proposed. The SQLEnd has

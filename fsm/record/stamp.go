@@ -1,8 +1,8 @@
 package record
 
-// Stamp summarizes everything that a node has computed up to an entry. The leader writes the stamp of its
-// last applied entry into the next entry, and every node that applies the log compares it with its own.
-// Layout: index, offset, hash.
+// Stamp summarizes everything that a node has computed up to a log entry. The leader writes the stamp of its
+// last applied entry into the next entry. Every node that applies the log compares the leader's stamp with
+// the stamp that it has computed itself. Layout: index, offset, hash.
 type Stamp struct {
 	Index  uint64 // the index of the entry; 0 means that there is no stamp
 	Offset uint64 // the offset of the newest event after the entry

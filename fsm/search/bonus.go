@@ -178,8 +178,8 @@ func (r *reader) match(t *text.Token) (matches, joins positions) {
 	return matches, joins
 }
 
-// findPairs records in r.scales which pairs of query words occur in the current string. Any word may take
-// the place of a stop word.
+// findPairs records in r.scales which pairs of neighboring query words occur in the current string. A stop
+// word between the two words matches any word, so the query "king of spain" finds a pair in "king in spain".
 func (r *reader) findPairs(scale float64) {
 	// next holds the positions of the query words that would complete a pair if they came next in the
 	// string.

@@ -8,11 +8,12 @@ import (
 // contains all query words (see stringBonus). It uses only the index, and does not read the rows. Its
 // arrays are reset to zero after each window.
 type stringBounds struct {
-	// sums holds each row's bonus on the assumption that one of its strings equals the query: the sum of
-	// the best stringScore of every query word.
+	// sums holds the bonus that each row would get if one of its strings were equal to the query text.
+	// Each query word adds its best stringScore to that bonus.
 	sums [text.WindowRows]int64
-	// missing holds, for each row, the lengths in words that a string with all query words cannot have. A
-	// length is ruled out if some query word occurs in no string of that length.
+	// missing holds, for each row, a set of string lengths, counted in words. Length n is in the set if
+	// some query word occurs in none of the row's n-word strings. No string of that length can then
+	// contain all query words.
 	missing [text.WindowRows]lengths
 	// The remaining fields are scratch space for the clause being processed.
 	scores  [text.WindowRows]int64
@@ -43,9 +44,9 @@ func (b *stringBounds) add(dst *[text.WindowRows]int64, bounded *text.Set, s *Se
 		}
 	}
 	for row := range bitmap(&rows).All {
-		// A string whose word count differs from the query's normally gets only part of the bonus. A
-		// compound, such as "wifi" for "wi fi", makes the counts incomparable, so assume the full bonus for
-		// such a row.
+		// A string normally gets only part of the bonus if it has more or fewer words than the
+		// query. With a compound, however, the word counts can differ in a full match, as when
+		// "wifi" matches "wi fi". So assume the full bonus for a row that matches a compound.
 		closeness := 1.0
 		if !bitmap(&compounds).Contains(row) {
 			closeness = s.query.maxCloseness(^b.missing[row])

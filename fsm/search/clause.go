@@ -88,9 +88,9 @@ func (c *clause) has(by relation) bool {
 	return by == byStem && c.stems != stems{} || by == byTypo && c.maxTypos > 0
 }
 
-// share returns the fraction of the score that word, in lower case and without accents, earns for the
-// pattern: exactShare if they are equal, prefixShare if the pattern is a prefix search that word begins
-// with, and 0 otherwise.
+// share returns the fraction of the pattern's score that the given word earns. The word must be in lower
+// case and without accents. The result is exactShare if the word equals the pattern, prefixShare if p.prefix
+// is set and the word begins with the pattern, and 0 otherwise.
 func (p *pattern) share(word string) float64 {
 	switch {
 	case word == p.folded:

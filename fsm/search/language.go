@@ -86,8 +86,9 @@ func (l *language) isStopWord(term string) bool {
 	return l != nil && strings.Contains(l.stopWords, " "+spelling+" ")
 }
 
-// stems holds two folded stems of a term, computed without and with its accents, because stemmers need the
-// accents but people often omit them. Two terms are forms of the same word if they share a stem.
+// stems holds two stems of a term: one computed from the term without its accents, and one from the term
+// with its accents. Both are needed because stemmers rely on accents, but people often omit them. The stems
+// are stored in lower case and without accents. Two terms are forms of the same word if they share a stem.
 type stems [2]string
 
 func (s stems) overlap(o stems) bool {

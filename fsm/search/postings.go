@@ -51,9 +51,9 @@ func (s *Search) occurs(c *clause, asPrefix bool) bool {
 }
 
 // lookUp finds the index terms that match each query word in the given window of rows, and updates the
-// words' row counts. Of the words that count toward the score, the first result holds the live rows that
-// contain at least one, and the second result the live rows that contain all. lookUp must be called for the
-// windows in order.
+// words' row counts. It returns two sets of live rows: the rows that contain at least one query word, and
+// the rows that contain every query word. Both sets ignore the words that do not count toward the score.
+// lookUp must be called for the windows in order.
 func (s *Search) lookUp(window int) (some, every text.Set) {
 	w := &s.windows[window]
 	copy(every[:], w.live)

@@ -15,8 +15,8 @@ const (
 	maxWords     = 4096
 
 	maxFields = 64
-	// maxTyped is the number of leading query words whose order affects the score. It equals the number of
-	// bits in the type positions.
+	// maxTyped is the number of leading query words whose order affects the score. A set of word
+	// positions is stored in a uint32, with one bit for each of these words.
 	maxTyped = 32
 	// maxRead is the maximum number of matching documents that are read to compute a word order bonus. If
 	// there are more, the search reads the documents for which the base score plus an upper bound on the
@@ -50,7 +50,7 @@ type Query struct {
 	phrases  []phrase
 	// typed holds the first maxTyped words of the text in order, omitting excluded words.
 	typed []typedWord
-	// cut is set if the text has more words than fit in typed.
+	// cut is true if Query.typed is incomplete, because the text has more than maxTyped words.
 	cut   bool
 	ranks bool
 	all   bool

@@ -24,11 +24,13 @@ type boundedClause struct {
 	*clause
 	// limit is the clause's maxScore.
 	limit float64
-	// pairs lists the pairs of neighboring query words that consist of this word and either itself or a
-	// word that comes earlier in scorer.clauses.
+	// pairs lists the pairs of neighboring query words that are scored with this clause. Each pair
+	// belongs to whichever of its two words comes later in scorer.clauses. A repeated word can form a
+	// pair with itself.
 	pairs []boundedPair
-	// rest is the most that this clause and all later clauses can add to the score of a row, excluding
-	// stringBonus. The field alone is the same bound for a row that contains none of the earlier clauses.
+	// These two fields are upper bounds on what this clause and all later clauses can add to a row's
+	// score, excluding stringBonus. The first bound holds for any row. The second holds for a row that
+	// contains none of the earlier clauses.
 	rest, alone int64
 	// found holds the candidate rows of the current window that contain the clause.
 	found text.Set

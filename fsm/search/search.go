@@ -83,9 +83,10 @@ func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Sea
 }
 
 // findVariants finds the inflections, typo corrections and compounds that match each query word. Typos are
-// corrected only if no form of the word occurs in the collection. If, in addition, the word is unfinished
-// and no word in the collection begins with it, it also matches words whose beginning differs from it by
-// one typo.
+// corrected only if no form of the word occurs in the collection.
+//
+// If such a word is still being typed, and no word in the collection begins with it, it is also treated as a
+// prefix with one typo. For example, "elepj" then matches "elephant".
 func (s *Search) findVariants(ctx context.Context) error {
 	for _, by := range []relation{byStem, byTypo} {
 		var related []*clause

@@ -39,8 +39,8 @@ type contents struct {
 	bytes   int64
 }
 
-// stemIndex maps stems to the terms of a lexicon. It is built incrementally, and the field terms counts the
-// terms stemmed so far.
+// stemIndex maps stems to the terms of a lexicon. It is built incrementally, and stemIndex.terms is the
+// number of terms that have been stemmed so far.
 type stemIndex struct {
 	terms  int
 	byStem map[string][]string
@@ -145,8 +145,8 @@ func (x *contents) missing(blocks []*text.Block) *text.Block {
 	return nil
 }
 
-// covers reports whether the lexicon includes all the given blocks, apart from partial blocks. If l is not
-// nil, all terms must also have been stemmed for that language.
+// covers reports whether the lexicon includes the terms of all the given blocks, ignoring blocks that are
+// marked Partial. If a language is given, all terms must also have been stemmed for that language.
 func (x *contents) covers(blocks []*text.Block, l *language) bool {
 	return x.missing(blocks) == nil && (l == nil || x.stemmed[l].terms == len(x.terms))
 }

@@ -168,9 +168,9 @@ func (s *Store) Commit(index uint64) error {
 	return nil
 }
 
-// Next prepares the store for the next entry after Commit. It begins a new SQLite transaction and runs any
-// pending maintenance task. If the entry has opened a Lane, Next starts running that lane's SQL in the
-// background.
+// Next is called after Commit, and prepares the store for the next entry. It begins a new SQLite transaction
+// and runs any pending maintenance task. If the committed entry has set up SQL to run in the background (see
+// Lane), Next starts that SQL.
 func (s *Store) Next() error {
 	if s.committed {
 		s.committed = false

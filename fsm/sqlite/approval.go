@@ -58,8 +58,8 @@ func (s *Store) Decline(apply func(Runner)) (reached bool) {
 }
 
 // rerunApproved handles background SQL that has exceeded a cost limit on this node, although the log says
-// that it succeeded on another node. It rolls the current Lane back, runs the same steps in a new Lane
-// without limits, and waits for them to finish.
+// that it succeeded on another node. It rolls the SQL back, runs it again in the background without limits,
+// and waits for it to finish.
 func (s *Store) rerunApproved() error {
 	exceeded := s.lane
 	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits",
@@ -74,9 +74,9 @@ func (s *Store) rerunApproved() error {
 	return s.lane.finish(s.waiting)
 }
 
-// AbortLane rolls back the slow request that is running in the background, without waiting for it to
-// finish. The returned Runner supplies the results of the request's records: the record with the index
-// a.Step gets a.Refusal, and earlier records get empty placeholder results, which no client sees.
+// AbortLane rolls back the request that is running in the background, without waiting for it to finish. The
+// returned Runner supplies the results of the request's records. Record number a.Step gets the result
+// a.Refusal. Earlier records get empty placeholder results, which no client sees.
 func (s *Store) AbortLane(a *record.SQLAbort) (Runner, error) {
 	if a.Step >= uint64(len(s.lane.steps)) {
 		return Runner{}, corrupt("an abort names a step that the request does not have")

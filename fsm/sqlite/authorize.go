@@ -121,8 +121,8 @@ func (a *authorizer) explain(err error) error {
 	return err
 }
 
-// authorize implements SQLite's callback. The meaning of the names depends on the
-// action.
+// authorize implements SQLite's authorizer callback. The meaning of name3rd and name4th depends on the
+// action. For AUTH_READ, for example, they name a table and a column.
 func (a *authorizer) authorize(
 	action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string,
 ) sqlite3.AuthorizerReturnCode {

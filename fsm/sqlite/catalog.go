@@ -20,7 +20,7 @@ const openSteps = 200
 
 // catalog is the per-connection state of the virtual catalog tables.
 type catalog struct {
-	off  bool // true if the replay log is not hidden
+	off  bool // true if the catalogs show the internal replayTable instead of hiding it
 	used bool // true if the statement being compiled reads a virtual catalog table
 }
 
@@ -125,8 +125,8 @@ func (k *listingCursor) Next() error {
 	return k.rows.Err()
 }
 
-// sameTable reports whether the parameters name and listed refer to the same table. The value of listed
-// comes from PRAGMA table_list, which reports sqlite_master as sqlite_schema.
+// sameTable reports whether two names refer to the same table. The second name comes from PRAGMA table_list,
+// which reports sqlite_master as sqlite_schema.
 func sameTable(name, listed string) bool {
 	return strings.Replace(syntax.FoldName(name), "sqlite_master", "sqlite_schema", 1) == syntax.FoldName(listed)
 }
@@ -186,9 +186,9 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 	c.authorizer.onSelect = nil
 	reveal()
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "no such column: sqlite_") {
-		// The statement may use both aliases of the schema table, as in "SELECT sqlite_master.name FROM
-		// sqlite_schema". SQLite resolves that only for the real schema table, so compile again without the
-		// redirection.
+		// The statement might use both names of the schema table, as in "SELECT sqlite_master.name
+		// FROM sqlite_schema". SQLite accepts that for the real schema table, but not for the
+		// virtual table that stands in for it. So compile the statement again with the real table.
 		stmt, err = c.compile(sql)
 		return stmt, true, err
 	}

@@ -186,8 +186,8 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	l.c.db.PreUpdateHook(nil)
 	defer l.c.db.PreUpdateHook(l.row)
 	s, err := l.c.newStatement(sql)
-	// The DELETE also writes to other tables. Do not use a statement that was compiled without the hook,
-	// because a trigger could then truncate one of those tables without reporting its rows.
+	// Discard s if the DELETE also writes to other tables. s was compiled without the preupdate hook, so
+	// a trigger could truncate one of those tables without reporting the deleted rows.
 	if err == nil && l.keyed && len(s.writes) > 1 {
 		return nil, s.Close()
 	}

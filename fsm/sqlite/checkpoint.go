@@ -63,8 +63,9 @@ func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
 	return k
 }
 
-// committed is called after each commit with the number of pages in the WAL. large is true if a lane has
-// written at least largePages. The result reports whether the writer must run a checkpoint itself.
+// committed is called after each commit with the number of pages in the WAL. The second argument is true if
+// the commit ends background SQL (see Lane) that has written at least largePages pages. The result reports
+// whether the writer must run a checkpoint itself.
 func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 	if pages < k.pages {
 		k.pages, k.lastWake, k.due = 0, 0, 0 // the WAL has restarted
@@ -107,9 +108,9 @@ func (k *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint
-// copies the whole WAL, the callback complete receives the number of pages in the WAL, before the
-// checkpointer does anything else.
+// request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint copies
+// the whole WAL, the given callback is called with the number of pages in the WAL. The callback runs before
+// the checkpointer does anything else.
 func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
 	done := make(chan error, 1)
 	select {

@@ -148,7 +148,8 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	return files, c.removeStale()
 }
 
-// isOversized reports whether a snapshot may hold a copy that is much larger than a database of this size.
+// isOversized reports whether the database has shrunk so much that a retained snapshot might hold a much
+// larger copy of it. size is the current size of the database.
 func (c *chunkedCopy) isOversized(size int64) bool {
 	largest := c.largest.Load()
 	return largest-size >= max(chunkBytes, largest/16)
