@@ -26,7 +26,8 @@ type sqlClient struct {
 	marks []int                    // len(rows) at each savepoint
 }
 
-// sqlModel runs random clients, and computes the table from the results alone.
+// sqlModel runs random clients. It derives the expected rows of the SQL table only from the results that the
+// clients receive.
 type sqlModel struct {
 	*sqlLog
 	random    *rand.Rand
@@ -133,7 +134,7 @@ func (m *sqlModel) step(clients []*sqlClient) {
 func TestSQLTransactionsModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
-		format := record.FormatVersioned - seed%2 // the older format is upgraded halfway
+		format := record.FormatVersioned - seed%2 // Odd seeds start in an older record format, and upgrade halfway.
 		m := &sqlModel{sqlLog: newSQLLogOf(t, format, onDisk(t.TempDir())), random: rand.New(rand.NewPCG(seed, 0)), committed: map[uint64][]int{}}
 		clients := []*sqlClient{{}, {}, {}, {}}
 		dir := t.TempDir()

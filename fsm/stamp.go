@@ -11,8 +11,8 @@ import (
 // that wrote the entry. It does not tell which node is right. The entry is not applied, so the stores can
 // still be read and written to a snapshot.
 type Disagreement struct {
-	Leader   record.Stamp // the stamp in the entry
-	Own      record.Stamp // the stamp of this node at the same index
+	Leader   record.Stamp // the leader's hash of its results, taken from the log entry
+	Own      record.Stamp // this node's hash of its results at the same log index
 	Verified uint64       // the last offset at which this node's results matched the leader's, or 0
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // TestStampExposesAnotherValue gives one node a log in which a written value was altered. The node must
-// detect the difference when the next entry brings the leader's hash of the results, even if it is restored
-// from a snapshot in between.
+// detect the difference when the next entry brings the leader's hash of the results. This must work even if
+// the node is restored from a snapshot just before that entry.
 func TestStampExposesAnotherValue(t *testing.T) {
 	t.Parallel()
 	script := func(sql string) func(*sqlLog) {
@@ -89,8 +89,8 @@ func TestOneNoopClosesTheLog(t *testing.T) {
 		unstamped bool
 	}{
 		{put("a", "1"), true},
-		// The first no-op has no stamp itself. It raises the record format, so that later entries have
-		// stamps.
+		// The first no-op does not yet carry a stamp (the leader's hash of its results). It raises the record
+		// format, so that later entries carry stamps.
 		{record.Noop{}, true},
 		{record.Noop{}, false},
 		{put("a", "2"), true},

@@ -11,7 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// txTwin is a reference model of the store: maps, which are copied for a rollback.
+// txTwin is a reference model of the store. It keeps the data in maps, and copies the maps so that it can
+// roll a transaction back.
 type txTwin struct {
 	items  map[string]txItem
 	last   map[string]uint64 // the last revision of every key, including deleted keys

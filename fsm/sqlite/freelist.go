@@ -68,8 +68,9 @@ func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks
 	return leaves, trunks, nil
 }
 
-// punchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have been
-// complete, so that no reader and no recovery needs an earlier version, and no checkpoint may run meanwhile.
+// punchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have
+// been complete, so that neither a reader nor crash recovery needs the former content of those pages. No
+// checkpoint may run during the call.
 func punchFreePages(path string) error {
 	f, err := durable.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 const (
 	// minUnsorted is the number of pages that may enter or leave the free list before it is sorted again.
 	minUnsorted = 4096
-	// maxLeaves is the number of leaves that SQLite puts into a trunk.
+	// maxLeaves is the number of free pages (leaves) that SQLite lists in one trunk page of the free list.
 	maxLeaves = (pageSize-8)/4 - 8
 )
 
@@ -59,7 +59,7 @@ func (h *host) sortFreeList() error {
 		if left--; left > 0 && len(group) <= maxLeaves {
 			continue
 		}
-		slices.Reverse(group) // The page that is needed last becomes the trunk.
+		slices.Reverse(group) // The page that the vacuum needs last becomes the trunk page, which lists the others.
 		if err := h.appendTrunk(previous, page, group[1:]); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ const (
 const (
 	sharedPager = 0 // offset of BtShared.pPager
 	getReadOnly = 2 // PAGER_GET_READONLY
-	rtreeByID   = 1 // the plan of an R*Tree that finds a row by its id
+	rtreeByID   = 1 // the number of the R*Tree query plan that looks up a row by its id
 
 	cursorTable     = 0  // offset of sqlite3_vtab_cursor.pVtab
 	tableConfig     = 12 // offset of Fts5Table.pConfig
@@ -41,7 +41,7 @@ type hiddenWork struct {
 	virtual      bool // count searches of virtual tables
 	pages        bool
 	commands     bool   // count FTS5 commands toward maxSteps; see commandSteps
-	scansWritten bool   // multiply steps by writtenScanFactor
+	scansWritten bool   // the statement reads a table that it also writes; see writtenScanFactor
 	program      uint32 // the address of the statement whose operands are counted, or 0
 }
 

@@ -14,10 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// image reads the pages of a database file as of one moment, concurrently with writes. The
-// caller must keep a read transaction of that moment open. It prevents the writer from
-// restarting the WAL, and lets checkpoints overwrite only pages that the image reads from the
-// WAL.
+// image reads the pages of a database file as of one moment, concurrently with writes. The caller must keep a
+// read transaction open that began at that moment. That transaction prevents the writer from restarting the
+// WAL. It also restricts checkpoints: in the database file, they can overwrite only the pages that the image
+// reads from the WAL instead.
 type image struct {
 	db, wal    *os.File
 	pages      uint32           // number of pages of the database

@@ -46,7 +46,7 @@ type Step struct {
 // the same on every node, no matter when the node runs them, unless a step exceeds a cost limit (see
 // Excess). The exported methods are safe for concurrent use.
 type Lane struct {
-	slowRequest bool // true if the lane runs a single slow request, not a client's transaction
+	slowRequest bool // true for a single request that is too slow for apply; false for a client's transaction
 	approved    bool // true if the steps run without cost limits
 
 	readers       *readers
@@ -78,7 +78,7 @@ type Outcome struct {
 	Ended  bool       // the transaction is rolled back
 	Excess *Excess    // set if this step or an earlier step has exceeded a limit on this node
 
-	changes   *record.SQLChanges // the changed rows; set only for the steps of a slow request
+	changes   *record.SQLChanges // the changed rows; set only if Lane.slowRequest is true
 	needed    bool               // true if apply will read Result, so that it must not be evicted
 	unchecked bool               // foreign keys were off, so the commit must check all tables
 }
@@ -89,7 +89,7 @@ type Outcome struct {
 type Excess struct {
 	Step   uint64 // the zero-based index of the step
 	Op     record.SQLStepOp
-	Result record.Result // the refusal
+	Result record.Result // the result that refuses the step for exceeding the limit
 }
 
 func newLane(readers *readers, steps []Step) *Lane {
@@ -214,7 +214,8 @@ func (l *Lane) fail(err error) {
 	})
 }
 
-// failure returns the local failure of a step or query, if any.
+// failure returns the error with which this machine has failed during a step or query. It returns
+// ErrLaneClosed for a Lane that was closed, and nil for a working Lane.
 func (l *Lane) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -53,8 +53,8 @@ func wantCommitted(t *testing.T, s *Store, rows int64) {
 	}
 }
 
-// TestCommitAwaitsRepetition checks that a commit waits while the lane repeats its steps on a new
-// connection, as it does after a query has run out of memory.
+// TestCommitAwaitsRepetition checks that a commit waits while the transaction's steps run again on a new
+// connection. Such a rerun happens after a query has run out of memory.
 func TestCommitAwaitsRepetition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,12 +73,13 @@ func TestCommitAwaitsRepetition(t *testing.T) {
 	})
 }
 
-// TestLaneQueryChecksSpace checks that a query in a lane is refused before it fills the disk, which would
-// stop the node. The transaction's writes must still succeed.
+// TestLaneQueryChecksSpace checks that a query within a write transaction is refused before it fills the
+// disk, because a full disk would stop the node. The transaction's writes must still succeed.
 func TestLaneQueryChecksSpace(t *testing.T) {
 	t.Parallel()
 	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
-	// Only the reserve is free. The commit needs the reserve if its step takes longer than LongStep.
+	// Simulate a disk on which only the node's reserve of space is free. Writes to the reserve must be
+	// allowed, because the commit needs them if the INSERT takes longer than LongStep.
 	s, l := testLane(t, func(_ int64, usesReserve bool) error {
 		if usesReserve {
 			return nil
@@ -94,8 +95,9 @@ func TestLaneQueryChecksSpace(t *testing.T) {
 	wantCommitted(t, s, 1000)
 }
 
-// TestLaneQuerySetsNoPragma checks that a query in a lane cannot set a pragma, not even a pragma that takes
-// effect during compilation. Only one node runs a query, so the replicas would diverge.
+// TestLaneQuerySetsNoPragma checks that a query within a write transaction cannot set a pragma, not even a
+// pragma that takes effect during compilation. Only one node runs a query, so a changed setting would make
+// the replicas diverge.
 func TestLaneQuerySetsNoPragma(t *testing.T) {
 	t.Parallel()
 	s, l := testLane(t, nil, "CREATE TABLE t(x)")
@@ -181,8 +183,9 @@ func TestLargeCommitIsCheckpointed(t *testing.T) {
 	})
 }
 
-// TestFailedLane checks that a panic in a step does not end the process. The panic becomes the error of the
-// entry that ends the transaction, and a restore that stops before that entry can discard the lane.
+// TestFailedLane checks that a panic in background SQL does not end the process. The panic becomes the error
+// of the log entry that ends the transaction. A restore that stops before that entry must be able to drop the
+// transaction with DiscardLane.
 func TestFailedLane(t *testing.T) {
 	t.Parallel()
 	for _, discard := range []bool{false, true} {

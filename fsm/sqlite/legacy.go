@@ -14,7 +14,8 @@ type Reading struct {
 	Random    bool // true if the request has drawn random numbers, which depend on when and how it runs
 }
 
-// An Override forces a request whose Reading was uncertain to count as quick or as slow.
+// An Override forces a request to count as quick or as slow. It is meant for requests that nodes may have
+// classified differently; see Reading.Uncertain.
 type Override uint8
 
 // These are the possible values of an Override.
@@ -26,11 +27,11 @@ const (
 	OverrideSlow
 )
 
-// operandCount tracks the cost of large operands, which is the part of a quota that can differ between
-// connections.
+// operandCount tracks the extra steps that a request is charged for operating on large values. This is the
+// part of a request's cost that can differ between connections.
 type operandCount struct {
 	waived  bool
-	sampled bool // true if the statement's registers were inspected
+	sampled bool // true if the size of any operand was measured
 	charged bool // true if an operand was large enough to add to the cost
 }
 
@@ -44,8 +45,8 @@ func (o *operandCount) charge(bytes int) int {
 	return bytes / movedPerStep
 }
 
-// Quickly calls the function apply with a Runner that is limited to quickSteps, and reports whether the
-// request has exceeded that quota.
+// Quickly runs a request under a quota of quickSteps. It passes a Runner with that quota to the given
+// callback, and reports whether the request has exceeded the quota.
 func (s *Store) Quickly(override Override, apply func(Runner)) Reading {
 	q := &quota{operands: operandCount{waived: override == OverrideQuick}}
 	if override == OverrideSlow {

@@ -35,8 +35,8 @@ const (
 	// maxNameBytes limits the total size of the column names that a record returns, and of the table names
 	// in an event. It is below the event log's maximum record size.
 	maxNameBytes = 60 << 20
-	// maxGrowth is how many bytes the tables may grow by in one entry. The documented limit is
-	// half of it.
+	// maxGrowth is the number of bytes by which the tables may grow in one entry. The documentation promises
+	// users only half as much.
 	maxGrowth = 1 << 30
 )
 
@@ -86,8 +86,8 @@ func (w *writer) newBudget() *budget {
 	if w.approved {
 		left.lift()
 	}
-	// A trusted transaction gets no step limit here. The internal statements still end, because their work
-	// is bounded by the size of the tables.
+	// In a transaction with record.SQLLimits.Trusted, internal statements have no step limit. They cannot run
+	// forever, because their work is bounded by the size of the tables.
 	if w.trusted {
 		left.setSteps(endlessSteps)
 	}

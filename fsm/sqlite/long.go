@@ -86,7 +86,8 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 	return context.WithValue(ctx, queryLimitsKey{}, limits)
 }
 
-// queryBudget returns the budget of a query. The caller must release its time slice.
+// queryBudget returns the budget of a query. When the query ends, the caller must call budget.slice.release,
+// so that other queries can use the CPU.
 func (r *Reader) queryBudget(ctx context.Context) *budget {
 	left, now := newBudget(), time.Now()
 	left.Context = ctx

@@ -38,7 +38,8 @@ func functionName(entry any) string {
 	return strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm")
 }
 
-// metered returns a wrapper of entry that counts its work, or nil if none is needed.
+// metered wraps an element of the engine's function table so that the function's work is counted. It returns
+// nil if the function needs no wrapper.
 func (h *host) metered(name string, entry any) any {
 	switch call := entry.(type) {
 	case func(int32, int32, int32):

@@ -10,13 +10,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// A few thousand writes to random rows change every chunk of a large database. Instead of
-// rewriting the file of a full chunk, patches may therefore be appended to it:
+// Snapshots store the database in chunks, one file per chunk. A few thousand writes to random rows change
+// every chunk of a large database. To avoid rewriting the file of a full chunk, a snapshot may append each
+// changed page to that file as a patch:
 //
-//	patch: index of a page in the chunk u32, little endian; the page
+//	patch: index of the page in the chunk (u32, little endian), content of the page
 //
-// Later patches replace earlier ones. Each snapshot records the length of the file, so older
-// snapshots are not affected.
+// A later patch replaces earlier patches of the same page. Each snapshot records the length of the file, so
+// appending does not affect older snapshots.
 const (
 	patchBytes = 4 + pageSize
 	// maxPatches limits the number of patches in a chunk file, after which the file is rewritten. With this

@@ -11,8 +11,9 @@ import (
 // connection.
 const maxPins = 256
 
-// pinMargin is the free disk space, beyond the node's reserve, below which the old database versions that
-// transactions read (see Pin) are released. While they are kept, the WAL cannot restart and keeps growing.
+// pinMargin is the free disk space, on top of the node's reserve, that is required to keep old database
+// versions readable for transactions (see Pin). The WAL cannot restart while such versions are kept, so it
+// keeps growing. With less free space, the versions are released.
 const pinMargin = 32 << 20
 
 // Pin keeps a version of the database readable after later commits. It is safe for concurrent use.

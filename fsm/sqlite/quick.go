@@ -30,8 +30,8 @@ var errSlow = fault.New(fault.Overloaded, "the statement continues in the backgr
 // quota counts the steps of a request. A nil quota has no limit.
 type quota struct {
 	used     int
-	running  int       // lower bound of the steps of the current statement
-	deadline time.Time // zero outside a rehearsal
+	running  int       // a lower bound on the VM steps that the running statement has taken so far
+	deadline time.Time // set only during the leader's trial run; see Rehearsal
 	operands operandCount
 }
 

@@ -163,8 +163,8 @@ func (r *Reader) connect() (err error) {
 // always returns a row, because the schema contains at least the store's internal table.
 const sqlPinSnapshot = "SELECT 1 FROM sqlite_schema"
 
-// Begin starts a read transaction that lasts until Close. The caller holds the lock that
-// excludes commits, and so can determine which offset r sees. now is the time of day for
+// Begin starts a read transaction that lasts until Close. The caller holds the lock that excludes commits, so
+// the caller knows the event offset of the data that r sees. The parameter now is the time of day for
 // statements, in Unix ms.
 func (r *Reader) Begin(now int64) error {
 	if r.readers.replaced(r.generation) {
@@ -205,7 +205,7 @@ func (r *Reader) begin(now int64) error {
 	if !hold.Step() {
 		err := hold.Reset()
 		if err == nil {
-			err = errDiverged // The schema is empty, so the replay log is missing.
+			err = errDiverged // The schema is empty, although it must at least contain the table of the replay log.
 		}
 		r.drop() // Discard the connection, because it might never try again to open a file after one failure.
 		return explainOpen(err)

@@ -150,7 +150,8 @@ func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
 	return p, err
 }
 
-// punch turns the free pages into holes, unless a reader may still need their content.
+// punch releases the disk space of the free pages by punching holes in the database file. It does nothing if
+// a reader may still need the content of those pages.
 func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	k := r.s.checkpointer
 	k.exclusive.Store(true)
@@ -198,8 +199,8 @@ func (r *Reclaimer) SnapshotsAreOversized() bool {
 // SnapshotsTrimmed records that only the latest snapshot is left.
 func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.largest.Store(r.s.copy.size.Load()) }
 
-// reclaim runs one step of p, and reports whether it has made progress. copied is true if a checkpoint has
-// copied the whole WAL to the database.
+// reclaim does one short piece of the work in p, and reports whether it has made progress. The parameter
+// copied is true if a checkpoint has copied the whole WAL to the database.
 func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error) {
 	var restarts bool
 	if copied {

@@ -23,7 +23,7 @@ type Rehearsal struct {
 type Request struct {
 	Records [][]byte // encoded record.SQLExec
 	InTx    bool     // the records are operations of a record.Tx
-	Doomed  bool     // true if a non-SQL operation of that transaction is expected to fail
+	Doomed  bool     // true if a non-SQL operation of the same record.Tx is expected to fail
 	Format  uint64
 	Seed    uint64
 }
@@ -105,8 +105,8 @@ func (h *Rehearsal) End() error {
 		return h.s.fatal(w.reconnect())
 	}
 	if h.slow {
-		// Drop the cached table properties, because stopping the slow request may have interrupted the
-		// internal query that was loading them.
+		// A request was interrupted for taking too long, possibly during the internal query that loads the
+		// properties of a table. Drop the cached properties.
 		w.log.invalidate()
 	}
 	return h.s.fatal(w.rollbackAll())

@@ -27,7 +27,7 @@ type Restore struct {
 
 	memory  bytes.Buffer
 	file    *os.File  // the new database, unless the store is in memory
-	to      io.Writer // writes to file
+	to      io.Writer // the writer through which x.file is filled
 	written int64     // the number of bytes in file
 }
 

@@ -175,7 +175,7 @@ func (w *writer) undo() error {
 	return w.rollBack(sqlToMark, sqlUnmark)
 }
 
-// control runs sql, a SAVEPOINT, RELEASE or ROLLBACK TO statement of a client's transaction.
+// control runs a savepoint statement (SAVEPOINT, RELEASE or ROLLBACK TO) in a client's transaction.
 func (w *writer) control(sql string) error {
 	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})
@@ -197,7 +197,7 @@ func (w *writer) attach(keep bool) error {
 	return w.discard()
 }
 
-// discard rolls back the transaction of a lane, and begins the next transaction.
+// discard rolls back a transaction that has run in the background, and begins the next transaction.
 func (w *writer) discard() error {
 	w.done = nil
 	if w.temporary {

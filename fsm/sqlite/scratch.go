@@ -30,13 +30,14 @@ const (
 	scratchSuffix = ".scratch"
 )
 
-// scratch stores what SQLite spills to temporary files while a statement runs: journals,
-// sorters and materialized views above 64 KiB. SQLite would use the system's temporary
-// directory, which may be missing or full on just one node. These files are unlinked files in
-// the directory of the database, so they can be written whenever the database can. For an
-// in-memory database, they are in memory.
+// scratch provides the temporary files to which SQLite spills journals, sorters and materialized views above
+// 64 KiB while a statement runs. By default SQLite uses the system's temporary directory, which may be
+// missing or full on just one node. scratch instead uses unlinked files in the directory of the database,
+// which are writable whenever the database is. For an in-memory database, the temporary files are in memory
+// too.
 //
-// It is the VFS of a connection, and delegates all other calls to the VFS of the database.
+// scratch is the VFS of a connection. It delegates all calls that do not concern temporary files to the VFS
+// of the database.
 type scratch struct {
 	vfs.VFS
 	name       string                              // the engine's name for this VFS

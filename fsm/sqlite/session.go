@@ -13,9 +13,9 @@ import (
 type session struct {
 	w     *writer
 	guard diskGuard
-	// shared is set if the session runs a single slow request, and is nil for a client's transaction. All
-	// records of the slow request are charged to this one budget, and the request ends as soon as one of
-	// them is refused.
+	// shared is the common budget of all records if the session runs a single request that was too slow for
+	// apply. Such a request ends as soon as one of its records is refused. For a client's transaction, the
+	// field is nil.
 	shared   *budget
 	counters counters
 	approved bool   // true if the steps run without cost limits
@@ -68,8 +68,9 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	return o, err
 }
 
-// endAfter ends the transaction if err, the error of an internal statement, is not nil. It converts err to
-// a fault for the client, or returns it as an error if this machine has failed.
+// endAfter handles the error of an internal statement. If err is not nil, endAfter ends the transaction and
+// converts err to a fault for the client. If err means that this machine has failed, it is returned as an
+// error instead.
 func (s *session) endAfter(err error) (*fault.Error, error) {
 	if err == nil {
 		return nil, nil
@@ -130,7 +131,8 @@ func (s *session) savepoint(step *Step) error {
 }
 
 // query runs a read-only statement within the transaction, and returns the same errors as Reader.Query. If
-// the session is unusable afterwards, it calls fail.
+// the statement breaks the connection and reconnecting does not succeed, query reports that to the given
+// callback.
 func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(error)) (record.SQLResult, error) {
 	if s.ended {
 		return record.SQLResult{}, errAborted

@@ -24,8 +24,8 @@ const FilesPerReader = 4
 // Config holds the settings of the database.
 type Config struct {
 	Path string // the database file; empty for an in-memory database
-	// Open opens the database at once, so that it can be queried. Otherwise the first
-	// SQL record opens it.
+	// If Open is true, the database is opened at once, so that it can be queried. Otherwise the first SQL
+	// record opens it.
 	Open bool
 	// CheckSpace returns an error if the disk has no room for the given number of additional bytes. The
 	// parameter frees is true for writes that are allowed to use the node's reserve of disk space. A
@@ -69,8 +69,8 @@ type Store struct {
 	saved atomic.Uint64
 	entry entry // the state of the entry that is being applied
 
-	lane        *Lane           // the lane that owns the writing connection, or nil
-	laneTime    time.Duration   // how long the last closed lane has run
+	lane        *Lane           // set while background SQL owns the writing connection
+	laneTime    time.Duration   // the running time of the background SQL that ended last
 	waiting     context.Context // canceled by StopWaiting
 	stopWaiting context.CancelFunc
 	noRoomSince atomic.Pointer[time.Time] // when apply began to wait for disk space, or nil

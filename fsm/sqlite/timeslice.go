@@ -13,7 +13,8 @@ const sliceTime = 50 * time.Millisecond
 // log and for short requests.
 func slowCores() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 
-// timeSlice is a query's share of the cores. Slow queries take turns.
+// timeSlice makes long queries take turns on the CPU. After its first sliceTime, a query needs a slot in a
+// semaphore to continue, and it gives the slot up again after each further sliceTime.
 type timeSlice struct {
 	cores chan struct{}
 	until time.Time

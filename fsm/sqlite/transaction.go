@@ -174,9 +174,9 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 	return res.Fault, err
 }
 
-// CompleteLane waits until the SQL of a slow request has finished in the background. It then calls the
-// function apply with a Runner that returns the results of that SQL in order. The changes are rolled back
-// unless that function returns true.
+// CompleteLane finishes a single request whose SQL runs in the background. It waits for that SQL, and then
+// passes the given callback a Runner that returns the SQL's results in order. The changes are rolled back
+// unless the callback returns true.
 func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	session, outcomes, err := s.joinLane()
 	if err != nil {
@@ -198,7 +198,8 @@ func (s *session) end(keep bool) error {
 	return s.guard.shrinkWAL()
 }
 
-// RollbackLane closes the lane, if there is one, without waiting for its steps.
+// RollbackLane rolls back the transaction that is running in the background, if there is one, and closes its
+// Lane. It does not wait for the remaining steps.
 func (s *Store) RollbackLane() error {
 	session, err := s.closeLane()
 	if session == nil {

@@ -61,7 +61,8 @@ type validation struct {
 	allowed Allowed
 }
 
-// open gets a reader. If begin is set, it starts its transaction, which loads the schema.
+// open sets v.r to a new Reader. If the parameter begin is true, open also starts a read transaction, which
+// loads the schema.
 func (v *validation) open(ctx context.Context, begin bool) (err error) {
 	if v.r, err = v.s.Reader(ctx); err != nil || !begin {
 		return err

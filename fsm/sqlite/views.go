@@ -2,11 +2,13 @@ package sqlite
 
 import "github.com/ncruces/go-sqlite3"
 
-// forgetViewColumns drops the columns that SQLite has cached for views. It must follow each change of the schema.
+// forgetViewColumns drops the columns that SQLite has cached for views. It must follow each change of the
+// schema.
 //
-// SQLite derives the columns of a view at its first use, which may be a query that only one node runs. It keeps
-// them when a table of another schema is dropped, or when a table is created that hides another one. It forgets
-// them for all views of a schema whenever it compiles a DROP in that schema.
+// SQLite caches the columns of a view when the view is first used. That use may be a query that only one node
+// runs, so the caches differ between nodes. The cached columns can also become stale: SQLite keeps them when
+// a table of another schema is dropped, or when a new table hides an existing table. Compiling a DROP clears
+// the cache for all views in the same schema, so forgetViewColumns compiles a DROP without running it.
 func (w *writer) forgetViewColumns() error {
 	// Defensive mode would reject the DROP if the view is named like a shadow table.
 	defer w.c.host.suspend(flagDefensive)()

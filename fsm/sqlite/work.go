@@ -48,8 +48,8 @@ type meter struct {
 	steps int
 	limit int // the number of steps after which the statement is interrupted
 
-	counts      hiddenWork // the kinds of hidden work to count; reset by stopMeter
-	hiddenSteps int        // the cost of the hidden work in steps
+	counts      hiddenWork // which kinds of work within a VM step are counted; reset by stopMeter
+	hiddenSteps int        // the cost of the work that m.counts selects, converted to VM steps
 	commanded   bool       // FTS5 has run a command, which may have changed a setting
 }
 
@@ -75,8 +75,9 @@ const (
 	valueWithZeros = 0x0400
 )
 
-// Offsets in sqlite3_context, the context of a function, and in the text that
-// group_concat stores there.
+// These constants are field offsets in SQLite's C structs. The first two belong to sqlite3_context, which
+// SQLite passes to each call of an SQL function. accumulatorLength belongs to the struct in which
+// group_concat builds its result.
 const (
 	contextResult     = 0
 	contextAggregate  = 8
@@ -130,7 +131,9 @@ func (h *host) accumulatedLength(ctx int32) int {
 	return 0
 }
 
-// Offsets in sqlite3, the connection, and in Vdbe, a compiled statement.
+// These constants locate fields in two of SQLite's C structs. The names that begin with "db" are offsets in
+// struct sqlite3, which represents a connection. The others describe struct Vdbe, which represents a compiled
+// statement.
 const (
 	dbPrograms   = 4   // the head of the list of compiled statements, newest first
 	dbExecuting  = 208 // sqlite3.nVdbeExec

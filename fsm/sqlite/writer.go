@@ -22,8 +22,8 @@ const (
 	// writerSpace is the address space of the writing connection. It is larger than writerMemory to allow
 	// for fragmentation.
 	writerSpace = 2 * writerMemory
-	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. It is more
-	// than the tables can grow between two checks.
+	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. Growth is checked only at
+	// intervals, so the margin is larger than what the tables can gain in one interval.
 	fileSizeMargin = 4 << 30
 	// sqliteMaxPages is the most pages that SQLite supports.
 	sqliteMaxPages = 1<<32 - 2
@@ -39,7 +39,7 @@ type writer struct {
 	location    location
 	committed   func(pages int, large bool) (checkpoint bool)
 	c           *conn
-	space       int64 // address space of c
+	space       int64 // the size of the connection's address space in bytes
 	log         *changeLog
 	pages       int             // the number of pages in the WAL
 	maxPages    int64           // the current value of PRAGMA max_page_count
@@ -50,9 +50,9 @@ type writer struct {
 	freeOrder   freeOrder
 
 	done      []operation // the successful operations of the current entry so far
-	repeated  int         // steps that were repeated in this entry
+	repeated  int         // the VM steps that this entry has spent on rerunning records after rollbacks
 	mark      int         // the savepoint's index in w.done, or -1 if there is no savepoint
-	marked    bool        // the savepoint exists in SQLite too; it is created lazily
+	marked    bool        // true once the savepoint at w.mark exists in SQLite, where it is created lazily
 	schema    bool        // the current entry has changed the schema
 	keys      foreignKeys
 	temporary bool   // the current transaction may have temporary objects
@@ -65,7 +65,7 @@ type writer struct {
 	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
 	trusted     bool
 	exempting   bool       // the current statement has no limit on its growth; see exempt
-	exemptPages int64      // the pages that exempt statements have added in this transaction
+	exemptPages int64      // the pages added in this transaction by statements without a growth limit
 	guard       *diskGuard // set while a statement runs in the background
 
 	// While a Lane uses the writer in the background, w.detached is true and w.ctx is the Lane's context.
@@ -325,8 +325,9 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	return all, w.endRecord(op, w.settle(op, all.changes))
 }
 
-// settle runs the checks at the end of a record that would otherwise fail only when the whole entry
-// commits, which is too late to refuse the record.
+// settle is called at the end of a record, and checks that the record's changes can be committed. Without
+// these checks, a problem would surface only when the whole entry commits, which is too late to refuse the
+// record.
 func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if changes != nil && lengthOfAll(changes.Tables) > maxNameBytes {
 		return errNames

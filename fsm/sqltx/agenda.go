@@ -32,8 +32,8 @@ func (tb *Table) Stats() Stats {
 	return stats
 }
 
-// Agenda lists the records that the leader has to propose in order to expire transactions, finish slow
-// requests, and keep the lock queue moving.
+// Agenda lists the records that the leader has to propose. These records expire transactions, finish requests
+// that have run in the background, and keep the lock queue moving.
 type Agenda struct {
 	Due  bool  // true if Advance must be proposed now
 	Next int64 // the store's time of the next deadline, or math.MaxInt64 if there is none
@@ -80,8 +80,8 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 
 var errLaneFailed = fault.New(fault.Overloaded, "the leader has failed while it ran the statement")
 
-// abortFor returns the record that aborts the slow request t, if p shows that its SQL has exceeded a limit
-// or has failed. Otherwise it returns nil.
+// abortFor returns a record that aborts the background request t, if p shows that the request's SQL has
+// exceeded a limit or has failed. Otherwise it returns nil.
 func (t *transaction) abortFor(p *sqlite.Progress) *record.SQLAbort {
 	switch {
 	case p.Excess != nil:

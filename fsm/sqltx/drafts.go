@@ -52,7 +52,7 @@ type drafts struct {
 // them. This period starts when the leader proposes the logged step, so replicating that step uses up part
 // of it.
 func (t *transaction) draftWindowMS() int64 {
-	if t.format == 0 { // The leader may still run version 0.4.
+	if t.format == 0 { // The transaction began in an old record format, so the leader may still run version 0.4.
 		return min(t.timeoutMS/16, legacyDraftWindowMS)
 	}
 	return min(t.timeoutMS/8, maxDraftWindowMS)
@@ -173,9 +173,12 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 	return nil
 }
 
-// resume appends the previously unlogged steps in r to the history of t, and then checks that this history
-// contains the last step that the client has seen. If decided is true, r must not run, and res is its
-// result: either a refusal or, if r is a retry, the number of the original step. An error is fatal.
+// resume brings the history of t up to date before r runs. r may carry earlier steps that a node has run
+// without logging them. resume appends those steps, and then checks that the history contains the last step
+// that the client has seen.
+//
+// If resume returns decided == true, r must not run, and res is the result of r. That result is a refusal, or
+// holds the number of the original step if r is a retry. An error is fatal.
 func (tb *Table) resume(
 	c *record.Change, index uint64, t *transaction, r *request,
 ) (res record.Result, decided bool, err error) {

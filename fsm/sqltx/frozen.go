@@ -23,7 +23,7 @@ import (
 const (
 	blockTransaction = 64
 	blockSteps       = 65
-	blockSlow        = 66 // the slow request that holds the write lock
+	blockSlow        = 66 // the request that holds the write lock and runs in the background
 	blockWaiting     = 67 // a request that waits for the write lock
 
 	// blockBytes is the size at which a new block of steps is started.

@@ -32,7 +32,7 @@ func (s *Scheduler) Handle(id uint64, owner []byte) Handle { return Handle{s: s,
 // access describes where this node runs the queries of a transaction.
 type access struct {
 	timeout time.Duration
-	lane    *sqlite.Lane // set if the transaction holds the lock
+	lane    *sqlite.Lane // runs the transaction's SQL; nil unless the transaction holds the write lock
 	// outdated is true if the transaction reads an earlier version of the database instead of the current
 	// version. pin then holds the earlier version, and the caller must release it.
 	outdated bool
@@ -123,7 +123,7 @@ func (h Handle) Done(withDrafts bool) record.Optional {
 type Answer struct {
 	Result   record.Result      // Result.Fault is set if the statements were refused
 	Position record.SQLPosition // zero if the transaction does not hold the lock
-	Drafts   int                // the number of steps, including this step, that may not be logged yet
+	Drafts   int                // how many steps, including this one, might not be in the log yet
 	Ended    bool               // the step has rolled the transaction back
 	// Exceeded is true if the transaction has exceeded a cost limit on this node. Another node might stay
 	// within the limit and commit the transaction, so the refusal is final only once a rollback is in the
@@ -161,7 +161,7 @@ func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error)
 		if err == nil {
 			return newAnswer(o, at, step.Offset), nil
 		}
-		// Retry only if the lane was closed, because a new lane may have replaced it.
+		// Retry only after ErrLaneClosed, because the transaction may now be running in a new sqlite.Lane.
 		if !errors.Is(err, sqlite.ErrLaneClosed) || ctx.Err() != nil {
 			return Answer{}, errNotRun
 		}

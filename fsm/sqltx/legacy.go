@@ -5,7 +5,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// This file is needed only for logs from before record.FormatScheduled, whose entries have no schedule.
+// This file is needed only for logs from before record.FormatScheduled. In those logs, the leader does not
+// record which SQL requests are slow, so each node decides for itself.
 
 // runMetered runs r while counting its VM steps, so that this node decides for itself whether r is slow. A
 // slow request takes the write lock and runs in the background instead.

@@ -22,7 +22,7 @@ const (
 // have decided the opposite. See sqlite.Reading.
 type Guess struct {
 	Index  uint64 // the entry in which the request ran
-	Offset uint64 // the offset before that entry
+	Offset uint64 // the event offset before the entry at Index
 	Waiter uint64 // identifies the request
 	Slow   bool
 	// Cold is true if the statement ran for the first time in this replay or in this leader's term. The
@@ -51,30 +51,31 @@ func (e *UnknownTransaction) Error() string {
 // Guess, and compares the transaction ids that the replay issues with the ids in the log. It is used by the
 // applying goroutine. A Scheduler without an Audit trusts its own measurements and ignores unknown ids.
 type Audit struct {
-	// Excused is a log index. Records that end an unknown slow request are tolerated if that request began
-	// at or before this index.
+	// Excused is the log index up to which one kind of divergence is tolerated. The log may contain a record
+	// that ends a background request which the replay never began. That record is no error if the leader
+	// began the request at or before Excused.
 	Excused uint64
 
 	Requests   uint64 // the number of requests that were classified as quick or slow
-	LastRandom uint64 // the last log index at which such a request drew random numbers
+	LastRandom uint64 // the log index of the last classified request that drew random numbers
 	// LastRiskMS is the time of the last request that may have taken effect in the original cluster but not
 	// in the replay. Such a request is either a step of a transaction, or a request that the replay has
 	// refused or found slow. LastRiskMS stays 0 as long as the replay cannot have diverged (see mayDiffer).
 	LastRiskMS int64
-	// mayDiffer is true once the replay may have diverged: it has made a Guess, or a transaction may have
-	// used a temporary view with stale columns.
+	// mayDiffer is true once the replay may have diverged from the original cluster. That is possible after a
+	// Guess, and after a transaction that may have used a temporary view whose cached columns were stale.
 	mayDiffer bool
 
-	// overrides forces requests to count as quick or slow. It is keyed by record.Queued.Waiter, which
-	// identifies a request.
+	// The map overrides lists the requests that are forced to count as quick or as slow. Its key is
+	// record.Queued.Waiter, which identifies a request.
 	overrides map[uint64]sqlite.Override
 	guesses   []Guess
 	warm      map[uint64]bool // the hashes of the statements that have run in this term
 
-	// For each recent entry, the map unused holds the id that one more transaction in that entry would have
-	// received, and maps it to the entry's index. If the log refers to such an id, the leader began a
-	// transaction that the replay did not. When the map is full, it replaces a.older, and a new map is
-	// started.
+	// These maps detect transactions that the leader began but the replay did not. After each entry, the
+	// Audit computes the id that one more transaction in that entry would have received, and sets unused[id]
+	// to the entry's index. If the log later refers to that id, the replay has missed a transaction. When
+	// a.unused is full, it replaces a.older, and a new map is started.
 	unused, older map[uint64]uint64
 }
 
@@ -87,8 +88,8 @@ func NewAudit(overrides map[uint64]sqlite.Override) *Audit {
 // BeginTerm is called before the first entry of each leader.
 func (a *Audit) BeginTerm() { clear(a.warm) }
 
-// Guesses returns the latest guesses, the oldest first. It omits overridden requests, and quick requests that
-// repeat a statement within an entry.
+// Guesses returns the latest guesses, oldest first. It omits the requests whose classification was forced by
+// an override. It also omits a quick request if the same entry already has a guess for the same SQL text.
 func (a *Audit) Guesses() []Guess { return a.guesses }
 
 func (a *Audit) override(r *request) sqlite.Override {
@@ -159,8 +160,8 @@ func (a *Audit) noteRisk(c *record.Change) {
 	}
 }
 
-// unknownSince returns the index of the entry in which the leader must have issued id although the replay
-// did not, or 0 if no such entry is known.
+// unknownSince checks whether id belongs to a transaction that the leader began but the replay did not. It
+// returns the index of the entry that began the transaction, or 0 if no such entry is known.
 func (a *Audit) unknownSince(id uint64) uint64 {
 	if a == nil {
 		return 0
@@ -191,9 +192,10 @@ func (a *Audit) checkEnd(id uint64) error {
 	return nil
 }
 
-// MeteredSince returns the log index at which the current slow request took the write lock, provided that
-// this node itself classified the request as slow, as nodes do in old logs. It returns 0 if there is no
-// slow request, or if the leader's decision is recorded in the log.
+// MeteredSince returns the log index at which the request that is running in the background took the write
+// lock. It applies only to old logs, in which each node decides for itself whether a request is too slow for
+// apply. It returns 0 if no request is running in the background, or if the log records the leader's
+// decision.
 func (tb *Table) MeteredSince() (index uint64) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()

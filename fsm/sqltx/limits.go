@@ -19,8 +19,9 @@ func (t *transaction) lifetimeMS() int64 {
 	return max(maxLifetimeMS, t.extendedMS)
 }
 
-// extend lengthens the lifetime of t, so that t does not expire before the timeout of a request whose
-// timeout replaces the default limits. It is called with Table.mu held.
+// extend keeps t from expiring during a long request. If the request is limited by its own timeout instead of
+// the default limits, extend lengthens the lifetime of t to cover that timeout. It is called with Table.mu
+// held.
 func (t *transaction) extend(now int64, limits record.SQLLimits) {
 	if limits.Lifted() && t.format >= record.FormatSQLLimits {
 		t.extendedMS = max(t.extendedMS, now+limits.TimeoutMS-t.began)
@@ -78,14 +79,16 @@ func (t *transaction) watchTimeout(a *Agenda, now int64) {
 	}
 }
 
-// Holder describes the slow request or the transaction that has the write lock. It is zero if the lock is free.
+// Holder describes the owner of the write lock, which is either a client's transaction or a single request
+// that runs in the background. It is zero if the lock is free.
 type Holder struct {
 	ID      uint64
 	Running time.Duration // the age of the oldest unfinished statement, or 0 if there is none
 	NoRoom  *fault.Error  // set if this node's disk is too full to run the statement
 }
 
-// Holder returns the holder of the lock at the store's time now.
+// Holder returns the current holder of the write lock. The parameter now is the store's time, from which
+// Holder.Running is computed.
 func (tb *Table) Holder(now int64) (h Holder) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -99,7 +102,7 @@ func (tb *Table) Holder(now int64) (h Holder) {
 		h.NoRoom = p.Excess.Result.Fault
 	}
 	if t.request != nil {
-		p.Done = 0 // A slow request counts as running until a log record completes it.
+		p.Done = 0 // A background request counts as running until a log record completes it.
 	}
 	if p.Done < len(t.steps) && t.steps[p.Done].Time != 0 {
 		h.Running = time.Duration(max(now-t.steps[p.Done].Time, 0)) * time.Millisecond

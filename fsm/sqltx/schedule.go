@@ -17,16 +17,18 @@ import (
 // lock.
 const turnGraceMS = 500
 
-// turns tracks which SQL requests the leader has scheduled for the current entry and have not run yet.
+// turns tracks the progress through the current entry's schedule. The schedule is the leader's list of the
+// SQL requests to run in that entry.
 type turns struct {
 	required bool   // true once the log has reached record.FormatScheduled
 	after    uint64 // the index of the leader's last applied entry when it made the schedule
 	left     record.Schedule
 }
 
-// Rehearse runs the pending SQL on trial, and returns the schedule for e, the entry that will follow the
-// last applied entry. The stamp and the records of e must be set, and now is the store's time at e.
-// Rehearse changes no data, and must be called between entries.
+// Rehearse runs the pending SQL and rolls it back, to find out which requests can run in e. It returns these
+// requests as a schedule. e must be the entry that will follow the last applied entry, and e.Stamp and
+// e.Records must be set. The parameter now is the store's time at e. Rehearse changes no data, and must be
+// called between entries.
 func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (schedule record.Schedule, err error) {
 	if s.Table.holder != nil || s.db.Replaying() {
 		return nil, nil
@@ -150,7 +152,9 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 	return res, true, err
 }
 
-// Abort stages a record.SQLAbort. It has no effect if the slow request has ended.
+// Abort stages a record.SQLAbort, which stops a request that is running in the background. From
+// record.FormatSQLLimits on, the record can also roll back a client's transaction. It has no effect if the
+// request or transaction has already ended.
 func (s *Scheduler) Abort(c *record.Change, index uint64, rec []byte) (record.Result, error) {
 	done := record.Result{Kind: record.KindSQLAbort, Offset: c.Offset}
 	a, err := record.DecodeSQLAbort(rec)

@@ -174,7 +174,7 @@ func (s *Scheduler) original(r *request) *request {
 }
 
 // run applies r. If r is so slow that it would delay the following log entries, r takes the write lock and
-// runs in the background instead, and the result complete is false.
+// runs in the background instead. In that case run returns complete == false.
 func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	if !r.execs {
 		res, err = s.machine.Run(index, &r.Request, s.db.Runner())

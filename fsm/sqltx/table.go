@@ -53,13 +53,15 @@ type transaction struct {
 	lockedAt uint64 // the log index at which the transaction took the write lock, or 0
 
 	history
-	request *request // the slow request, or nil for a client's transaction
+	// request is set if this transaction stands for a single request whose SQL is too slow for apply and runs
+	// in the background. It is nil for a transaction that a client has begun.
+	request *request
 
 	// The fields below are local to this node and are not replicated.
-	lane   *sqlite.Lane // set while the transaction holds the write lock
-	drafts *drafts      // set while the transaction holds the write lock
-	// pin keeps the database readable as of readAt, once later writes have changed it. It is nil if this
-	// node has lost that version.
+	lane   *sqlite.Lane // runs the steps in the background; nil without the write lock
+	drafts *drafts      // the steps that have started but are not logged yet; nil without the write lock
+	// pin holds the version of the database that the transaction reads, which is the version at index readAt.
+	// It is set when a later write changes the database. It is nil if this node has lost that version.
 	pin *sqlite.Pin
 }
 
@@ -72,7 +74,8 @@ type Table struct {
 	agendaChanged bool          // true if the current entry has changed the Agenda
 
 	// mu guards the fields below and the contents of the transactions. Only the applying goroutine modifies
-	// them, so it may read them without mu. The exception is drafts, which other goroutines modify too.
+	// them, so that goroutine may read them without mu. The exception is the field transaction.drafts, whose
+	// contents other goroutines modify too.
 	mu           sync.Mutex
 	open         map[uint64]*transaction // the open client transactions, keyed by id
 	holder       *transaction            // the holder of the write lock, or nil
@@ -158,7 +161,7 @@ func (tb *Table) find(id uint64, owner []byte) *transaction {
 	return nil
 }
 
-// slowRequest returns the slow request with this id, or nil if it has ended.
+// slowRequest returns the request with this id that is running in the background, or nil if it has ended.
 func (tb *Table) slowRequest(id uint64) *transaction {
 	if t := tb.holder; t != nil && t.id == id && t.request != nil {
 		return t

@@ -37,8 +37,9 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 		}
 	}
 	// After a backup has been restored, clients may still hold revisions that were issued after the backup
-	// was taken, and these must not be issued again. A revision never exceeds the offset of its event, so
-	// they are all at most c.Epoch, the offset at which the event log resumed after the restore.
+	// was taken. Those revisions must not be issued again. c.Epoch is the offset at which the event log
+	// resumed after the restore. A revision never exceeds the offset of its event, so no old revision exceeds
+	// c.Epoch.
 	item.Revision = max(item.Revision, c.Epoch) + 1
 	s.replace(c, old, item, p.Key, p.Value)
 	return record.Result{

@@ -18,8 +18,8 @@ type Ordered struct {
 
 	index   *index
 	entries entrySet
-	// staged lists the uncommitted changes that the copy in entries contains. Readers must not see them, so
-	// they are undone in the copy before the first read.
+	// o.entries is a copy of the index, and may contain uncommitted changes. o.staged lists these changes.
+	// Readers must not see them, so they are undone in the copy before the first read.
 	staged []replacement
 }
 

@@ -9,9 +9,9 @@ import "slices"
 // that output identify the items of the runs that were deleted.
 type Progress struct {
 	runs    []runInfo
-	next    uint32 // the lowest Item.interval whose items are in no run yet
-	deleted uint64 // the position of the newest tombstone when the first run was written
-	written int64  // the value of Size.Written when the newest run was written
+	next    uint32 // the lowest Item.interval whose items are in no snapshot file yet
+	deleted uint64 // the value of tombstones.tail when the first file of items was written
+	written int64  // the value of Size.Written when the newest file of items was written
 }
 
 // runInfo describes one run (file of items) of an incremental snapshot. The run contains the items with
@@ -25,9 +25,10 @@ const (
 	// maxAmplification limits the total size of the files of an incremental snapshot, as a multiple of the
 	// size of the live items.
 	maxAmplification = 3
-	// maxRuns limits the number of runs, because each run is a file. At the limit, the newest mergedRuns
-	// runs are merged, along with preceding runs that are no larger than the merged result. Merging runs of
-	// similar size means that an item is seldom rewritten, however small the runs are.
+	// maxRuns limits the number of runs (files of items) in an incremental snapshot. At the limit, the newest
+	// files are merged: mergedRuns of them, plus any preceding files that are no larger than the merged
+	// result. Merging files of similar size means that an item is seldom rewritten, however small the files
+	// are.
 	maxRuns    = 128
 	mergedRuns = 16
 )
@@ -38,8 +39,8 @@ func (p *Progress) Pending(size Size) int64 {
 	return bytes
 }
 
-// plan returns how many of the existing runs the next snapshot keeps, and the approximate size of the run
-// that it adds.
+// plan returns how many of the existing files of items the next snapshot keeps, and the approximate size of
+// the file that the snapshot adds.
 func (p *Progress) plan(size Size) (kept int, bytes int64) {
 	changed := min(size.Written-p.written, size.Items)
 	all := changed
@@ -76,8 +77,8 @@ func (p *Progress) advance(size Size, interval uint32) (after Progress, kept int
 	return after, kept, since
 }
 
-// EncodeRun passes the next run of an incremental snapshot to emit in blocks. It returns the updated
-// Progress, and how many of the older runs are still needed.
+// EncodeRun encodes the next run (file of items) of an incremental snapshot, and passes its blocks to emit.
+// It returns the updated Progress, and how many of the older files are still needed.
 func (f *Frozen) EncodeRun(p Progress, emit func(block []byte) error) (after Progress, kept int, err error) {
 	if f.tombstones.evicted > p.deleted {
 		p = Progress{}

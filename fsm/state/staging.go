@@ -55,9 +55,9 @@ func (j *journal) reset() {
 	*j = (*j)[:0]
 }
 
-// pruning holds the removals that an entry's deletes by filter have made. These deletes work on a copy of
-// the B-tree, which Commit then installs. So Commit need not look up each item again, and the removals take
-// no space in staging. Staged changes apply on top of the copy.
+// pruning holds the items that the current entry has removed with a delete by filter. Such a delete works on
+// a copy of the B-tree, which Commit then installs. This way Commit need not look up each item again, and the
+// removals need not be stored as staged changes. Staged changes apply on top of the copy.
 type pruning struct {
 	items   itemSet // the copy of the B-tree, or the zero value if nothing was removed
 	removed []*Item

@@ -126,8 +126,8 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 	return found
 }
 
-// All returns the items whose key starts with prefix in byte order, including expired
-// ones.
+// All returns the items whose keys start with prefix, including expired items. They are sorted by key, in
+// byte order.
 func (s *Store) All(prefix string) iter.Seq[*Item] { return withPrefix(s.items, prefix) }
 
 func withPrefix(items itemSet, prefix string) iter.Seq[*Item] {

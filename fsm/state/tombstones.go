@@ -25,7 +25,7 @@ const (
 type tombstones struct {
 	byKey spill.Set[tombstone]
 	order spill.Set[tombstone] // the tombstones in the order of deletion, oldest first
-	tail  uint64               // the position of the most recently added tombstone
+	tail  uint64               // the position (sequence number) of the most recently added tombstone
 	bytes int                  // the size of all keys, plus tombstoneOverhead for each
 	limit int                  // the memory limit in bytes
 	floor uint64

@@ -30,8 +30,9 @@ const (
 	MaxShortWords = 8
 
 	maxFrequency = 8
-	// postingKinds is the number of Posting values reserved for each row: one per frequency and one per
-	// length of a short string.
+	// postingKinds is the number of Posting values reserved for each row. Of these, maxFrequency values
+	// encode how often a term occurs in long strings. The other values encode the word count of a short
+	// string that contains the term.
 	postingKinds = maxFrequency + MaxShortWords
 )
 
@@ -171,9 +172,9 @@ func abbreviate(term string) uint64 {
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// Word returns the range [from, to) of the terms that are spellings of word or, if isPrefix is set, that
-// begin with word. If there is no such term, the range is empty; only with isPrefix does it then mark where
-// the word would sort.
+// Word returns the range [from, to) of the terms that are spellings of word. If isPrefix is set, it returns
+// the range of all terms that begin with word. The range is empty if there is no such term. With isPrefix, an
+// empty range lies where the word would sort; without it, the position of an empty range has no meaning.
 func (b *Block) Word(word string, isPrefix bool) (from, to int) {
 	if !isPrefix && !b.words.mayContain(word) {
 		return 0, 0

@@ -51,7 +51,7 @@ type builderTerm struct {
 	row      uint32 // the row of the term's last occurrence
 }
 
-// occurrence is a posting of a term.
+// occurrence pairs a Posting with the term that it belongs to.
 type occurrence struct {
 	term    uint32
 	posting Posting

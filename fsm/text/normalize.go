@@ -24,7 +24,7 @@ type span struct{ from, to int }
 func (n *normalized) set(text string, offset int, withOrigins bool) {
 	var (
 		table    = characters()
-		previous = separator // the role of base
+		previous = separator // the role of the character in the variable base
 		base     rune        // the last character that is not a combining mark
 	)
 	n.buffer, n.origins = n.buffer[:0], n.origins[:0]

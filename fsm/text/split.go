@@ -27,7 +27,7 @@ type Splitter struct {
 
 	// The remaining fields hold the state of splitChunk.
 	chunk    normalized
-	word     []byte // the current word so far, or the last two clusters
+	word     []byte // the current word so far; in a script without spaces, the last two letters with their marks
 	part     int    // the index in word at which its last part or cluster begins
 	unspaced bool   // whether word is in a script without spaces
 	first    int    // the token position at which word begins

@@ -356,8 +356,8 @@ func (s *Store) touch(c *record.Change, col *collection) {
 	}
 }
 
-// authorize checks the token's rules for applying verb to the point id. versions holds the metadata values
-// to check; see record.Authorize.
+// authorize checks whether the client's access rules allow an operation (verb) on the point with the given
+// id. The last arguments are the versions of the point's metadata to check; see record.Authorize.
 func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, versions ...string) *fault.Error {
 	if c.Guard == nil {
 		return nil
@@ -366,8 +366,8 @@ func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, 
 	return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 }
 
-// authorizePut checks the token's rules for writing meta: as an update if old exists, and otherwise as a
-// create.
+// authorizePut checks whether the client's access rules allow writing a point with the given metadata. The
+// write counts as an update if the point already exists, and as a create otherwise.
 func authorizePut(c *record.Change, col *collection, old record.Old, id, meta []byte) *fault.Error {
 	switch {
 	case c.Guard == nil:

@@ -155,7 +155,8 @@ func (r *Reader) codeMetric() sq8.Metric {
 	return sq8.Dot
 }
 
-// with returns a copy of the index in which g is the result of plan p.
+// with returns a copy of x that contains the newly built graph g. p describes the build, and determines
+// whether g replaces an existing graph or is appended.
 func (x index) with(p *plan, g *hnsw.Graph) index {
 	x.graphs = slices.Clone(x.graphs)
 	if p.graph == len(x.graphs) {

@@ -63,11 +63,11 @@ type stats struct {
 type data struct {
 	// table includes the staged rows. Only the writer uses it.
 	table
-	// checked is the number of chunks that evictFull has checked.
+	// checked is the number of leading chunks that evictFull has already considered for eviction.
 	checked int
 	// ids maps the id of each committed point to its live row.
 	ids map[string]uint32
-	// changed holds the staged changes to ids.
+	// changed holds the uncommitted changes to the map data.ids.
 	changed map[string]change
 
 	// published is the table as of the last commit, which readers see.
@@ -78,7 +78,7 @@ type data struct {
 	records  uint64
 	index    atomic.Pointer[index]
 	metadata *metadataIndex
-	// graphs lists the files of the graphs in index. It is guarded by maintenance.job.
+	// graphs lists the files that store the graphs of data.index. It is guarded by maintenance.job.
 	graphs []graphFile
 	// saved is the number of nodes in the first graph file. It is guarded by maintenance.job.
 	saved int

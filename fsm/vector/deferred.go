@@ -10,7 +10,8 @@ import (
 // loaded later: when a record refers to it, when one of its points may have expired, or when Load is
 // called.
 
-// readDeferred copies and verifies the file of a collection, and skips its graphs.
+// readDeferred reads a collection from a snapshot without loading it. It copies and verifies the collection's
+// vectors.bin, and skips the graph files.
 func (x *Restore) readDeferred(rc *restored, r io.Reader) error {
 	err := x.readFile(rc, r, func(r io.Reader) error {
 		return rc.scan(r, func(f *frame, _ extent) error {

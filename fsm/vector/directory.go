@@ -104,10 +104,9 @@ func (d *directory) remove(name string) error {
 	return os.Remove(filepath.Join(d.path, name))
 }
 
-// replace renames its second argument to the name of its first, the old file. If a snapshot needs the old
-// file, that file is first moved aside. A crash between the two renames leaves no file under the name. This
-// is safe: the next start then reads the collection from the snapshot, as it does whenever a vacuum has run
-// since the snapshot.
+// replace gives a new file the name of the old file. If a snapshot needs the old file, that file is first
+// moved aside. A crash between the two renames leaves no file under the name. This is safe: the next start
+// then reads the collection from the snapshot, as it does whenever a vacuum has run since the snapshot.
 func (d *directory) replace(old, by *file) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -220,7 +220,8 @@ type file struct {
 	element *list.Element
 }
 
-// newMemoryFile returns a file that only counts its size and records.
+// newMemoryFile returns the file for an in-memory store. It stores no data, and only tracks its size and its
+// number of frames.
 func newMemoryFile(h header) *file { return &file{header: h, size: headerBytes} }
 
 // maxBufferKept is the maximum size of a write buffer that is kept for reuse. There is one such buffer,

@@ -74,8 +74,8 @@ func (l *lexer) statement() (string, tokenKind) {
 	}
 }
 
-// isCreate reports whether text, which precedes a word, is the start of a CREATE
-// statement.
+// isCreate reports whether text consists only of the opening keywords of a CREATE statement, such as "CREATE
+// TEMP" or "EXPLAIN CREATE".
 func isCreate(text string) bool {
 	l, create := lexer{text: text}, false
 	for {
@@ -96,8 +96,8 @@ func isCreate(text string) bool {
 // maxExcerpt is how many bytes of a statement an error shows.
 const maxExcerpt = 60
 
-// RefuseStatement returns the error for statement i of several, with its number and an
-// excerpt.
+// RefuseStatement returns the error for the statement at index i of a request with several statements. The
+// message includes the statement's number and an excerpt of its text.
 func RefuseStatement(i int, sql []byte, format string, args ...any) *fault.Error {
 	f := refuse("statement %d, %s: %s", i+1, excerpt(sql), fmt.Sprintf(format, args...))
 	f.Operation, f.HasOperation = i, true

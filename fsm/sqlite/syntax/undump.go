@@ -20,7 +20,7 @@ type undump struct {
 // virtualTable is a virtual table in a dump.
 type virtualTable struct {
 	name   string
-	insert string // prefix of an INSERT for its rows; empty for external content
+	insert string // the start of an INSERT into the table; empty if another table stores the content
 }
 
 // Undump replaces statements of a dump that only the sqlite3 shell may run.

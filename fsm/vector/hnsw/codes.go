@@ -46,7 +46,8 @@ func (g *Graph) trimCodes() {
 	g.codes = g.codes[:used]
 }
 
-// dropCodes releases the codes that an aborted build has appended to prev's region.
+// dropCodes cleans up after an aborted build of g. It releases the quantized vectors that the build has
+// appended to the memory that g shares with prev.
 func (g *Graph) dropCodes(prev *Graph) {
 	if g.region != nil && g.region == prev.region {
 		g.region.Truncate(len(g.codes), len(prev.codes))

@@ -49,8 +49,9 @@ func (b *builder) random() *rand.Rand {
 	return rand.New(rand.NewPCG(b.graph.params.Seed, uint64(b.prev.Len())))
 }
 
-// mustTrain reports whether the quantizer of prev is unsuitable for rows or for the
-// extended graph.
+// mustTrain reports whether adding the given rows requires a new quantizer. That is the case if b.prev has no
+// quantizer, if the graph has grown too much since the last training, or if too many of the new values are
+// out of range. Workers.KeepQuantizer prevents the replacement of an existing quantizer.
 func (b *builder) mustTrain(rows []uint32) bool {
 	prev := b.prev
 	if prev.quantizer != nil && b.workers.KeepQuantizer {

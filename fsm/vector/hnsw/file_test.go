@@ -209,8 +209,8 @@ func TestEncodeFails(t *testing.T) {
 	}
 }
 
-// sections returns the start and the size, without the checksum, of each section of a file, as
-// far as the header is valid.
+// sections returns the start and the size of each section of a graph file. The sizes exclude the checksums.
+// It stops at the first section that, according to the header, does not fit in the file.
 func sections(data []byte) (starts, sizes []int) {
 	if len(data) < headerSize+hashSize {
 		return nil, nil

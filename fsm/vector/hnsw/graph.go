@@ -117,9 +117,9 @@ func (g *Graph) OffHeapBytes() int64 {
 	return int64(len(g.codes))
 }
 
-// Renumber returns a copy of the graph in which each row number is mapped through the function to. If that
-// function returns false, the row no longer exists, and its node remains as a tombstone that searches pass
-// through. The copy shares its codes and links with g.
+// Renumber returns a copy of the graph with new row numbers. The callback maps each old row number to the new
+// number, or returns false if the row no longer exists. The node of such a row remains as a tombstone that
+// searches pass through. The copy shares its quantized vectors and links with g.
 func (g *Graph) Renumber(to func(old uint32) (row uint32, ok bool)) *Graph {
 	renumbered := *g
 	renumbered.rows = make([]uint32, len(g.rows))

@@ -131,7 +131,7 @@ func (b *builder) linkBack() {
 			w.edges[i] = w.edges[i][:0]
 		}
 		slices.Sort(edges)
-		// starts holds the index of the first edge of each source position.
+		// Sorting has grouped the edges by their source node. Find the index at which each group starts.
 		var starts []int
 		for at := range edges {
 			if at == 0 || edges[at]>>32 != edges[at-1]>>32 {

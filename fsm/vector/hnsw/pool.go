@@ -54,8 +54,8 @@ func (p *pool) offer(positions []uint32, products []int32) {
 // binary search followed by a copy.
 const maxShortPool = 64
 
-// insert adds position with the score product, which must exceed p.minProduct. If the pool is full, it
-// removes the worst entry.
+// insert adds a position to the pool. The parameter product is the position's score, and must exceed
+// p.minProduct. If the pool is full, insert removes the worst entry.
 func (p *pool) insert(product int32, position uint32) {
 	if !p.full() {
 		p.entries = append(p.entries, math.MaxUint64)

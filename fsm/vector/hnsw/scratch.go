@@ -21,7 +21,8 @@ const (
 	upperBeam = 2
 
 	// entryPoints is the maximum number of nodes from which a search of the lowest layer starts. A search
-	// with a small Search.Ef uses fewer, because finding all of them would take a third of its time.
+	// with a small Search.Ef uses fewer, because it would otherwise spend a third of its time finding the
+	// entry points.
 	entryPoints     = 8
 	efPerEntryPoint = 6
 
@@ -97,7 +98,8 @@ func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
 }
 
 // next takes the best candidates whose links have not been followed yet, and returns their unvisited
-// neighbors. ok is false if no such candidate has a score >= least.
+// neighbors. The parameter least is the minimum score of such a candidate. ok is false if no candidate
+// qualifies.
 func (s *scratch) next(l *layer, least int32) (positions []uint32, ok bool) {
 	var from [beam]uint32
 	count, limit := 0, beam

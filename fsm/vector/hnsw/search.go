@@ -97,8 +97,9 @@ const (
 	// checkAfter is the minimum number of nodes that a filtered search scores before it decides whether to
 	// give up.
 	checkAfter = 200
-	// checkMinAdmitted delays a filtered search's decision to give up. The search first scores so many
-	// nodes that, according to Search.Share, this many of them should pass the filter.
+	// checkMinAdmitted keeps a filtered search from giving up on too small a sample. Before it decides, the
+	// search scores about checkMinAdmitted / Search.Share nodes or more, so that checkMinAdmitted nodes are
+	// expected to pass the filter.
 	checkMinAdmitted = 8
 
 	// maxPoolFactor limits the candidate list of a filtered search to this multiple of Search.Ef.
