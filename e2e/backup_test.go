@@ -91,8 +91,8 @@ func (d *backupData) vector() []float32 {
 	return v
 }
 
-// change writes a part of the documents, keys, rows and vectors: all of them if the argument is 1, one in a
-// hundred if it is 100, and so on.
+// change writes a fraction of the documents, keys, rows and vectors. For example, change(1) writes all of
+// them, and change(100) writes one in a hundred.
 func (d *backupData) change(every int) {
 	d.t.Helper()
 	texts := *megabytes * 1e6 / backupText
@@ -112,8 +112,8 @@ func (d *backupData) change(every int) {
 	d.insertRows(texts, every, backupText)
 }
 
-// loadVectors imports a part of the given number of vectors: all of them if the argument every is 1, one in
-// a hundred if it is 100, and so on.
+// loadVectors imports a fraction of the given number of vectors. For example, loadVectors(n, 1) imports n
+// vectors, and loadVectors(n, 100) imports n/100 vectors.
 func (d *backupData) loadVectors(vectors, every int) {
 	d.t.Helper()
 	d.load("vector/faces", "vectors.npy", func(w io.Writer) {
@@ -194,7 +194,8 @@ func (d *backupData) copySnapshot() {
 	d.t.Logf("%d MB copied in %s", dirSize(to)/1e6, time.Since(began).Round(time.Millisecond))
 }
 
-// backup takes a backup and returns by how many bytes the folder has grown.
+// backup takes a backup into the given directory, and returns the number of bytes by which that directory has
+// grown.
 func (d *backupData) backup(to string) int64 {
 	d.t.Helper()
 	before, began := dirSize(to), time.Now()

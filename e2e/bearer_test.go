@@ -55,7 +55,8 @@ func TestOneBearer(t *testing.T) {
 		p.environ = append(p.environ, "RUSTKISS_API_KEY="+p.Key, fmt.Sprint("GOMEMLIMIT=", smallMemory))
 	}
 	c.start()
-	// Skip the final comparison of the nodes, because their streams are too long.
+	// The test's cleanup compares the event streams of all running nodes, but this test makes the streams too
+	// long for that. Kill the nodes first to skip the comparison.
 	defer c.end()
 	admin := c.nodes[0].Client
 	user := startSecondUser(t, c.Followers()[0])
@@ -65,8 +66,8 @@ func TestOneBearer(t *testing.T) {
 	}
 	b := newBearer(t)
 	for seed, start := *bearerSeed, time.Now(); time.Since(start) < *bearerTime && !t.Failed(); seed++ {
-		// If the nodes are full, delete data before the next seed. The first seed is exempt, so that with
-		// -bearer-fill it runs against full nodes.
+		// If the nodes are full, delete data before sending the requests of this seed. Do not delete anything
+		// before the first seed, because -bearer-fill has filled the nodes for it on purpose.
 		if seed > *bearerSeed && user.refused.Load() {
 			t.Logf("making room before seed %d", seed)
 			makeRoom(t, admin)
@@ -124,7 +125,8 @@ func (b *bearer) runSeed(nodes []*Process, g *grammar.Generator) {
 	b.requests.Wait()
 }
 
-// runSteps sends the requests among steps, and then ends the SQL transaction that they may have left open.
+// runSteps sends the request of each step to p. It then rolls back any SQL transaction that the steps have
+// left open.
 func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps []grammar.Step) {
 	session := grammar.Session{Serial: int(b.scenes.Add(1)) * 10_000}
 	if slices.ContainsFunc(steps, func(s grammar.Step) bool { return strings.Contains(string(s), "/sql/begin") }) {

@@ -31,8 +31,8 @@ func (s *slowRequests) putArray() {
 	}
 }
 
-// buildIndex repeats an update by filter, which makes the nodes build an index for it. Each run sorts by a
-// different field, and therefore needs a new index.
+// buildIndex sends the same filtered update twice, which makes the nodes build an index for that update. Each
+// call of buildIndex sorts by a different field, and therefore needs a new index.
 func (s *slowRequests) buildIndex(collection string) {
 	update := map[string]any{"filter": map[string]any{"n": 7}, "unset": "digit", "sort": fmt.Sprint("f", s.puts.Load())}
 	for range 2 {
@@ -50,7 +50,8 @@ func (s *slowRequests) manyUpdates() {
 	s.post("/v1/tx", map[string]any{"operations": operations}, nil)
 }
 
-// heavyUpdate sends an update whose filter exceeds the work limit.
+// heavyUpdate sends an update whose filter takes more work to evaluate than a node allows. The node must
+// refuse the update.
 func (s *slowRequests) heavyUpdate() {
 	update := map[string]any{"filter": json.RawMessage(heavyFilter()), "unset": "a"}
 	_, err := s.leader.Do(s.b.Context(), http.MethodPost, "/v1/doc/arrays/update", update, nil)

@@ -62,8 +62,8 @@ func indexVectors(b *testing.B, cfg bench.Config) {
 	runBench(b, cfg)
 }
 
-// startForBenchmark starts a cluster whose nodes are not compared at the end, which would
-// take long.
+// startForBenchmark starts a cluster of n nodes. The cleanup of a test cluster normally compares the data of
+// all nodes. This cluster skips that comparison, because it would take too long.
 func startForBenchmark(b *testing.B, n int) *Processes {
 	c := StartProcesses(b, n, "--sqlite-enabled")
 	b.Cleanup(c.end)
@@ -90,7 +90,8 @@ func BenchmarkStreams(b *testing.B) {
 	}
 }
 
-// BenchmarkVectors searches the data set glove100 on one node, and writes it to three.
+// BenchmarkVectors uses the vectors of the glove100 data set. It measures searches on a single node, and
+// writes on a cluster of three nodes.
 func BenchmarkVectors(b *testing.B) {
 	dir := os.Getenv("KISSVDB_VECTOR_DATA")
 	if dir == "" {
@@ -200,7 +201,7 @@ func BenchmarkRecovery(b *testing.B) {
 
 	backups, restored := filepath.Join(d.dir, "backups"), filepath.Join(d.dir, "restored")
 	replica := c.addReplica("n2")
-	// step runs a sub-benchmark that calls reset and then times do.
+	// step runs a sub-benchmark that calls reset() and then measures how long do() takes.
 	step := func(name string, reset func() error, do func(), bytes func() int64) {
 		b.Run(name, func(b *testing.B) {
 			if err := reset(); err != nil {

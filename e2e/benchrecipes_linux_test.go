@@ -85,7 +85,8 @@ func commitEach(ctx context.Context, c *client.Client, n int, add func(tx *clien
 	return nil
 }
 
-// BenchmarkContention compares a counter and a queue with puts, all through the Go client.
+// BenchmarkContention measures a counter and a queue that many workers use at once. As a baseline, it also
+// measures puts to random keys. All requests go through the Go client.
 func BenchmarkContention(b *testing.B) {
 	c := benchClient(b, startForBenchmark(b, 3), "")
 	value := randomText(256)
@@ -96,7 +97,8 @@ func BenchmarkContention(b *testing.B) {
 	b.Run("wake", func(b *testing.B) { benchWake(b, c) })
 	short, long := max(*keys/100, 500), max(*keys, 500)
 	b.Run("alone", func(b *testing.B) { benchQueue(b, c, "short", short, value) })
-	// Measure the two queues alternately, so that the nodes hold the same data for both.
+	// Measure the long queue and the short queue alternately, so that the nodes hold the same data during
+	// both measurements.
 	b.Run("both", func(b *testing.B) {
 		benchQueue(b, c, "long", long, value)
 		benchQueue(b, c, "short", short, value)
@@ -160,8 +162,8 @@ func benchWake(b *testing.B, c *client.Client) {
 	b.ReportMetric(waits[len(waits)*99/100].Seconds()*1000, "p99-ms")
 }
 
-// BenchmarkLeases holds one lease for every ten keys of the -keys flag. It renews each lease every second
-// with a separate request, and kills the leader meanwhile.
+// BenchmarkLeases keeps many leases alive while it kills the leader. A lease is a key with a TTL, which the
+// benchmark renews every second with a separate request. The number of leases is a tenth of the -keys flag.
 func BenchmarkLeases(b *testing.B) {
 	const ttl, clients, beforeKill = 5 * time.Second, 250, 2 * time.Second
 	nodes := startForBenchmark(b, 3)

@@ -35,7 +35,8 @@ type texts struct {
 	language string
 }
 
-// A ranker returns the numbers of the 10 best texts for each question, and the time it took.
+// A ranker runs a text search for each question. It returns the indexes of the 10 best matching texts for
+// each question, and the time that the searches took.
 type ranker func(b *testing.B, questions []string) (rankings [][]int, took time.Duration)
 
 // generatedTexts returns a generated collection whose size is ten times the -keys flag.
@@ -283,8 +284,8 @@ func (t texts) peer(b *testing.B, engine, dir string) ranker {
 	}
 }
 
-// buildIndex builds the index of another search engine. The directory index appears only when the build is
-// complete.
+// buildIndex builds the index of another search engine. It works in a temporary directory, and moves the
+// index to the given path only when the build is complete.
 func (t texts) buildIndex(ctx context.Context, engine, index string) error {
 	draft := index + ".draft"
 	if err := errors.Join(os.RemoveAll(draft), os.MkdirAll(draft, 0o755)); err != nil {

@@ -12,15 +12,16 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// slowRequests sends slow requests to the leader of a cluster, and measures the latency of concurrent puts.
+// slowRequests measures how much an expensive request, such as a large UPDATE, delays other clients. It sends
+// such requests to the leader of a cluster, and measures the latency of concurrent puts.
 type slowRequests struct {
 	b       *testing.B
 	nodes   []*Process
 	leader  *Process
 	filling time.Duration // the duration of the slowest call of fill
 	puts    atomic.Uint64 // the number of calls of put
-	// foreign is the number of events in the stream that were not caused by the method put. Each call of
-	// put updates it.
+	// foreign counts the events in the cluster's stream, excluding the events that slowRequests.put has
+	// caused. Each call of slowRequests.put updates the count.
 	foreign atomic.Uint64
 	// await, if not nil, is called after each put to the leader, and its duration counts toward the put's
 	// latency.
@@ -110,7 +111,8 @@ func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 	}
 	client.Go(func() {
 		for last := false; !last && !s.b.Failed(); {
-			// Run one more round after load has returned, because the followers may still be busy.
+			// After load() has returned, send one more put to each node, because the followers may still be
+			// busy.
 			last = done.Load()
 			for _, p := range s.nodes {
 				start := time.Now()
@@ -128,8 +130,8 @@ func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 	return longest
 }
 
-// put writes a key through p. It returns the number of events so far that were caused by other writes than
-// these puts, which it also stores in s.foreign.
+// put writes the key "probe" through the node p. It then updates and returns s.foreign, which is the number
+// of events so far that were not caused by this method.
 func (s *slowRequests) put(p *Process) uint64 {
 	_, offset, err := p.Set(s.b.Context(), "probe", "1")
 	if err != nil {
@@ -163,8 +165,8 @@ func (s *slowRequests) runaway() {
 	}
 }
 
-// fill writes n values of 200 bytes. They expire at the time given as due, or never if that is the zero
-// time.
+// fill writes n keys with values of 200 bytes. The keys expire at the given time. If that time is zero, they
+// never expire.
 func (s *slowRequests) fill(prefix string, n int, due time.Time) {
 	const batch = 250
 	start, text := time.Now(), randomText(170)

@@ -85,8 +85,9 @@ func useBoard(t *testing.T, ana, copied board) {
 	copied.move("Paint", "ArrowRight")
 	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, copied)
 
-	// Delay the request of one window, so that the other window moves the task first. The delayed window
-	// shows a notice, and Ana moves the task again.
+	// Provoke a conflict by moving the same task in both of Ana's windows. The second window's request is
+	// held back until the first window has moved the task. The second window must then show a notice, and Ana
+	// repeats her move.
 	copied.eval(`window.send = fetch;
 		fetch = (url, init) => init.method === 'PATCH' ? new Promise(go => window.go = go).then(() => send(url, init)) : send(url, init); ''`)
 	copied.move("Paint", "ArrowRight")

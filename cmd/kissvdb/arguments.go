@@ -34,8 +34,8 @@ func normalize(root *kong.Node, args []string) ([]string, error) {
 	return slices.Concat(path, rest), nil
 }
 
-// expectsCommand reports whether word, the next word on the command line after the command parent, must be
-// read as the name of a subcommand rather than as a flag or a positional argument.
+// expectsCommand reports whether the given word, which follows the parent command on the command line, must
+// be the name of a subcommand. Otherwise the word is a flag or a positional argument.
 func expectsCommand(parent *kong.Node, word string) bool {
 	if parent.DefaultCmd != nil && len(parent.DefaultCmd.Positional) > 0 {
 		return findCommand(parent, word) != nil
@@ -52,9 +52,10 @@ var synonyms = map[string]string{
 // subcommands of parent, at any depth, whose names are most similar to word.
 func unknownCommand(parent *kong.Node, word string) error {
 	var nearest []string
-	// least is the smallest distance found so far. Its initial value limits the suggestions to one typo in
-	// a word of fewer than five bytes, and two in a longer word. Each typo adds 2 to a command's distance,
-	// and a command that is not a direct subcommand of parent gets 1 more.
+	// Suggest the commands with the smallest distance from the word. Each typo adds 2 to the distance, and a
+	// command that is not a direct subcommand of parent gets 1 more. The variable below holds the smallest
+	// distance so far. Its initial value allows one typo in a word of fewer than five bytes, and two typos in
+	// a longer word.
 	least := 2 * (1 + min(len(word)/5, 1))
 	for _, command := range slices.Concat(parent.Children, parent.Leaves(true)) {
 		distance := 2 * search.Distance(strings.ToLower(word), command.Name)

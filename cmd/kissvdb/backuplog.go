@@ -108,9 +108,9 @@ func (c *listChanges) selection() (s offline.Selection, err error) {
 	return s, nil
 }
 
-// printChange prints a change in the format of "kissvdb watch". It adds the offset to pass to "kissvdb
-// restore --to" to get the data as it was just before the change, and lists any collections or tables that
-// the change dropped.
+// printChange prints a change in the format of "kissvdb watch", with two additions. The first is an offset
+// for "kissvdb restore --to", which restores the data as it was just before the change. The second is the
+// list of collections or tables that the change dropped, if any.
 func printChange(out *results.Printer, c *offline.Change) error {
 	_, data, _ := bytes.Cut(bytes.TrimSpace(c.SSE()), []byte("\ndata: {"))
 	object := fmt.Appendf(nil, `{"before":%d,`, c.Before)

@@ -65,8 +65,9 @@ func TestCerts(t *testing.T) {
 		{"--renew n1", "renewed", "n1 db1.example 10.0.0.1"},
 		{"--renew n1=::1", "renewed", "n1 ::1"},
 		{"--renew --days 1 n1", "renewed", "n1 ::1"},
-		// A one-day certificate is backdated by another day, so half of its lifetime remains. That is more
-		// than the third below which it would be renewed.
+		// A certificate is renewed when less than a third of its lifetime remains. The one-day certificate
+		// from the previous step is backdated by another day, so half of its lifetime remains, and it is
+		// kept.
 		{"n1", "kept", "n1 ::1"},
 	} {
 		said := makeCerts(t, append([]string{"--dir", dir}, strings.Fields(step.args)...)...)

@@ -195,8 +195,8 @@ func toUsageError(err error) error {
 	var parsing *kong.ParseError
 	if errors.As(err, &parsing) {
 		command := "kissvdb"
-		// The parser also selects serve when no command is given, so errors of serve refer to the top-level
-		// help.
+		// Point the user to the help of the selected command. For "serve", point to the top-level help
+		// instead, because the parser also selects "serve" when no command is given.
 		if chosen := parsing.Context.Selected(); chosen != nil && chosen.Name != "serve" {
 			command = chosen.FullPath()
 		}

@@ -61,7 +61,8 @@ type Scratch struct {
 	Temp Path `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
 }
 
-// withTemp calls read with a temporary directory, which it removes afterwards.
+// withTemp creates a temporary directory and passes it to the callback as Config.Dir. It removes the
+// directory when the callback returns.
 func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Config) error) error {
 	temp, err := s.createTemp(newEnvironment(p.Environ), source)
 	if err != nil {

@@ -32,9 +32,9 @@ const (
 	resolveTimeout  = 3 * time.Second
 )
 
-// resignTimeout is how long a stopping node keeps trying to give up its vote, if it is a member of the
-// cluster only while it runs (see Settings.transient). The leader might first have to remove members that
-// have just failed, which takes up to 15 s.
+// resignTimeout is how long a transient node keeps trying to become a non-voter when it stops. A transient
+// node is a member of the cluster only while it runs; see Settings.transient. Before the leader can demote
+// the node, it might have to remove members that have just failed, which takes up to 15 s.
 const resignTimeout = 20 * time.Second
 
 // serveCommand runs a node.
@@ -214,9 +214,9 @@ func withTLS(listener net.Listener, pair *keypair.Pair) net.Listener {
 	})
 }
 
-// leave makes the node give up its vote in the background, if it is a member of the cluster only while it
-// runs (see Settings.transient). The returned channel is closed once that attempt has ended and the
-// duration drain has passed.
+// leave tries in the background to make n a non-voter if n is transient. A transient node is a member of the
+// cluster only while it runs; see Settings.transient. The returned channel is closed once the attempt has
+// ended and the drain period has passed.
 func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} {
 	left, drained := make(chan struct{}), time.After(drain)
 	go func() {

@@ -6,9 +6,10 @@ import (
 	"os/signal"
 )
 
-// notifyContext returns a child of ctx that is canceled when a signal s from the list wanted arrives and
-// ends(s) returns true. A signal that was ignored at startup, like SIGHUP under nohup, remains ignored. If
-// the list includes SIGPIPE, writing to a closed output returns an error instead of ending the process.
+// notifyContext listens for the given signals and returns a child of ctx. When a signal s arrives, the child
+// is canceled if ends(s) returns true. A signal that was ignored at startup, like SIGHUP under nohup, remains
+// ignored. If the signals include SIGPIPE, writing to a closed output returns an error instead of ending the
+// process.
 func (p *Program) notifyContext(
 	ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal,
 ) (context.Context, context.CancelFunc) {

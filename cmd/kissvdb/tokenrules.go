@@ -38,8 +38,9 @@ type exclusions struct {
 	arrays map[string]bool
 }
 
-// visit records the exclusions in condition, which applies to field, or is a whole filter if field is
-// empty. negated is true inside an odd number of negations.
+// visit records the values that a condition on the given field excludes. If the field name is empty, the
+// condition is a whole filter. The last argument is true if the condition is nested in an odd number of
+// negations.
 func (e exclusions) visit(field string, condition json.RawMessage, negated bool) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(condition, &members) != nil {

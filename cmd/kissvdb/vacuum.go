@@ -41,8 +41,9 @@ func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
 	return c.Cluster.AfterApply(ctx)
 }
 
-// connect returns a client, which the caller must close. If a data directory selects the node, the client
-// talks only to that node and does not fall back to another node of a "kissvdb dev" cluster.
+// connect returns a client, which the caller must close. If the user has specified a data directory and no
+// endpoints, the client talks only to the local node. It then does not fall back to another node of a
+// "kissvdb dev" cluster.
 func (c *vacuumCommand) connect() (*client.Client, error) {
 	if len(c.Endpoints) == 0 && c.DataDir != "" {
 		return c.openAt(c.url(), -1)

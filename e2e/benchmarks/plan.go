@@ -59,7 +59,8 @@ func builds(bin string, tables []table) []command {
 	return needed
 }
 
-// plan returns all tables except the description of the machine.
+// plan returns the tables of docs/BENCHMARKS.md, each with the commands that measure it. The table that
+// describes the machine is not included.
 func plan(bin, vectors, cranfield string, s size) []table {
 	kissvdb := filepath.Join(bin, "kissvdb")
 	option := func(name string, value any) string { return fmt.Sprintf("-%s=%v", name, value) }

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// abortStatements makes an operator abort whatever holds the SQL write lock, several times.
+// abortStatements acts as an operator who repeatedly aborts the statement or transaction that holds the SQL
+// write lock.
 func abortStatements(_ *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

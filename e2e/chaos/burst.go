@@ -29,10 +29,11 @@ func (c *coordinator) burst(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// writeAndRead checks that a write can be read back. The Go client might combine the put with other calls
-// into one request, and then does not report the put's own offset. The checkers need that offset for a
-// write with the outcome Done. So even an acknowledged write is recorded as Unknown, for which they verify
-// only that it takes effect at most once.
+// writeAndRead checks that a write can be read back.
+//
+// It records even an acknowledged write with the outcome check.Unknown. The outcome check.Done would require
+// the write's offset, which the Go client does not report if it combines the put with other calls into one
+// request. For an Unknown write, the history checkers verify only that it takes effect at most once.
 func (c *coordinator) writeAndRead(ctx context.Context, w check.Write) error {
 	op := check.Op{Client: c.id, Call: c.history.Now(), Outcome: check.Unknown, Writes: []check.Write{w}}
 	restores := c.restores.Load()

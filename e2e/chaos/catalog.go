@@ -39,7 +39,7 @@ type merchant struct {
 	owner string
 }
 
-// merchants fills the catalog and returns its clients.
+// merchants creates the clients that use the product catalog, and writes the initial products.
 func (r *run) merchants() (all []*merchant, err error) {
 	if r.Workload.Products == 0 {
 		return nil, nil
@@ -82,8 +82,9 @@ func (m *merchant) fill() error {
 	return ctx.Err()
 }
 
-// trade sends random requests until ctx is done. All merchants send at about the same moments, so that the
-// catalog changes after an update has found its matches and before the update is applied.
+// trade sends random requests until ctx is done. All merchants send at about the same moments, to provoke a
+// race: a node finds the products that match one merchant's update, and another merchant changes the catalog
+// before that update is applied.
 func (m *merchant) trade(ctx context.Context) error {
 	period := 250*time.Millisecond + 2*m.workload.Think
 	for ctx.Err() == nil {
@@ -219,8 +220,9 @@ func (m *merchant) putBatch(ctx context.Context, writes []check.Write, atomic bo
 		if op.Outcome == check.Done && out.Results[i].Status != "ok" {
 			one.Outcome = check.Refused
 		} else if op.Outcome == check.Done {
-			// The response carries the offset of the last successful write, and this loop runs backward, so
-			// the preceding write has the next lower offset.
+			// The successful writes of a batch have consecutive offsets, and the response carries only the
+			// last offset. This loop runs backward, so decrement the offset to get that of the preceding
+			// successful write.
 			op.Offset--
 		}
 		m.history.Add(one)

@@ -91,7 +91,8 @@ func vector(value string) []float32 {
 	return []float32{1, float32(sum & 0xff), float32(sum >> 8 & 0xff), float32(sum >> 16 & 0xff)}
 }
 
-// split splits an item's name in the history into its data model and its id within that model.
+// split takes the name under which check.History records an item. It returns the item's data model ("doc",
+// "vector", "sql" or "state") and the item's id within that model.
 func split(name string) (model, id string) {
 	if id, ok := strings.CutPrefix(name, docName); ok {
 		return "doc", id
@@ -465,7 +466,8 @@ func (d goClient) firstPage(ctx context.Context, c *client.Client, r *check.Read
 	return offset, nil
 }
 
-// group converts text, a result of worker.group, into the filter that selects that group.
+// group converts a JSON suffix from worker.group, such as `"g":2}`, into the filter {"g":2}. The filter
+// selects the values that end in that suffix.
 func group(text string) client.Filter {
 	var filter client.Filter
 	if err := json.Unmarshal([]byte("{"+text), &filter); err != nil {

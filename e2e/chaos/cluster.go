@@ -61,11 +61,13 @@ type cluster struct {
 	// faultClients counts the extra clients that were started as part of an injected fault.
 	faultClients atomic.Int64
 
-	// epochs holds the event streams of the cluster before its restores, one for each restore.
+	// epochs has one element for each time that the cluster was restored from a backup. The element holds the
+	// event stream that preceded the restore.
 	epochs []epoch
 	// id is the current cluster id, which changes with each restore.
 	id string
-	// origin is the offset after which the events since the last restore begin.
+	// origin is the stream offset at which the cluster started after its last restore. All events since that
+	// restore have higher offsets.
 	origin         uint64
 	slowestRestore time.Duration
 
@@ -206,7 +208,8 @@ func eventually(timeout time.Duration, what string, check func(context.Context) 
 		if err == nil || errors.Is(err, errExited) {
 			return err
 		}
-		// Keep the previous error after the deadline, when err would only report the timeout.
+		// After the deadline, err would only say that ctx has expired, so keep the error of the previous
+		// attempt.
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}

@@ -56,8 +56,8 @@ func (d goClient) add(ctx context.Context, a *check.Add) (uint64, error) {
 type coordinator struct {
 	worker
 	client *client.Client
-	// commits is a separate session for transactions, so that the session's offset is always the offset of
-	// the last commit.
+	// commits is a client session that is used only for transactions. A session remembers the highest offset
+	// that it has seen, so this session's offset is always the offset of the coordinator's last commit.
 	commits goClient
 	// restores points to the cluster's count of restores.
 	restores *atomic.Int32
@@ -75,7 +75,8 @@ func (r *run) coordinator(id int) (*coordinator, error) {
 	}}, nil
 }
 
-// roles returns one function for each coordinator, which that coordinator calls repeatedly.
+// roles returns the role of each coordinator: two lock holders, one producer and two consumers of jobs, and
+// one sender of concurrent calls. A role is a function that the coordinator calls repeatedly.
 func (w workload) roles() []func(*coordinator, context.Context) error {
 	if !w.Coordinated {
 		return nil

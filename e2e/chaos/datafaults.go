@@ -99,10 +99,11 @@ func truncateLog(c *cluster, p *member, r *rand.Rand) error {
 	return loseWrites(c, p, r, p.stop, p.tearLog)
 }
 
-// loseWrites lets a bare majority that includes p commit writes. It then stops p with the callback end, and
-// makes p lose these writes with the callback forget. Finally it starts p together with the nodes that
-// never had the writes. p must refuse to vote, because together they could elect a leader that lacks
-// committed writes.
+// loseWrites makes the node p lose committed writes. First it kills a minority of the nodes, so that the next
+// writes reach only a bare majority that includes p. Then it takes that majority down too: it calls end() to
+// stop p, and forget() to erase the writes from p. Next it starts only p and the minority, none of which has
+// the writes. p must refuse to vote, because these nodes could otherwise elect a leader that lacks committed
+// writes.
 func loseWrites(c *cluster, p *member, r *rand.Rand, end, forget func() error) error {
 	others := c.others(p)
 	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -178,7 +179,8 @@ func vacuumOffline(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.stop, func() error {
 		config := offline.Config{Dir: p.config.Dir, Events: c.tuning.events()}
 		_, err := offline.Vacuum(context.Background(), config, points)
-		// An error is only logged, because the collection may not be in a snapshot yet.
+		// An offline vacuum works on the node's newest snapshot, which may not contain the collection yet. An
+		// error is therefore only logged.
 		fmt.Fprintf(p.log, "vacuum: %v\n", err)
 		return nil
 	})

@@ -58,8 +58,8 @@ func TestKilledBeforeSync(t *testing.T) {
 	if <-p.done; err != nil {
 		t.Fatal(err)
 	}
-	// Restart only p, so that it appends no further entry. The fsync of another entry would also make the
-	// first entry durable, and the test would prove nothing.
+	// Restart p but leave the other node down, so that p appends nothing more to its log. The fsync of a new
+	// entry would also make the unsynced entry durable, and the test would prove nothing.
 	answers := func(ctx context.Context) error {
 		_, err := p.Cluster(ctx)
 		return err
@@ -70,8 +70,9 @@ func TestKilledBeforeSync(t *testing.T) {
 	}
 }
 
-// TestFailedSync makes the fsync of an entry fail. After the restart the entry is in the page cache, but no
-// later fsync writes it. Entries that are acknowledged after it must still survive a power loss.
+// TestFailedSync makes the fsync of a Raft log entry fail, which stops the node. When the node restarts, the
+// failed entry is still in the page cache, but later fsyncs do not write it to disk. Entries that the node
+// acknowledges after the restart must nevertheless survive a power loss.
 func TestFailedSync(t *testing.T) {
 	needDisks(t)
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 1)

@@ -94,8 +94,9 @@ func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 	return errRedone
 }
 
-// forked reports whether err says that an SQL transaction was rolled back because its statements in the log
-// differ from those for which the client received responses.
+// forked reports whether err says that an SQL transaction was rolled back because its history has diverged.
+// That is, the statements that the Raft log holds for the transaction differ from the statements for which
+// the client received responses.
 func forked(err error) bool {
 	failure, ok := errors.AsType[*e2e.Failure](err)
 	return ok && strings.Contains(failure.Message, "Kiss-Step")
@@ -104,9 +105,9 @@ func forked(err error) bool {
 // errAnswerLost simulates the loss of a response.
 var errAnswerLost = errors.New("the response is lost")
 
-// interruptDrafts runs an SQL transaction, usually on p, whose statements can be answered before they are
-// in the log (drafts). It injects a fault at one of the requests: either p is killed before, during or
-// after that request, or only the response is lost.
+// interruptDrafts runs an SQL transaction that allows drafts, usually on the node p. A draft is a statement
+// that a node answers before the statement is in the Raft log. One request of the transaction is hit by a
+// fault: either p is killed before, during or after that request, or only the response is lost.
 func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
@@ -135,8 +136,9 @@ func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
 	}
 }
 
-// disturbances returns functions that each inject a fault at a different moment of a request. If such a
-// function calls kill, it waits for kill to return.
+// disturbances returns several ways to disrupt a request. Each returned function sends the request by calling
+// attempt(). It also kills the node before, during or after the request, or discards the response, or does
+// both. No function returns while its call of kill() is still running.
 func disturbances(kill func(), delay time.Duration) []func(attempt func() error) error {
 	return []func(func() error) error{
 		func(attempt func() error) error { kill(); return attempt() },

@@ -99,8 +99,9 @@ var faults = []fault{
 // static reports whether the cluster is not elastic, so that only an operator changes its members.
 func static(_ int, elastic bool) bool { return !elastic }
 
-// scaledUp reports whether the cluster is elastic, meaning that nodes join and leave as they start and
-// stop, and whether it has more nodes than its permanent founders.
+// scaledUp reports whether the cluster is elastic and has additional nodes besides its founders. In an
+// elastic cluster, the founders are permanent members, while additional nodes join when they start and leave
+// when they stop.
 func scaledUp(nodes int, elastic bool) bool { return elastic && nodes > founders }
 
 func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -121,8 +122,9 @@ func each(nodes []*member, do func(*member) error) error {
 	return nil
 }
 
-// linger sleeps for the random duration of a fault: usually briefly, but sometimes for longer than any
-// lease.
+// linger lets a fault last for a random time. It usually sleeps for less than half a second. Sometimes it
+// sleeps for up to four seconds, which is long enough for leases, such as the TTL of a client's lock, to
+// expire.
 func linger(r *rand.Rand) {
 	longest := 500
 	if r.IntN(3) == 0 {
@@ -185,8 +187,9 @@ func fillDisk(_ *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
-// fillAll leaves all nodes with little free space. They must refuse writes that grow the store, but accept
-// deletes. The put and the delete that test this do not change any data.
+// fillAll leaves all nodes with little free disk space. The nodes must then refuse writes that grow the
+// store, but accept deletes. To check this without changing any data, fillAll sends a put whose condition
+// cannot hold, and deletes a key that does not exist.
 func fillAll(c *cluster, p *member, r *rand.Rand) error {
 	for _, one := range c.nodes {
 		if d := c.disks[one.config.ID]; d != nil {
@@ -230,8 +233,8 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 		return err
 	}
 	return eventually(recoveryTimeout, "a read on full disks", func(ctx context.Context) (err error) {
-		// Require a successful read from only one node. A node that was far behind has no disk space to
-		// catch up, and so cannot serve a linearizable read.
+		// It is enough if any one node serves the read. A node that was far behind has no disk space to catch
+		// up, and so cannot serve a linearizable read.
 		for _, one := range c.nodes {
 			_, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil)
 			if err == nil {
@@ -249,9 +252,10 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 		return restartAfter(p, r, p.kill, nothing)
 	}
 	defer c.skewed.Unlock()
-	// The store's time currently follows the majority of the nodes' clocks, and the nodes might still
-	// remember the wrong clock of another node. A second wrong clock would form a majority with it, so only
-	// restart p.
+	// Shortly after a restore or a reboot, the cluster takes its time from the majority of the nodes' clocks.
+	// The nodes might still remember the wrong clock that an earlier fault gave to c.lastSkewed. If p's clock
+	// were wrong too, the two wrong clocks could form a majority. In that case, restart p without changing
+	// its clock.
 	if c.trustsClocks() && c.lastSkewed != nil && c.lastSkewed != p {
 		return restartAfter(p, r, p.kill, nothing)
 	}
@@ -268,8 +272,9 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, nothing)
 }
 
-// trustsClocks reports whether the store's time may follow the majority of the wall clocks, as it does for
-// ten minutes after a restore or a reboot. See docs/decisions/0008-store-time.md.
+// trustsClocks reports whether the last restore or reboot was less than ten minutes ago. During that period,
+// the clock that the cluster maintains (the store's time) may follow the majority of the nodes' wall clocks.
+// See docs/decisions/0008-store-time.md.
 func (c *cluster) trustsClocks() bool {
 	at := c.rebooted.Load()
 	return at != nil && time.Since(*at) < 10*time.Minute

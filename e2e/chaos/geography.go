@@ -19,10 +19,11 @@ const sites = 3
 // geography describes the permanent latency and bandwidth between the nodes of a simulation. The faults in
 // links.go apply on top of it. The zero value has no delay and no bandwidth limit.
 type geography struct {
-	// RoundTrips[i] is the round-trip time between the two sites other than site i.
+	// RoundTrips holds the round-trip time for each pair of sites. A pair is indexed by the site that it
+	// leaves out. For example, RoundTrips[0] applies between sites 1 and 2.
 	RoundTrips [sites]time.Duration
-	// Mbit[i] is the bandwidth in Mbit/s between the two sites other than site i, for each pair of nodes
-	// and each direction.
+	// Mbit holds the bandwidth in Mbit/s for each pair of sites, indexed like RoundTrips. Each pair of nodes
+	// gets this bandwidth in each direction.
 	Mbit [sites]int
 }
 
@@ -103,8 +104,8 @@ func (w *wire) carry(to, from net.Conn) {
 		defer to.Close()
 		for p := range flight {
 			time.Sleep(time.Until(p.arrival))
-			// The error is ignored. If the connection is closed, the goroutine that reads from it for the
-			// opposite direction notices.
+			// A write error can be ignored. Another goroutine reads from this connection to carry the traffic
+			// in the opposite direction, and that goroutine notices if the connection is closed.
 			_, _ = to.Write(p.data)
 		}
 	}()

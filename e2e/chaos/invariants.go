@@ -56,9 +56,9 @@ func (v *invariants) violate(format string, args ...any) {
 	v.violated(fmt.Errorf("invariant: %w", fmt.Errorf(format, args...)))
 }
 
-// opening is called when a node starts. It forgets the node's applied index, because its state is empty. It
-// also forgets the node's votes for itself, because it may have crashed after requesting votes but before
-// storing its own vote.
+// opening is called when a node starts. It forgets the node's applied index, because the node starts with an
+// empty state machine. It also forgets the votes that the node has cast for itself, because a candidate can
+// crash after requesting votes but before storing its own vote.
 func (v *invariants) opening(id string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -93,7 +93,8 @@ func (v *invariants) observe(id string, p failpoint.Point) {
 
 func hashOf(l *raft.Log) uint64 { return xxhash.Sum64(l.Data) + uint64(l.Type) }
 
-// store checks log matching: index and term identify an entry.
+// store is called when a node stores the log entry l. It checks Raft's Log Matching property: entries with
+// the same index and term must have the same content.
 func (v *invariants) store(id string, l *raft.Log) {
 	at, hash := position{l.Index, l.Term}, hashOf(l)
 	if first, ok := v.stored[at]; ok && first != hash {
@@ -115,7 +116,8 @@ func (v *invariants) apply(id string, l *raft.Log) {
 	if l.Index <= v.applied[id] {
 		v.violate("%s goes back from entry %d to entry %d", id, v.applied[id], l.Index)
 	}
-	// The skipped indexes must be no-op entries, which never reach the state machine.
+	// No-op entries never reach the state machine, so a node may skip indexes. Check that every index between
+	// the node's last applied entry and l is a no-op.
 	for i := v.applied[id] + 1; i < l.Index; i++ {
 		if v.committed[i] != (entry{}) {
 			v.violate("%s skips entry %d", id, i)

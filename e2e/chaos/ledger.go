@@ -41,7 +41,8 @@ type object = map[string]any
 // accountRows is the result of selectAccounts.
 type accountRows struct{ Rows check.Accounts }
 
-// transfer generates the two postings of a transfer.
+// transfer generates a random transfer between two accounts. It returns two postings (balance changes): the
+// first subtracts the amount from one account, and the second adds the amount to the other account.
 func (w *worker) transfer() []check.Posting {
 	accounts, amount := w.random.Perm(len(check.Accounts{})), 1+w.random.IntN(100)
 	w.writes += 2
@@ -60,10 +61,12 @@ func post(p check.Posting, base *int) object {
 	return object{"sql": sql, "params": []any{p.ID, p.Account, p.Amount, base}}
 }
 
-// slowStatements returns SQL statements that have no lasting effect, but that a node classifies as slow,
-// and therefore runs in the background instead of while it applies their log entry. Usually they are schema
-// changes, which are classified as slow although they take almost no time. Occasionally the result is an
-// UPDATE whose work is close to the threshold, so that the nodes disagree on whether it is slow.
+// slowStatements returns SQL statements that have no lasting effect, but that a node classifies as slow. A
+// node runs slow statements in the background, rather than while it applies their log entry.
+//
+// Usually the statements are schema changes, which count as slow although they take almost no time.
+// Occasionally slowStatements returns an UPDATE whose cost is close to the threshold for slow statements, so
+// that the nodes disagree on whether the UPDATE is slow.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
 		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
@@ -148,8 +151,8 @@ func (w *worker) request(ctx context.Context, method, path string, body, out any
 	return w.requestWith(ctx, w.requestHeader(out), method, path, body, out)
 }
 
-// requestHeader returns the result of keyHeader, sometimes with a statement timeout that is too long to
-// expire.
+// requestHeader returns the HTTP header for a request, as keyHeader does. One time in three, it adds a
+// statement timeout of ten minutes, which is so long that the statement never times out.
 func (w *worker) requestHeader(out any) http.Header {
 	header := w.keyHeader(out)
 	if w.random.IntN(3) == 0 {
@@ -169,8 +172,8 @@ func (w *worker) requestWith(
 	})
 }
 
-// keyHeader returns a header with a new idempotency key. If the type of out shows that the request is a
-// query, the header is empty.
+// keyHeader returns an HTTP header with a new idempotency key, or an empty header if the request is a query.
+// A request counts as a query if its response is decoded into an *accountRows.
 func (w *worker) keyHeader(out any) http.Header {
 	if _, reads := out.(*accountRows); reads {
 		return http.Header{}

@@ -42,8 +42,9 @@ func (l peerListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// pageCache tracks which writes to the Raft log a power failure would lose. Writes to other files count as
-// durable at once; package disk simulates their loss.
+// pageCache tracks the unsynced writes to the Raft log, which a power failure would lose. It treats writes to
+// all other files as immediately durable. Losing writes to those files is simulated separately, by package
+// disk.
 type pageCache struct {
 	mu sync.Mutex
 	// onDisk maps the path of each segment that has unsynced writes to its last synced content.
@@ -107,7 +108,8 @@ func (c *pageCache) stillDirty(before map[string][]byte) string {
 	return ""
 }
 
-// drop loses a random part of the unsynced writes, sector by sector.
+// drop simulates a power failure. Each sector with unsynced writes has a 50% chance of reverting to its last
+// synced content.
 func (c *pageCache) drop(r *rand.Rand) (err error) {
 	const sector = 512
 	files := c.dirtyFiles()
@@ -160,7 +162,7 @@ func copyDir(to, from string) error {
 	return err
 }
 
-// replaceDir deletes dir, and renames the directory given as the second argument to dir.
+// replaceDir deletes dir and moves the other directory into its place.
 func replaceDir(dir, from string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err

@@ -129,7 +129,7 @@ func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
 	return err
 }
 
-// processPlan returns the default plan for a run in which the nodes are real processes.
+// processPlan returns the default configuration of a chaos test whose nodes are real processes.
 func processPlan(out io.Writer) plan {
 	return plan{
 		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,

@@ -113,8 +113,9 @@ func leaveAndReturn(c *cluster, p *member, r *rand.Rand) error {
 	return through.addMember(p.config, true)
 }
 
-// returnByJoin removes p while it is down, and restarts it with the Join setting, which makes it a member
-// again. Its messages are delayed, so that news of the removal can arrive after news of the return.
+// returnByJoin kills p and removes it from the cluster. It then restarts p with the Join setting, which makes
+// p a member again. The links of p delay some messages, so a message saying that p was removed can arrive
+// after a message saying that p has rejoined.
 func returnByJoin(c *cluster, p *member, r *rand.Rand) error {
 	through := choose(r, c.others(p)...)
 	delay := func(late time.Duration) {
@@ -226,8 +227,8 @@ func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
 	))
 }
 
-// keepsSoleVoter checks that the only node of a cluster cannot be removed, be demoted, or lose its address
-// to another member, and that adding it again is harmless.
+// keepsSoleVoter checks that a cluster whose only node is p keeps p as a voter. The cluster must refuse to
+// remove p, to demote p, or to give p's address to another member. A request to add p again must be harmless.
 func (p *member) keepsSoleVoter() error {
 	id, address := p.config.ID, p.config.Address
 	return errors.Join(

@@ -20,7 +20,8 @@ type midwayClient struct {
 }
 
 // restartMidway restarts p from a snapshot that contains an open SQL transaction, and continues the
-// transaction on p. The transaction has either written, or read data that a later commit has changed.
+// transaction on p. It tests one of two cases. Either the transaction has uncommitted writes, or it has read
+// data that another transaction has changed since.
 func restartMidway(c *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
 	defer cancel()
@@ -37,10 +38,13 @@ func restartMidway(c *cluster, p *member, r *rand.Rand) error {
 	return errors.Join(err, m.failed)
 }
 
-// outdate commits a transfer in another transaction, so that the data that t has read is out of date. It
-// then restarts m.node and runs a query of t there. During the restart it holds the SQL write lock to keep
-// other clients from committing. The node must thus know from its restored state, and not from a later
-// commit, that t is out of date.
+// outdate tests whether a restarted node still knows that the transaction t has read stale data. It first
+// commits a transfer outside t, which makes t's reads stale. It then restarts m.node and runs a query of t
+// there.
+//
+// A commit after the restart would also tell the node that t is stale. To make the node rely on its restored
+// state alone, outdate holds the SQL write lock during the restart, which keeps other clients from
+// committing.
 func (m *midwayClient) outdate(t *sqlTransaction) error {
 	if err := inOrder(func() error { return m.singleTransfer(t.ctx) }, m.turnToNode); err != nil {
 		return err

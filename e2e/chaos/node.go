@@ -178,8 +178,8 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 	}, nil
 }
 
-// run serves until ctx is done or the node fails. Canceling abort cuts the graceful shutdown short. Like
-// `kissvdb serve`, it restarts a node whose data is damaged.
+// run serves until ctx is done or the node fails. Canceling the second context cuts the graceful shutdown
+// short. Like `kissvdb serve`, run restarts the node if the node's data is damaged.
 func (s *server) run(ctx, abort context.Context) error {
 	for ctx.Err() == nil {
 		err := s.serve(ctx, abort)

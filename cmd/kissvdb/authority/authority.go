@@ -60,8 +60,8 @@ func Open(dir string) (a *Authority, created bool, err error) {
 	return a, created, err
 }
 
-// create writes the authority's self-signed certificate to the file crt. It signs with the private key in
-// the file key, which it generates if that file does not exist.
+// create writes the authority's self-signed certificate. Its arguments are the paths of the certificate file
+// and the private key file. If the key file does not exist, create generates a new key.
 func create(crt, key string) error {
 	signer, err := openKey(key)
 	if err != nil {

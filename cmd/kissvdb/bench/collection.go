@@ -67,9 +67,9 @@ func describeCollection(c *conn, name string) (info collectionInfo, err error) {
 	return info, nil
 }
 
-// waitIndexed waits until the named collection on the given node holds at least the number of vectors in
-// the argument loaded, and nearly all of them are indexed. When the timeout expires, missing vectors are an
-// error, but an incomplete index is not.
+// waitIndexed waits until the named collection on the given node holds at least as many vectors as were
+// loaded, and nearly all of them are indexed. If the timeout expires while vectors are missing, it returns an
+// error. If only the index is incomplete by then, it succeeds.
 func waitIndexed(
 	ctx context.Context, to target, name string, loaded uint64, timeout time.Duration,
 ) (info collectionInfo, err error) {

@@ -217,8 +217,8 @@ func appendKey(b []byte, n int) []byte {
 	return append(b, digits...)
 }
 
-// appendValue appends a JSON value of size bytes that does not compress well: an object
-// with a string.
+// appendValue appends a JSON object of the form {"d":"..."}, with the given total size in bytes. The string
+// is random, so that it does not compress well.
 func appendValue(b []byte, size int, random *rand.Rand) []byte {
 	b = append(b, `{"d":"`...)
 	b = appendLetters(b, size-len(`{"d":""}`), random)

@@ -186,8 +186,9 @@ func recallOf(response []byte, want []uint32) (float64, error) {
 	return float64(right) / float64(max(1, len(want))), nil
 }
 
-// nearest returns the k rows nearest to the given query, among the rows whose slot is less than slotLimit.
-// It uses the data set's ground truth if that has enough such rows, and otherwise searches by brute force.
+// nearest returns the row numbers of the k vectors nearest to the given query. It considers only vectors
+// whose "slot" metadata field is less than slotLimit. It uses the data set's precomputed neighbors (d.truth)
+// if they include k such vectors, and otherwise searches by brute force.
 func (d *dataset) nearest(query, k, slotLimit int) []uint32 {
 	found := make([]uint32, 0, k)
 	for _, row := range d.truth.row(query) {

@@ -46,8 +46,9 @@ func NewGroup(environ []string, w io.Writer) (*Group, error) {
 	return g, nil
 }
 
-// starter starts all children on one thread, which it keeps until Stop: the kernel
-// kills a child when the thread that started it exits, not when the process does.
+// starter starts all children from one OS thread, and keeps that thread alive until Stop is called. Linux
+// terminates a child as soon as the thread that started the child exits, even if the parent process keeps
+// running.
 func (g *Group) starter() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

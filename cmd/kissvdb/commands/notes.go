@@ -52,8 +52,8 @@ func (s *Session) noteArrays(ctx context.Context, collection string, filter clie
 // noteUnknownFields prints a note for each name in fields that no document in collection has. flag is the
 // command-line flag that listed the names.
 func (s *Session) noteUnknownFields(ctx context.Context, collection, flag string, fields []string) {
-	// Paths with more than maxDots dots are not checked, because each dot doubles the size of the filter
-	// returned by the function exists.
+	// Field paths with more than maxDots dots are not checked, because each dot doubles the size of the
+	// filter that exists(field) builds.
 	const maxDots = 4
 	for _, field := range fields {
 		if strings.Count(field, ".") > maxDots {

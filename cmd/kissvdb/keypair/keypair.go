@@ -42,8 +42,8 @@ type Pair struct {
 	checked   time.Time // when the files were last checked
 }
 
-// Open loads a Pair from files: the certificate, the key and optionally the CA certificates. If usable is
-// not nil, it validates the credentials now and after every change.
+// Open loads a Pair from the given files: the certificate, the key and optionally the CA certificates. The
+// callback, if not nil, is called to validate the credentials now and whenever the files change.
 func Open(log *slog.Logger, usable func(node.Credentials) error, files ...string) (*Pair, error) {
 	k := &Pair{files: files, usable: usable, log: log, checked: time.Now()}
 	if _, err := k.read(); err != nil {

@@ -13,8 +13,9 @@ var (
 	number  = regexp.MustCompile(`^-\d+(\.\d+)?([eE][-+]?\d+)?$`)
 )
 
-// record returns cells as a record of RFC 4180, without the line end. A formula gets a leading
-// apostrophe. Control characters are escaped only for a terminal.
+// record formats cells as one CSV record (RFC 4180), without the line ending. A cell that a spreadsheet would
+// evaluate as a formula gets a leading apostrophe. Control characters are escaped only if the output is a
+// terminal.
 func (p *Printer) record(cells []string) string {
 	fields := make([]string, len(cells))
 	for i, cell := range cells {

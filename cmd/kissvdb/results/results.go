@@ -50,8 +50,8 @@ type Printer struct {
 // structured reports whether the output is JSON.
 func (p *Printer) structured() bool { return p.Format == JSON || p.Format == JSONLines }
 
-// Value prints object if the output format is JSON or JSONLines. Otherwise it prints value, indented if it
-// is wider than the terminal.
+// Value prints a single result, which the caller supplies in two forms. The formats JSON and JSONLines print
+// the first argument. All other formats print the second argument, indented if it is wider than the terminal.
 func (p *Printer) Value(object any, value json.RawMessage) error {
 	if p.structured() {
 		return p.object(object)

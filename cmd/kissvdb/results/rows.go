@@ -33,7 +33,8 @@ func (p *Printer) Rows(columns ...string) *Rows {
 	return r
 }
 
-// Add prints one row. The JSON formats print object, and all other formats print cells.
+// Add prints one row, which the caller supplies in two forms. The JSON formats print the given object, and
+// all other formats print the given cells.
 func (r *Rows) Add(object any, cells ...string) error {
 	r.count++
 	if r.printer.structured() {

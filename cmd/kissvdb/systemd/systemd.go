@@ -73,8 +73,8 @@ func (n *Notifier) Starting() {
 	n.notify("STATUS=reading the data\n" + n.keepAlive())
 }
 
-// Serving tells systemd that the node accepts requests at url. From then on, keep-alive messages are sent
-// only while all the health checks that the callback live returns are passing.
+// Serving tells systemd that the node accepts requests at url. The callback runs the node's liveness checks.
+// From then on, keep-alive messages are sent only while all of these checks pass.
 func (n *Notifier) Serving(url string, live func() []node.Check) {
 	n.live.Store(&live)
 	n.notify("READY=1\nSTATUS=serving " + url)
@@ -85,8 +85,7 @@ func (n *Notifier) Stopping(limit time.Duration) {
 	n.notify(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", limit.Microseconds()))
 }
 
-// Reload runs the callback work. If the node is serving, systemd sees it in the state "reloading" until the
-// callback returns.
+// Reload calls work(). If the node is serving, systemd shows the node as "reloading" until that call returns.
 func (n *Notifier) Reload(work func()) {
 	if n.live.Load() != nil {
 		n.notify("RELOADING=1")

@@ -16,8 +16,9 @@ type ambiguity struct {
 	column *column
 	name   string
 	at     cellRef // the ambiguous cell
-	// If the ambiguous cell is a non-number in a column of numbers, the field among summarizes those
-	// numbers. It is nil if the cell is a number such as 1,234, whose separator is ambiguous.
+	// There are two kinds of ambiguous cells. If the cell is a non-number in a column of numbers, this field
+	// summarizes those numbers. If the cell is a number such as 1,234, whose separator is ambiguous, this
+	// field is nil.
 	among *numberSummary
 }
 
@@ -47,7 +48,8 @@ func (t *table) ambiguityError(columns []column, open []*ambiguity) error {
 	return errors.New(strings.Join(parts, "; ") + "; import the file with " + trial.flags())
 }
 
-// settle changes the options o so that they resolve the ambiguity a without causing any row to be rejected.
+// settle resolves the given ambiguity by setting the --decimal, --null or --types option in o. It chooses a
+// setting that does not cause any row to be rejected.
 func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 	switch marker := a.column.placeholder.cell; {
 	case a.among == nil:
@@ -74,7 +76,8 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 	}
 }
 
-// remarks returns what the user should check before accepting the suggested options.
+// remarks returns warnings for the user about the suggested options, such as that the suggested decimal
+// separator is only a guess.
 func (t *table) remarks(suggested *tableOptions, columns []column) (remarks []string) {
 	if suggested.decimal != t.decimal {
 		remarks = append(remarks,

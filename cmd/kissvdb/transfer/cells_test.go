@@ -38,7 +38,8 @@ func importText(t *testing.T, c *client.Client, into, name, content string, im I
 	return done, report.String()
 }
 
-// mentions reports whether report contains text. An empty text requires an empty report.
+// mentions reports whether an import's report contains the given text. As a special case, the empty text
+// matches only an empty report.
 func mentions(report, text string) bool {
 	return strings.Contains(report, text) && (text != "" || report == "")
 }

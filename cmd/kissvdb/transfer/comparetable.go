@@ -78,10 +78,10 @@ func (s *suspects) examples() string {
 	return text
 }
 
-// matches yields each row of the table in the source file, together with whether the cluster lacks it, has
-// an equal row, or has a different row. It adds the differing rows that will not be overwritten to the
-// argument kept. For the rows that will be written, it also compares their parent rows through the foreign
-// keys in refs.
+// matches yields each row of the table in the source file, together with whether the row is absent, equal or
+// different in the cluster. If a row differs and will not be overwritten, matches records it with kept.add.
+// If a row will be written, matches follows the foreign keys in refs to check whether the row's parent rows
+// differ between the file and the cluster.
 func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspects) iter.Seq2[matchedRow, error] {
 	return func(yield func(matchedRow, error) bool) {
 		for rows, err := range batches(t.set.rows) {
@@ -279,8 +279,8 @@ func (ref *reference) check(ctx context.Context, children []row) error {
 	return nil
 }
 
-// parents yields the rows in the file that children reference. For each such row, it sets counts[row.id] to
-// the number of children that reference it.
+// parents follows the foreign key from the given child rows, and yields their parent rows in the source file.
+// For each parent row, it sets counts[row.id] to the number of the given child rows that reference it.
 func (ref *reference) parents(ctx context.Context, children []row, counts map[string]int) iter.Seq2[row, error] {
 	t := ref.child
 	tuples := make([]string, len(children))

@@ -53,8 +53,9 @@ type matchedRow struct {
 	match match
 }
 
-// compare records in set which of its rows already exist in the cluster. matches must yield all rows in the
-// same order as set.rows.
+// compare determines which rows of the given set already exist in the cluster, and stores the result in
+// set.existing and set.found. The iterator must yield the comparison of every row, in the same order as
+// set.rows.
 func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[matchedRow, error]) error {
 	*c.bar = *newBar(c.bar.out, int64(set.size))
 	defer c.bar.clear()

@@ -69,8 +69,8 @@ func (r record) text(i int) string {
 	return r.cells[i].text()
 }
 
-// blank reports whether r is a blank line, as opposed to a row whose values are all empty. To keep the two
-// apart, Python and this package's Export write such a row with quotes around its first cell and no other.
+// blank reports whether r is a blank line. A data row whose values are all empty does not count as blank.
+// Python and this package's Export mark such a data row by quoting only its first cell.
 func (r record) blank() bool {
 	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
 }
@@ -143,7 +143,8 @@ func (r *recordReader) nextLine() (string, error) {
 	return string(line), nil
 }
 
-// cut splits a line at the next delimiter, or else removes its line break.
+// cut splits line around its first delimiter, like strings.Cut. If there is no delimiter, it returns the
+// whole line without the trailing line break.
 func (r *recordReader) cut(line string) (text, rest string, more bool) {
 	if text, rest, more = strings.Cut(line, r.delimiter); !more {
 		text = strings.TrimRight(text, "\r\n")

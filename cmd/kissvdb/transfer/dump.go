@@ -48,8 +48,8 @@ const (
 	sequenceTable = "sqlite_sequence"
 )
 
-// listSchema returns the objects in sqlite_schema that satisfy the SQL condition where, in order of
-// creation. It does not fill in their table field.
+// listSchema returns the objects in sqlite_schema that satisfy the given SQL condition, in order of creation.
+// It leaves schemaObject.table nil.
 func listSchema(ctx context.Context, db database, where string) (objects []schemaObject, err error) {
 	query := "SELECT type, name, sql, tbl_name FROM sqlite_schema" +
 		" WHERE sql NOT NULL AND name <> '" + internalTable + "'" +
@@ -157,9 +157,9 @@ func sortSchema(objects []schemaObject) []schemaObject {
 	return sorted
 }
 
-// dump returns the statements that recreate the named tables, or the whole database if no names are given.
-// If the rows have to be read with several queries, and so might reflect different moments, it reports that
-// through the callback split.
+// dump returns the statements that recreate the named tables, or the whole database if no names are given. It
+// calls split() if it needs several queries to read the rows, in which case the rows might not come from a
+// single snapshot.
 func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Seq2[dumpStatement, error] {
 	objects, err := readSchema(ctx, c, only...)
 	if err != nil {
@@ -182,8 +182,8 @@ func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Se
 	return concat(all, dumpVersions(ctx, c))
 }
 
-// dumpSchema returns the statements that create the objects of a schema, together with the INSERTs that the
-// callback data returns for its tables. Triggers are created after the INSERTs, so that the INSERTs do not
+// dumpSchema returns the statements that create the objects of a schema and fill its tables. It gets the
+// INSERT statements from the callback. Triggers are created after the INSERTs, so that the INSERTs do not
 // fire them.
 func dumpSchema(
 	objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error],

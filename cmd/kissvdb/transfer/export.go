@@ -188,8 +188,8 @@ func encode(to io.Writer, format format, data iter.Seq2[row, error], table *tabl
 	return errors.Join(err, out.Flush())
 }
 
-// encodeJSON writes an object for each row, with the given text before, between and after
-// them.
+// encodeJSON writes each row as a JSON object. The three string arguments are the text to write before the
+// first object, between two objects, and after the last object.
 func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2[row, error]) error {
 	var object []byte
 	for r, err := range data {

@@ -12,10 +12,12 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// extendedRows is a rowReader that converts the type wrappers of MongoDB's Extended JSON, such as {"$oid":
-// "..."}, to plain values. In a file exported from KissVDB, such objects are ordinary data and must not be
-// converted. That kind of file always has strings as its _id values. Unless --extended-json is set,
-// conversion therefore starts only at a row whose _id is not a string.
+// extendedRows is a rowReader that converts the type wrappers of MongoDB's Extended JSON, such as
+// {"$oid": "..."}, to plain values.
+//
+// In a file exported from KissVDB, such objects are ordinary data and must not be converted. KissVDB always
+// exports _id as a string, so any other _id shows that the file comes from elsewhere. Unless --extended-json
+// is set, conversion starts only at the first row whose _id is not a string.
 type extendedRows struct {
 	rowReader
 	convert bool // whether the file is known to come from MongoDB
@@ -134,8 +136,9 @@ func idDate(value jsontext.Value) jsontext.Value {
 	return value
 }
 
-// sortableDate is the dateFormat for dates outside the id. It writes UTC with exactly three fractional
-// digits, so that dates sort as text. A date with more than millisecond precision keeps its digits.
+// sortableDate is the dateFormat for all dates except those in a document's id. It writes UTC with exactly
+// three fractional digits, so that sorting dates as text puts them in chronological order. A date with more
+// than millisecond precision keeps its digits.
 func sortableDate(value jsontext.Value) jsontext.Value {
 	text := idDate(value)
 	at, err := time.Parse(time.RFC3339, unquote(text))

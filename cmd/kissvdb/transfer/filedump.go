@@ -211,8 +211,8 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 		if err != nil {
 			return true
 		}
-		// If the query fails, as it does on a table without a rowid, assume to be safe that some row
-		// references a later row.
+		// This query returns a result if no row references a later row. The query can fail, as it does on a
+		// table without a rowid. The safe assumption then is that some row does reference a later row.
 		query := "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM " + table + " c JOIN " + table + " p" +
 			" ON " + unquote(join[0]) + " WHERE p.rowid > c.rowid)"
 		if !f.exists(ctx, query) {

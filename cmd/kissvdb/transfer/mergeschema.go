@@ -105,9 +105,9 @@ func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error)
 	return allowed, nil
 }
 
-// warnOfOtherTriggers warns if c adds a trigger to a table that, in the cluster, has a trigger that the
-// backup lacks. The cluster's trigger might be a newer version of the added trigger. The argument all is
-// the full list of planned changes.
+// warnOfOtherTriggers handles a change c that adds a trigger from the backup to a table. It warns if the
+// cluster has another trigger on that table that is not in the backup, because that trigger might be a newer
+// version of the added trigger. It does not warn about a trigger that one of the planned changes replaces.
 func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c objectChange) {
 	if c.from != nil || c.to.kind != "trigger" {
 		return

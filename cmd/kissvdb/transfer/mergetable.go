@@ -14,8 +14,8 @@ import (
 // OR IGNORE, it reports other violations.
 const onConflictKeep = " ON CONFLICT DO NOTHING"
 
-// mergeTable is the model for one table that a merge copies. Each row carries its column values, and its id
-// is the text of its primary key.
+// mergeTable implements the model interface for one table that a merge copies. Each row carries its column
+// values. The id of a row is its primary key, formatted as text.
 type mergeTable struct {
 	statements
 	tableShape
@@ -29,7 +29,8 @@ type mergeTable struct {
 // compatible shapes.
 type tableShape struct {
 	name string
-	// columns lists the writable columns. If the field rowid is not empty, its value is the first element.
+	// columns lists the names of the writable columns. If tableShape.rowid is set, the list begins with that
+	// name.
 	columns []string
 	// key lists the columns of the primary key, or the rowid if there is no primary key.
 	key []string
@@ -172,9 +173,9 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
 		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
 			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {
-		// Copy the row with the highest key first. SQLite generates new keys above the highest existing
-		// key, so rows that other clients insert during the copy then cannot take the key of a row that is
-		// still to be copied.
+		// Copy the row with the highest key first. Other clients may insert rows during the copy, and SQLite
+		// generates their keys above the highest existing key. These new keys then cannot collide with the
+		// rows that are still to be copied.
 		highest := "(SELECT max(" + key + ") FROM " + table + ")"
 		query += " WHERE " + key + " IS " + highest + " UNION ALL " + query + " WHERE " + key + " IS NOT " + highest
 	}

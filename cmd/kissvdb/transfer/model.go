@@ -115,8 +115,9 @@ const (
 	documentPrefix = "doc:"
 )
 
-// documents is the model of a document collection. A row is the document itself. Its id
-// is in the member _id, which is stripped, or in another member, which is kept.
+// documents implements the model interface for a document collection. Each row is one document. If the id
+// comes from the field _id, that field is removed from the document. If the id comes from any other field,
+// the field is kept.
 type documents struct{ name string }
 
 // These reserved JSON members of a row are not fields of the document.

@@ -32,12 +32,14 @@ func sampleRecords(head []byte, d dialect, line int) (sample []record) {
 	return sample
 }
 
-// skipPreamble returns the index of the header record in sample, which is 0 if there is no preamble. If a
-// later record might be the real header, but the evidence is too weak to risk skipping data, doubt is that
-// record's line number.
+// skipPreamble returns the index of the header record in sample. The index is 0 if there is no introductory
+// text (preamble) above the header.
+//
+// Sometimes a later record might be the real header, but the evidence is too weak to risk skipping data. The
+// second result is the line number of that record, or 0 if there is none.
 func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
-	// width is the greatest width of the records above the candidate header, and isTable is true if they
-	// already form a table.
+	// These variables describe the records above the candidate header: the number of cells in the widest
+	// record, and whether the records already form a table.
 	width, isTable := 0, false
 	for i := 1; i < min(len(sample), maxPreamble+1) && !o.namesKnownColumns(sample[i-1]); i++ {
 		width = max(width, sample[i-1].width())
@@ -55,8 +57,9 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 			certain   bool
 		)
 		if extra > 0 {
-			// Being just one cell wider than the lines above is weak evidence of a header, because R writes
-			// data rows with a leading row name that its header lacks.
+			// The candidate has more cells than the lines above it, which suggests that it is the header. A
+			// single extra cell is weak evidence, though. In files written by the R language, each data row
+			// has one more cell than the header, because it begins with a row name.
 			certain = (known || separated) && (distinct || overflows) || distinct && extra > 1 ||
 				findColumn(candidate.names(), o.ids...) >= 0
 		} else {
@@ -73,8 +76,9 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 	return header, doubt
 }
 
-// hasPreamble reports whether head, when parsed with dialect d, consists of a preamble followed by a table.
-// A single column whose values happen to contain the delimiter does not count as such a table.
+// hasPreamble reports whether the start of a file (head), parsed with dialect d, consists of introductory
+// text followed by a table. It returns false for a single-column file whose values merely happen to contain
+// the delimiter.
 func (o *tableOptions) hasPreamble(head []byte, d dialect) bool {
 	sample := sampleRecords(head, d, 1)
 	i, _ := o.skipPreamble(sample)
@@ -95,9 +99,9 @@ func (o *tableOptions) namesKnownColumns(r record) bool {
 	})
 }
 
-// names returns the cells of r that could be column names. It omits empty cells. It also omits integers,
-// which would wrongly match a numeric --id-column, where a number means a column's position rather than its
-// name.
+// names returns the cells of r that could be column names. It omits empty cells and integers. An integer
+// could be mistaken for the name of the id column: --id-column=2 means the second column, not a column named
+// "2".
 func (r record) names() (names []string) {
 	for _, c := range r.cells {
 		if name := c.text(); digits(name) != name {
@@ -107,8 +111,8 @@ func (r record) names() (names []string) {
 	return names
 }
 
-// mayBeHeader reports whether r could be the header of rows: it has at least two names, all distinct and
-// unlike data, and most rows are no wider than r.
+// mayBeHeader reports whether r could be the header of the given rows. A header must have at least two names.
+// The names must be distinct and must not look like data. Most of the rows must be no wider than the header.
 func mayBeHeader(r record, rows []record) bool {
 	seen := map[string]bool{}
 	for _, c := range r.cells {

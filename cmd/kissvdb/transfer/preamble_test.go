@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestPreambles checks that the lines above a table are skipped with a note, and that rows are not.
+// TestPreambles checks that an import skips the introductory lines above a CSV table and tells the user so.
+// It also checks that data rows are never mistaken for such lines.
 func TestPreambles(t *testing.T) {
 	t.Parallel()
 	const (

@@ -102,7 +102,8 @@ func withIndexName(sql, name string) string {
 func withoutForeignKeys(sql string) string {
 	for !virtualTable.MatchString(sql) {
 		t := tokenize(sql)
-		// Both words are reserved in SQLite, so they cannot be unquoted names.
+		// FOREIGN and REFERENCES are reserved words in SQLite, so a matching token cannot be the name of a
+		// table or column.
 		first := t.find(0, "foreign", "references")
 		if first == len(t.spans) {
 			break

@@ -28,8 +28,8 @@ type itemSet struct {
 	rowOf  func(offline.Item) row
 }
 
-// newItemSet returns an itemSet for the items in backup. Each item becomes a row, with its JSON value in
-// the member named jsonMember and its expiration time in the member named expiry.
+// newItemSet returns an itemSet for the given items of a backup. Each item becomes a row. The last two
+// arguments are the names of the row's fields for the item's JSON value and for its expiration time.
 func newItemSet(name string, m model, size int, backup items, jsonMember, expiry string) *itemSet {
 	set := &itemSet{rowSet: rowSet{name: name, model: m, size: size}, backup: backup}
 	set.rowOf = func(item offline.Item) row {

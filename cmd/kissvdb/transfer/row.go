@@ -17,7 +17,8 @@ type row struct {
 	// id is the id under which the row is imported, or empty if it has none.
 	id      string
 	members []member
-	// wrapped holds the original members if MongoDB's Extended JSON was converted, and is otherwise nil.
+	// wrapped holds the row's members as they were before the wrappers of MongoDB's Extended JSON were
+	// converted to plain values. It is nil if the row was not converted.
 	wrapped []member
 	// columns lists the column names of the CSV file that the row comes from. It is nil for other formats.
 	columns []string
@@ -112,8 +113,8 @@ func findColumn(names []string, wanted ...string) int {
 	return find(len(names), func(i int) string { return names[i] }, wanted)
 }
 
-// find returns the index of the first wanted name among n names, or -1. For each wanted
-// name, an exact match is preferred to a case-insensitive one.
+// find searches the names name(0) to name(n-1) for each wanted name in turn. It returns the index of the
+// first match, or -1. For each wanted name, an exact match is preferred to a case-insensitive match.
 func find(n int, name func(int) string, wanted []string) int {
 	for _, want := range wanted {
 		for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {

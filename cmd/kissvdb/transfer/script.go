@@ -114,8 +114,9 @@ func (s *scriptReader) split() error {
 	}
 }
 
-// readLine returns the next line of the script. part is the text read so far, which determines whether the
-// line can be a command of the sqlite3 shell. Display commands such as .mode become empty lines.
+// readLine returns the next line of the script. Its argument is the text read so far. A line counts as a
+// command of the sqlite3 shell only if that text ends between two statements. Display commands such as .mode
+// become empty lines.
 func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 	line, err := readLine(s.text)
 	switch {

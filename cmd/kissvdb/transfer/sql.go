@@ -49,9 +49,9 @@ func withMaxTimeout(c *client.Client) *client.Client {
 	return c.WithStatementTimeout(client.MaxStatementTimeout)
 }
 
-// wasAborted reports whether err means that an operator aborted the statement, in which case the import
-// must not retry it. The error code is not enough to tell, so it checks the message. A statement that
-// exceeds a limit has the same code, and the import does retry that with smaller requests.
+// wasAborted reports whether err means that an operator aborted the statement. The import must not retry an
+// aborted statement, whereas it retries a statement that exceeds a limit by sending smaller requests. Both
+// errors have the same code, so wasAborted checks the message.
 func wasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }

@@ -216,7 +216,8 @@ func TestResumeInserts(t *testing.T) {
 	for i := range rows {
 		text = fmt.Appendln(text, i)
 	}
-	// Drop each of the four responses in turn. The third response is an error.
+	// Drop the response to each of the import's first four writes in turn. One of these responses is an
+	// error, because the value 300 violates the CHECK constraint.
 	for lost := 1; lost <= 4; lost++ {
 		if _, err := c.Exec(t.Context(), "DELETE FROM t"); err != nil {
 			t.Fatal(err)

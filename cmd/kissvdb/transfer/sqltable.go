@@ -75,8 +75,8 @@ func (c sqlColumn) encodes(j *jsonSummary) bool {
 	return j.strings+j.nulls+j.blobs == j.cells && (j.encoded() || j.blobs > 0 || c.hasDefault && j.nulls > 0)
 }
 
-// takesAsNumbers reports whether the cells are read as numbers because the column is declared as numeric
-// and most of them parse as numbers. This applies even to cells that look like codes (007) or IP addresses.
+// takesAsNumbers reports whether c is declared as numeric and most of the given CSV cells parse as numbers.
+// If so, the import reads the cells as numbers, even if they look like codes (007) or IP addresses.
 func (c sqlColumn) takesAsNumbers(cells *column) bool {
 	return c.columnType == typeNumber && (cells.mostlyNumbers(decimalPoint) || cells.mostlyNumbers(decimalComma))
 }
@@ -259,7 +259,8 @@ func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, er
 	}
 }
 
-// statements is the model of the whole SQL database. A row is a statement of a dump.
+// statements implements the model interface for the whole SQL database. Each "row" of this model is one
+// statement of an SQL dump.
 type statements struct{}
 
 func (statements) ids() []string                                        { return nil }

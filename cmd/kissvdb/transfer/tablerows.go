@@ -72,8 +72,8 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 	}
 }
 
-// rowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query
-// as too large. It reports each such fallback through the callback split.
+// rowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query as
+// too large. It calls split() each time that happens.
 func (c cluster) rowsInParts(ctx context.Context, tables []*schemaTable, split func()) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 	parts:

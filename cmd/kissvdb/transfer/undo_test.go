@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// listChanges returns a copy of r that records its schema changes in text.
+// listChanges returns a copy of r that appends a description of each schema change to *text.
 func listChanges(r Restore, text *string) Restore {
 	*text = ""
 	r.Change = func(c SchemaChange) { *text += fmt.Sprintf("%s %s %s;", c.Action, c.Type, c.Name) }

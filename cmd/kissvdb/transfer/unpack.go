@@ -111,9 +111,9 @@ func (s *source) head() []byte {
 	return head[:n]
 }
 
-// format determines the file's format from its signature, from named (the --format flag), or from the
-// extension of path, in that order. For a compressed file without a known extension, it guesses from the
-// content.
+// format determines the file's format. It tries the file's signature, then the format that the user named
+// with --format, and then the file name extension. For a compressed file without a known extension, it
+// guesses from the content.
 func (s *source) format(named, path string, m model) (format, error) {
 	if s.hasMagic(0, sqliteMagic) {
 		return formatSQLite, checkFormat(formatSQLite, m)

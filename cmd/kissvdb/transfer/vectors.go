@@ -29,8 +29,8 @@ type vectors struct {
 	// column is the dotted path of the field that holds the vector. If it is empty, vectorNames are tried.
 	column string
 	notes  io.Writer
-	// examined is true once chooseColumn has found that the file keeps its vectors in one of the usual
-	// fields, so that no further rows need to be searched for a vector field.
+	// examined is true once chooseColumn has found that the file keeps its vectors under one of vectorNames.
+	// Later rows then need not be searched for the field that holds the vector.
 	examined bool
 	exists   bool
 }
@@ -172,8 +172,8 @@ func (v *vectors) takeVector(r *row) ([]float32, error) {
 	return parseVector(value)
 }
 
-// joinMeta adds the remaining fields of a row, passed as others, to the metadata object meta. It returns
-// nil if there is neither metadata nor a remaining field.
+// joinMeta returns a vector's metadata object with the given fields added to it. It returns nil if meta is
+// nil and there are no fields to add.
 func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	if len(others) == 0 {
 		return meta, nil

@@ -240,7 +240,8 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	}
 }
 
-// nextKey counts an attempt, and returns its idempotency key.
+// nextKey increments w.attempts and returns the idempotency key for the next transaction. It skips the keys
+// of requests that an operator has aborted.
 func (w *writer) nextKey() string {
 	for {
 		w.attempts++

@@ -48,9 +48,9 @@ const (
 	minHugeLimit = 4 * smallHeap
 )
 
-// prepareHeap backs the next smallHeap bytes of heap growth with huge pages, because the short-lived
-// allocations of requests keep reusing that region. It does nothing if GOGC is set or the memory limit is
-// low.
+// prepareHeap arranges for huge pages to back the memory into which the heap will grow next, up to smallHeap
+// bytes. The short-lived allocations of requests keep reusing that memory. prepareHeap does nothing if GOGC
+// is set or if the memory limit is below minHugeLimit.
 func prepareHeap() memory.Heap {
 	if os.Getenv("GOGC") != "" || debug.SetMemoryLimit(-1) < minHugeLimit {
 		return nil
@@ -69,9 +69,11 @@ func Economize() {
 
 // activity tracks the allocations of the process to decide when to release memory to the operating system.
 type activity struct {
-	// last and released are the cumulative bytes allocated as of the last observation and the last release.
+	// These fields hold the total number of bytes that the process had allocated at two moments: at the
+	// previous call of observe (last), and when it last released memory (released).
 	last, released uint64
-	// garbage is the number of bytes allocated in non-idle periods since the last release.
+	// garbage is the number of bytes allocated since the process last released memory. Periods in which the
+	// process was idle are not counted.
 	garbage    uint64
 	idle       time.Duration
 	goroutines int // the peak number of goroutines since the last release

@@ -24,10 +24,15 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
-// TestActivity checks when the process counts as busy and when it releases memory. Each scenario has one
-// character per period. "b" is a period with many allocations, and "B" is such a period after which the
-// process must count as busy. All other periods are idle: memory must be released after "T", connections
-// open after "+", and they close after "-".
+// TestActivity checks when the process counts as busy and when it releases memory. Each scenario is a string
+// with one character for each call of activity.observe:
+//
+//	b  many allocations
+//	B  many allocations, after which the process must become busy
+//	.  an idle period
+//	T  an idle period, after which memory must be released
+//	+  an idle period, after which connections open
+//	-  an idle period, after which connections close
 func TestActivity(t *testing.T) {
 	for _, periods := range []string{"............", "b...T........", "b...b..Bb..............T....", "b...T..b...T....", "+b...T......-T....", "+.-T...."} {
 		var process activity
