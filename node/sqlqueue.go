@@ -44,9 +44,10 @@ type sqlQueue struct {
 	replicate replicateFunc
 }
 
-// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. The wait is at most limit,
-// if set, and ends shortly before the deadline of ctx, so that the caller gets a lock timeout, which guarantees
-// that nothing was written, instead of a request timeout with an unknown outcome.
+// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. If limit is set, the result
+// does not exceed it. The wait also ends shortly before the deadline of ctx, so that the caller gets a lock timeout
+// instead of a request timeout. A lock timeout guarantees that nothing was written, whereas a request timeout
+// leaves the outcome unknown.
 func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
 	wait := defaultLockWait
 	if deadline, ok := ctx.Deadline(); ok {
@@ -166,8 +167,8 @@ func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duratio
 	return checkRoom(awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }))
 }
 
-// checkRoom returns an error if the leader has no disk space for the running SQL, or if full disks leave no
-// majority of voters that can run it.
+// checkRoom returns an error if the leader lacks the disk space for the running SQL. It also returns an error if
+// other voters lack that space, and the remaining reachable voters are not a majority.
 func checkRoom(members []replication.MemberStatus) *fault.Error {
 	var full []string
 	voters, able := 0, 0
@@ -193,17 +194,18 @@ func checkRoom(members []replication.MemberStatus) *fault.Error {
 		"use a larger disk for %s", strings.Join(full, " and "))
 }
 
-// awaitMembers polls the members until isBusy is false for every reachable member. took is how long the
-// same work took on this node, and the wait ends after about twice that time. It returns the result of the
-// last poll, or nil if the work was too short to be worth polling.
+// awaitMembers waits for the members to finish work that this node has already done. It polls them until isBusy is
+// false for every reachable member. "took" is the duration of the work on this node, and awaitMembers gives up
+// after about twice that time. It returns the result of the last poll, or nil if the work was too short to be worth
+// polling.
 func awaitMembers(
 	ctx context.Context, members *cluster.Members, took time.Duration, isBusy func(cluster.Info) bool,
 ) (last []replication.MemberStatus) {
 	if took < sqlite.LongStep {
 		return nil
 	}
-	// Scale the time limit of a poll with took, so that a distant or unresponsive member adds little delay to
-	// work that finished quickly.
+	// The time limit of a poll grows with the duration of the work. If the work was short, a distant or
+	// unresponsive member therefore adds little delay.
 	pollTimeout := lanePollTimeout + members.RoundTrip() + took/10
 	ctx, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
 	defer cancel()

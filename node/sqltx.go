@@ -121,8 +121,8 @@ func (t *SQLTransaction) propose(
 	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data}, w)
 }
 
-// step is like propose, but the record also carries t.After and the drafts, the statements that this node
-// has run and not yet logged.
+// step is like propose, but the record also carries t.After and the transaction's drafts. A draft is a statement
+// that this node has run but not yet written to the log.
 func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (record.Result, error) {
 	if w == nil {
 		w = &Write{}
@@ -162,8 +162,9 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 	return a.Result, nil
 }
 
-// draft tries to run a step on this node alone, without writing it to the log first. ok is false if the
-// step has to go through the log, as it does while writes are refused for lack of disk space or memory.
+// draft tries to run a step of the transaction on this node alone, without writing the step to the log first. ok is
+// false if the step must go through the log instead. That is the case, for example, while writes are refused for
+// lack of disk space or memory.
 func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []byte) (a sqltx.Answer, ok bool) {
 	n, allowed := t.s.n, t.MayDraft
 	t.MayDraft = false
@@ -304,8 +305,9 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 // idle timeout releases the lock.
 func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil) }
 
-// logExcess rolls back a transaction that has exceeded a limit on this node. The client must not be told of the
-// limit unless logExcess succeeds, because another node may have run the statement and can still commit it.
+// logExcess writes a rollback to the log for a transaction that has exceeded a limit on this node. The caller may
+// report the exceeded limit to the client only if logExcess succeeds. Until the rollback is in the log, another
+// node that has run the same statement may still commit the transaction.
 func (t *SQLTransaction) logExcess(ctx context.Context) error {
 	_, err := t.Rollback(ctx, nil)
 	if err == nil || fault.Is(err, fault.TransactionEnded) {
@@ -339,8 +341,8 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 	}
 	for {
 		if refusal := t.settle(ctx); refusal != nil {
-			// Return the refusal only if the rollback succeeds. Otherwise an earlier call of Commit may already
-			// have committed the transaction, and the StepCommit below reports the actual outcome.
+			// Return the refusal only if the rollback succeeds. A failed rollback may mean that an earlier call of
+			// Commit has already committed the transaction. The StepCommit below then reports the actual outcome.
 			if offset, err := t.Rollback(ctx, nil); err == nil {
 				return offset, refusal.At(offset)
 			}
@@ -372,7 +374,8 @@ func (t *SQLTransaction) awaitWork(ctx context.Context) *fault.Error {
 	defer cancel()
 	local := t.local()
 	// StepCheck checks the foreign keys ahead of the commit. Its record also carries the drafts (statements that
-	// only this node has run) into the log. The drafts would otherwise have to be undone during apply.
+	// only this node has run) into the log. If any drafts were missing from the log at the commit, this node would
+	// have to undo them while it applies the commit.
 	if p, ok := local.Wait(running); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
 		_, _ = t.step(ctx, record.StepCheck, nil, nil) // If this fails, the commit reports the same error.
 	}

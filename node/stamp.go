@@ -20,10 +20,10 @@ const (
 	stampTimeout = 2 * time.Second
 )
 
-// stamper ensures that the last write is followed by a stamp: the leader's index, offset and running hash,
-// which every node compares with its own. Each entry carries the stamp for the previous entry, so an idle
-// leader has to add one more entry. Such an entry also enables stamps once the last member of a cluster has
-// been upgraded.
+// stamper ensures that the last write is followed by a stamp. A stamp holds the leader's log index, its offset and
+// a running hash of its results, and every node compares these values with its own. Each log entry carries the
+// stamp for the previous entry, so an idle leader has to add a no-op entry after the last write. The no-op entry
+// also turns stamps on once all members have been upgraded to a version that supports them.
 type stamper struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
@@ -45,8 +45,8 @@ func (s *stamper) run(ctx context.Context) {
 	}
 }
 
-// stamp proposes a no-op entry if this node is the leader and the latest writes are not yet followed by a stamp,
-// the hash of the leader's results against which the followers verify their own results.
+// stamp proposes a no-op entry if this node is the leader and the latest writes are not yet followed by a stamp. A
+// stamp is a hash of the leader's results, against which the followers verify their own results.
 func (s *stamper) stamp(ctx context.Context, timeout time.Duration) {
 	var due bool
 	s.store.View(func(v *fsm.View) { due = v.Unstamped })

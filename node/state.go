@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// MaxListLimit is the maximum number of items of a list.
+// MaxListLimit is the maximum number of items that State.List returns.
 const MaxListLimit = 1000
 
 // State is the key-value model.
@@ -43,7 +43,8 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 	}
 	var (
 		items = make([]*state.Item, len(keys))
-		// indexes holds a reader for each collection whose index is read through a "docidx:" key.
+		// A key with the prefix "docidx:" is answered from the index of a document collection. indexes holds a
+		// reader for each collection that such a key names.
 		indexes = map[string]*doc.Reader{}
 		offset  uint64
 	)
@@ -79,9 +80,9 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 	return items, offset, nil
 }
 
-// List returns up to limit items whose key starts with prefix and is greater than
-// after, in byte order, and the offset at which they were read. It searches only
-// the spans in within, which must be sorted and disjoint.
+// List returns up to limit items in the byte order of their keys, and the offset at which they were read. Each
+// returned key starts with prefix, is greater than the key "after", and lies in one of the key ranges listed in
+// "within". These ranges must be sorted and disjoint.
 func (s *State) List(
 	ctx context.Context, prefix, after string, limit int, within []state.Span, r Read,
 ) ([]*state.Item, uint64, error) {
@@ -113,12 +114,12 @@ func (s *State) Delete(ctx context.Context, d record.StateDelete, w *Write) (rec
 	return s.n.write(ctx, &d, w)
 }
 
-// Batch writes several keys in one record. The result has one result for each put.
+// Batch writes several keys in one record. Result.Batch holds one result for each put.
 func (s *State) Batch(ctx context.Context, b record.StateBatch, w *Write) (record.Result, error) {
 	return s.n.write(ctx, &b, w)
 }
 
-// Add adds to a counter. The result has its value.
+// Add adds to a counter. Result.Value holds the counter's new value.
 func (s *State) Add(ctx context.Context, a record.StateAdd, w *Write) (record.Result, error) {
 	return s.n.write(ctx, &a, w)
 }

@@ -8,12 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Operation is a write: a pointer to a record, or a *plan.Query. In a transaction, record.InTx must allow its kind.
+// Operation is one write. It is either a pointer to a record or a *plan.Query. A transaction may contain only the
+// kinds of operations that record.InTx allows.
 type Operation = record.Record
 
-// Transact applies all operations or none. Each operation sees the effects of the preceding operations, and
-// readers see either all effects or none. The result has one result for each operation. If an operation
-// fails, the error has its index.
+// Transact applies all operations or none. Each operation sees the effects of the preceding operations, and readers
+// see either all effects or none. Result.Batch holds one result for each operation. If an operation fails, the
+// error carries the index of that operation.
 func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (record.Result, error) {
 	if len(operations) == 0 || len(operations) > record.MaxTx {
 		return record.Result{}, fault.New(fault.InvalidArgument,
@@ -26,7 +27,8 @@ func (n *Node) Transact(ctx context.Context, operations []Operation, w *Write) (
 	tx := record.Tx{Operations: make([][]byte, len(operations))}
 	for i, op := range operations {
 		tx.Operations[i] = record.Encode(op)
-		// The state machine could not decode a transaction that contains another kind of record.
+		// Refuse a kind of record that is not allowed in a transaction, because the state machine would fail to
+		// decode the transaction.
 		if !record.InTx(record.KindOf(tx.Operations[i])) {
 			invalid := fault.New(fault.Internal, "%T is not a valid operation in a transaction", op)
 			return record.Result{}, fault.InOperation(invalid, i)

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Vectors is the model of vector collections.
+// Vectors provides the operations on vector collections.
 type Vectors struct{ n *Node }
 
 // Create creates a collection. It fails if the name is taken.
@@ -36,7 +36,7 @@ func (v *Vectors) Update(ctx context.Context, u record.VectorUpdate, w *Write) (
 	return v.n.write(ctx, &u, w)
 }
 
-// Patch is Update with a merge patch for the metadata.
+// Patch is like Update, but changes the point's metadata with a merge patch.
 func (v *Vectors) Patch(ctx context.Context, p record.VectorPatch, w *Write) (record.Result, error) {
 	return v.n.write(ctx, &p, w)
 }
@@ -46,14 +46,12 @@ func (v *Vectors) Delete(ctx context.Context, d record.VectorDelete, w *Write) (
 	return v.n.write(ctx, &d, w)
 }
 
-// PutBatch writes several points in order, in one record. The result has one result for
-// each.
+// PutBatch writes several points in order, in one record. Result.Batch holds one result for each point.
 func (v *Vectors) PutBatch(ctx context.Context, b record.VectorPutBatch, w *Write) (record.Result, error) {
 	return v.n.write(ctx, &b, w)
 }
 
-// DeleteBatch removes several points in order, in one record. The result has one result
-// for each.
+// DeleteBatch removes several points in order, in one record. Result.Batch holds one result for each point.
 func (v *Vectors) DeleteBatch(ctx context.Context, b record.VectorDeleteBatch, w *Write) (record.Result, error) {
 	return v.n.write(ctx, &b, w)
 }
@@ -117,7 +115,7 @@ func infosOf(readers []*vector.Reader, scope *filter.Scope) []vector.Info {
 	return infos
 }
 
-// Describe describes a collection at the returned offset.
+// Describe returns a description of a collection, and the offset at which the collection was read.
 func (v *Vectors) Describe(ctx context.Context, collection string, r Read) (vector.Info, uint64, error) {
 	reader, offset, err := v.reader(ctx, collection, r)
 	if err != nil {
@@ -129,7 +127,7 @@ func (v *Vectors) Describe(ctx context.Context, collection string, r Read) (vect
 	return reader.Info(), offset, nil
 }
 
-// IDs returns the ids of all points in byte order, at the returned offset.
+// IDs returns the ids of all points in byte order, and the offset at which they were read.
 func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []string, offset uint64, err error) {
 	reader, offset, err := v.reader(ctx, collection, r)
 	if err != nil {
@@ -145,7 +143,7 @@ func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []str
 	return ids, offset, nil
 }
 
-// Find returns a page of the points that match a filter, at the returned offset.
+// Find returns a page of the points that match a filter, and the offset at which they were read.
 func (v *Vectors) Find(
 	ctx context.Context, collection string, q *vector.FindQuery, r Read,
 ) (*vector.Page, uint64, error) {
@@ -211,8 +209,8 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 	return point, offset, nil
 }
 
-// Search returns the points nearest to q.Vector at the returned offset. Searches and
-// writes do not block each other.
+// Search returns the points nearest to q.Vector, and the offset at which they were read. Searches and writes do not
+// block each other.
 func (v *Vectors) Search(
 	ctx context.Context, collection string, q *vector.Query, r Read,
 ) ([]vector.Hit, uint64, error) {

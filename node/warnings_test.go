@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// TestWarnings checks that the warning of a passing health check is reported everywhere, and that the node
-// stays ready.
+// TestWarnings uses a health check that passes with a warning. The warning must appear in the status of the
+// cluster, and the node must stay ready.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	var wrong atomic.Bool

@@ -57,7 +57,7 @@ type windowRow struct {
 
 func (r *windowRow) expired(now int64) bool { return r.expiresAt != 0 && r.expiresAt <= uint64(now) }
 
-// Group is the changes that lead from one state of a Window to the next.
+// Group holds the changes that lead from one state of a Window to the next.
 type Group struct {
 	// Offset is the store's offset that the Window reflects after these changes. Running the query at that
 	// offset would return exactly the documents in the Window.
@@ -66,7 +66,7 @@ type Group struct {
 	Updated []PlacedEvent // sorted by Position
 }
 
-// PlacedEvent is an update with the index of its document in the Window.
+// PlacedEvent is the event for an updated document, together with that document's position in the Window.
 type PlacedEvent struct {
 	*event.Event
 	Position int
@@ -83,9 +83,10 @@ func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, 
 	return w, w.group(), nil
 }
 
-// Advance applies the next batch of selected events and returns the resulting changes. It returns nil if nothing
-// has changed or if the batch ends in the middle of a transaction. The Group may be at a later offset than the
-// batch, in which case later calls ignore the events up to that offset.
+// Advance applies the next batch of the stream's events to the Window, and returns the resulting changes. It
+// returns nil if nothing has changed or if the batch ends in the middle of a transaction. The returned Group may
+// have a later offset than the batch, for example if Advance had to query the store. Later calls then ignore the
+// events up to that offset.
 func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error) {
 	defer w.reader.Pacer.Rest()
 	for _, e := range batch.Events {
@@ -255,7 +256,8 @@ func (w *Window) reason(r *windowRow) record.Reason {
 	var exists bool
 	w.n.fsm.View(func(v *fsm.View) {
 		_, exists = v.State.Get(r.key, v.Time)
-		// While a snapshot is being installed, a missing key does not mean that it was deleted.
+		// v.Dropped is set while a snapshot is being installed. The state is empty during that time, so a missing
+		// key does not mean that the document was deleted.
 		exists = exists || v.Dropped != nil
 	})
 	switch {
@@ -267,8 +269,8 @@ func (w *Window) reason(r *windowRow) record.Reason {
 	return record.Explicit
 }
 
-// HasOnlyVectors reports whether the collection of the snapshot has points that the reader
-// may see, and no documents.
+// HasOnlyVectors reports whether the snapshot's collection has no documents, but has vectors that the reader is
+// allowed to see.
 func (s *LiveSnapshot) HasOnlyVectors(ctx context.Context) bool {
 	for _, r := range s.vectors {
 		for range r.Points(nil) {

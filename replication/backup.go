@@ -37,9 +37,9 @@ type Backup struct {
 // BackupFile is a file of a snapshot.
 type BackupFile = storage.SnapshotFile
 
-// Create takes a snapshot of everything that this node has applied, and opens it. The optional callback from
-// returns how many bytes to skip at the beginning of each file. The reader cannot verify the checksum of a file
-// whose beginning is skipped, so the caller must verify that checksum.
+// Create takes a snapshot of everything that this node has applied, and opens it. The optional callback returns how
+// many bytes to skip at the beginning of each file. The returned Backup cannot verify the checksum of a file whose
+// beginning is skipped, so the caller must verify that checksum.
 func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
 	take := b.raft.Snapshot
 	if from == nil {
@@ -71,7 +71,7 @@ func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Bac
 			return &Backup{content, list[0].Index, files}, nil
 		}
 		if now, listErr := b.storage.Snapshots.List(); listErr != nil || len(now) > 0 && now[0].ID == list[0].ID {
-			return nil, err // The snapshot was not deleted in favor of a newer snapshot, so it is damaged.
+			return nil, err // A retry helps only if a newer snapshot has replaced this one. Otherwise it is damaged.
 		}
 	}
 }
@@ -111,7 +111,8 @@ func (b *Backups) Origin() (*Origin, error) {
 	return &Origin{Time: l.AppendedAt}, nil
 }
 
-// OpenOrigin opens the snapshot with which a restored cluster began. See Create for the meaning of from.
+// OpenOrigin opens the snapshot with which a restored cluster began. The callback returns how many bytes to skip at
+// the beginning of each file; see Create.
 func (b *Backups) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, error) {
 	files, content, err := b.storage.OpenSnapshot(o.snapshot, from)
 	if err != nil {

@@ -157,7 +157,8 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 		})
 		<-started
 		var last string
-		// Use a few large records to finish quickly, because the leader resends a small snapshot after 5 s.
+		// The follower's restore is blocked during these writes, and the leader resends a small snapshot if it gets
+		// no answer within 5 s. Use a few large records, so that the writes finish before then.
 		const size = 200 << 10
 		for i := range 3 * testLogBytes / size {
 			last = fmt.Sprintf("%6d%s", i, strings.Repeat("y", size))
@@ -185,7 +186,7 @@ func TestMemberOutageIsLogged(t *testing.T) {
 		propose(t, leader, "all are there")
 		c.sameTapes(1)
 		testenv.Eventually(t, "nobody is away", func() bool { return gone.count() == back.count() })
-		before := gone.count() // Nodes that started after the first leader may have been logged already.
+		before := gone.count() // The leader may already have logged an outage for a node that started late.
 		c.stop(away.id)
 		testenv.Eventually(t, "the leader logs that it is down", func() bool { return gone.count() > before })
 		for i := range 50 {

@@ -126,8 +126,8 @@ func TestNothingIsFoundedBesideData(t *testing.T) {
 	})
 }
 
-// TestFounderThatWasFirst lets one founder bootstrap before the other founders restart, and then restarts
-// that founder too. It must still count as a node without data.
+// TestFounderThatWasFirst lets n1 write the initial configuration while the other founders are down, and then stops
+// n1. When all founders start, n1 must still count as a node without data, so that they can found the cluster.
 func TestFounderThatWasFirst(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		first := c.start("n1", nil)

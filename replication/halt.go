@@ -23,9 +23,9 @@ type Divergence struct {
 	// Found reports whether err, which Apply has returned, means that the local state is intact but differs
 	// from the leader's state. If so, it also returns the offset at which the difference was found.
 	Found func(err error) (offset uint64, found bool)
-	// Accept tells the state machine to continue applying entries although its state differs. It returns the index
-	// of the last entry that the state machine's own files hold from before the node was restarted, or 0 if there
-	// is none.
+	// Accept tells the state machine to continue applying entries although its state differs from the leader's.
+	// After a restart, the state machine's own files may already include entries that the replay of the log has not
+	// reached. Accept returns the index of the last such entry, or 0 if there is none.
 	Accept func() (index uint64)
 	// Rebuild is called when an operator has decided to replace the data of this node, which has halted.
 	Rebuild func(ctx context.Context) error
@@ -185,8 +185,9 @@ func (h *Halter) preserve() error {
 	if err := r.storage.SetHalt(halt); err != nil {
 		return err
 	}
-	// If the divergence was found while replaying the log at startup, the node has acknowledged later entries
-	// before it was restarted. Apply those entries now, because the snapshot must include them.
+	// The divergence may have been found while the log was replayed at startup. The replay then stopped short of
+	// entries that the node had acknowledged before its restart. Apply those entries now, because the snapshot must
+	// include them.
 	if err := r.machine.Finish(r.storage.Log, min(halt.Index, r.storage.Log.Last())); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func TestCloseWithoutSuccessor(t *testing.T) {
 		t.Error("the handover has left no time to close")
 	}
 	select {
-	case <-follower.Fatal(): // The error is expected if the leadership transfer has reached the follower.
+	case <-follower.Fatal(): // Discard the injected error, which occurs if the follower has started an election.
 	default:
 	}
 }

@@ -101,8 +101,8 @@ func TestRemovedStaysOut(t *testing.T) {
 		testenv.Eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Self.Removed() == nil })
 		propose(t, n4, "2")
 
-		// A founder that was removed while it was down stays out with its list of peers, but returns when
-		// it is configured to join.
+		// Remove the founder n3 while it is down. It must stay out when it restarts with its old list of peers, but
+		// return when it restarts with a join address.
 		c.stop("n3")
 		must(t, c.leader().Members.Remove(ctx, "n3"))
 		out(c.start("n3", nil))

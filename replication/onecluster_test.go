@@ -49,8 +49,8 @@ func (c *testCluster) restore(id string) *testNode {
 	return n
 }
 
-// expectWithheld checks for a minute that the restored node n refuses writes, with an explanation that
-// contains the texts in why.
+// expectWithheld checks for a minute that the restored node n refuses writes. The node's explanation must contain
+// each of the given texts.
 func expectWithheld(t *testing.T, n *testNode, why ...string) {
 	t.Helper()
 	for range 60 {
@@ -141,9 +141,9 @@ func TestRestoredWaitsForItsPeers(t *testing.T) {
 	})
 }
 
-// TestRestoredYieldsToCallers checks that a node that was restored from a backup refuses writes while the old
-// cluster still exists. The only sign of that cluster is calls from voters that the node's settings do not list. Of
-// the three listed peers, the restored node and an empty node form a majority, and the third peer is down.
+// TestRestoredYieldsToCallers checks that n1, which was restored from a backup, refuses writes while the old
+// cluster still exists. The settings of n1 list only n1, n2 and n3. n2 is empty and n3 is down, so n1 and n2 could
+// form a new cluster. n1 learns of the old cluster only because the unlisted voters n4 and n5 call it.
 func TestRestoredYieldsToCallers(t *testing.T) {
 	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
 		c.found()
@@ -162,8 +162,8 @@ func TestRestoredYieldsToCallers(t *testing.T) {
 	})
 }
 
-// TestRestoredAlone checks that a restored node without configured peers accepts writes at once. After that
-// it no longer waits, even if it is restarted with peers.
+// TestRestoredAlone checks that a node that was restored from a backup accepts writes at once if it has no
+// configured peers. If the node is then restarted with peers, it must accept writes without waiting for them.
 func TestRestoredAlone(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		n1 := c.restore("n1")

@@ -185,7 +185,7 @@ func TestNoLogBeforeAdmission(t *testing.T) {
 	})
 }
 
-// refuseWhile returns a Cluster.AdmitMember that refuses all nodes while held is set.
+// refuseWhile returns a Cluster.AdmitMember that refuses all nodes while the given flag is true.
 func refuseWhile(held *atomic.Bool) func([]byte) error {
 	return func([]byte) error {
 		if held.Load() {
@@ -215,9 +215,9 @@ func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 	})
 }
 
-// TestOldCopyIsNoFounder checks that a node that runs on an old copy of its data directory and an empty node do not
-// count as a majority of founders without data. The node on the old copy must ask to join, and back off while there
-// is no leader.
+// TestOldCopyIsNoFounder restarts three founders: n1 with its data marked as an old copy, n2 without data, and n3
+// unchanged. Although n1 and n2 are a majority, they must not count as founders without data. n1 must ask to join
+// the existing cluster, and back off while there is no leader.
 func TestOldCopyIsNoFounder(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

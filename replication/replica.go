@@ -345,8 +345,8 @@ func (r *Replica) fail(err error) {
 	}
 }
 
-// Close hands over the leadership, refuses queued writes, and stops: the network first, then raft,
-// then the storage. The handover may take half of the time until the deadline of ctx.
+// Close hands over the leadership and refuses the queued writes. It then stops the network, raft and the storage,
+// in that order. The handover may use up to half of the time that is left until the deadline of ctx.
 func (r *Replica) Close(ctx context.Context) (err error) {
 	r.once.Do(func() {
 		handover := ctx

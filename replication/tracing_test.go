@@ -37,8 +37,8 @@ func requestSpan(n int, flags trace.TraceFlags) trace.SpanContext {
 	return trace.NewSpanContext(cfg)
 }
 
-// below returns a text that lists the child spans of the span above, ordered by start time. Each child appears as
-// its node and its name, followed by its own children in parentheses.
+// below returns a text that lists the children of the given span, ordered by start time. Each child appears as its
+// node and its name, followed by its own children in parentheses.
 func (c *traced) below(above trace.SpanContext) string {
 	type found struct {
 		sdk.ReadOnlySpan

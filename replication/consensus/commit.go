@@ -109,8 +109,8 @@ func (s *commits) deliver() {
 
 // announce runs on the leader and tells members that the entries they have stored are committed. It waits before it
 // sends a separate message, because the message with the next entry would carry the commit index anyway. After an
-// idle period the wait is short, since no further entry is likely and event streams on followers would lag. The
-// wait doubles while entries keep coming.
+// idle period the wait is short: another entry is unlikely, and a long wait would delay the event streams on
+// followers. The wait doubles while entries keep coming.
 func (s *commits) announce() {
 	for {
 		select {

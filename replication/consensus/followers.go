@@ -78,12 +78,13 @@ func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	}
 }
 
-// answered records a member's answer to AppendEntries. index is the last entry that the member has stored,
-// or 0 if it refused the entries. committed is the commit index in the message, and newest is the leader's
+// answered records a member's answer to AppendEntries. "index" is the last entry that the member has stored, or 0
+// if the member refused the entries. "committed" is the commit index in the message, and "newest" is the leader's
 // last index at the time of sending.
 //
-// The member counts as caught up only once it has stored newest, because even a few missing entries can
-// exceed the size limit of the log.
+// After a member has received a snapshot, the leader keeps log entries for it until it has caught up, which means
+// that index >= newest. Being close is not enough: even a few missing entries can exceed the size limit of the log,
+// and could then be compacted before the member gets them.
 func (f *followers) answered(id raft.ServerID, term, index, committed, newest uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,9 +122,9 @@ func (f *followers) resetNotified(id raft.ServerID) {
 	}
 }
 
-// toNotify returns the commit index to send to each member that does not know it yet: the lower of
-// committed and the member's last stored index. It marks these members as notified. later reports whether
-// any member has stored entries after committed.
+// toNotify returns the members that need to be sent a newer commit index, and marks them as notified. It maps each
+// of these members to the given commit index, or to the member's last stored index if that is lower. The second
+// result reports whether any member has stored entries beyond the given commit index.
 func (f *followers) toNotify(term, committed uint64) (to map[raft.ServerID]uint64, later bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -78,9 +78,10 @@ func refuse(rpc raft.RPC) {
 	rpc.Respond(nil, errInstalling)
 }
 
-// hasEntry reports whether this node has the last entry of a snapshot. It injects an
-// AppendEntries that commits the log up to that entry, so the answer comes from raft's main
-// loop, after all earlier messages and in the sender's term.
+// hasEntry reports whether this node has the last entry of the snapshot in req. To find out, it passes raft an
+// empty AppendEntries message in the term of req. That message succeeds only if this node has the entry, and then
+// commits the log up to the entry. Raft handles the message on its main loop, so the answer reflects all earlier
+// messages.
 func (t *transport) hasEntry(req *raft.InstallSnapshotRequest) bool {
 	resp := t.call(t.ctx, &raft.AppendEntriesRequest{
 		RPCHeader: req.RPCHeader, Term: req.Term,

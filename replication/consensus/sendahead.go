@@ -46,8 +46,8 @@ func (r *Raft) sendAhead(logs []*raft.Log) {
 	entry := *logs[0]
 	args := Commit{
 		Leader: peer.Member{ID: r.cfg.ID, Address: string(r.transport.LocalAddr())},
-		// At is the previous entry. That entry belongs to the current term too, because Leading succeeds only after
-		// the first entry of the term is committed.
+		// The field At names the entry before logs[0]. That entry belongs to the current term too, because
+		// Leadership.Leading succeeds only after the first entry of the term is committed.
 		Term: term, At: session.Position{Index: entry.Index - 1, Term: term},
 	}.message()
 	args.Entries, args.LeaderCommitIndex = []*raft.Log{&entry}, r.CommitIndex()
@@ -84,8 +84,8 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 	ahead := m.ahead
 	matches := ahead != nil && !m.unreachable && args.PrevLogEntry == ahead.args.PrevLogEntry
 	if matches && len(args.Entries) == 0 {
-		// Raft is only resending the commit index while the leader still writes the entry, so keep m.ahead
-		// for the next message.
+		// This message only repeats the commit index, because the leader is still writing the entry that was sent
+		// ahead. Keep m.ahead for the message in which raft sends that entry.
 		return nil
 	}
 	m.ahead = nil
@@ -95,8 +95,9 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 	return ahead
 }
 
-// exchange sends args to the member with the given id, or reuses the answer to a message that was sent
-// ahead. It updates args to what was actually sent, so that raft sends any remaining entries next.
+// exchange sends args to the member with the given id. If sendAhead has already sent the first entry of args,
+// exchange uses the answer to that earlier message instead. It updates args to what was actually sent, so that raft
+// sends any remaining entries next.
 func (t *transport) exchange(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {

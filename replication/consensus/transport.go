@@ -175,10 +175,10 @@ func clampCommit(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
-// skipApplied handles a message whose PrevLogEntry was already applied and compacted here. It removes the
-// applied entries from args and disables the check of the previous entry. That is safe because applied
-// entries are committed, so every valid leader has the same entries. Raft 1.7.3 would refuse this and all
-// later messages until the leader has a newer snapshot.
+// skipApplied handles a message whose PrevLogEntry this node has already applied and compacted. Raft 1.7.3 cannot
+// find that entry, and would refuse the message and all later messages until the leader has a newer snapshot.
+// skipApplied therefore removes the applied entries from args and disables the check of PrevLogEntry. That is safe
+// because applied entries are committed, so every valid leader has the same entries.
 func (t *transport) skipApplied(args *raft.AppendEntriesRequest) {
 	applied := t.applied()
 	if args.PrevLogEntry > applied || !t.compacted(args.PrevLogEntry) {
@@ -231,8 +231,8 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 }
 
 // waitReachable returns immediately unless the last message to the peer with the given id has failed. In that case
-// it waits until the peer answers a handshake, or until this node no longer leads in term. It tries both the
-// address at which the peer was last reached and the configured address, target.
+// it waits until the peer answers a handshake, or until the given term has ended. target is the peer's configured
+// address. waitReachable alternates between that address and the address at which the peer was last reached.
 func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, term uint64) error {
 	for try := 0; t.followers.isUnreachable(id, term) && t.term() == term; try++ {
 		address := string(target)

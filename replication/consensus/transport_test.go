@@ -87,8 +87,9 @@ func TestConfiguredAddressIsTried(t *testing.T) {
 	}
 }
 
-// TestLogIsKeptUntilTheLastEntry checks that the log is kept for a member that has received a snapshot
-// until the member has the very last entry. Even a few missing entries can exceed the log's size limit.
+// TestLogIsKeptUntilTheLastEntry covers a member that is catching up after it has received a snapshot. The leader
+// must keep the entries that the member lacks until the member has all of them. Even a few entries can exceed the
+// log's size limit, and could otherwise be compacted before the member gets them.
 func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
 	const term, snapshot, newest, limit = 1, 10, 13, 2 << 20
 	from, to := transportPair(t, true)

@@ -45,9 +45,9 @@ func compareDistance(a, b View) int {
 	return cmp.Compare(a.Distance, b.Distance)
 }
 
-// compare orders possible candidates, best first. The most up-to-date log comes first, since no other node
-// could win. Ties go to a node that is already a candidate, then to the node nearest to a majority, then to
-// the lowest id.
+// compare orders possible candidates, best first. The node with the most up-to-date log comes first, because a
+// voter refuses a candidate whose log is behind its own. Ties go to a node that is already a candidate, then to the
+// node with the shortest round trip to a majority, then to the lowest id.
 func compare(a, b View) int {
 	rank := func(v View) int {
 		if v.Standing {

@@ -71,10 +71,10 @@ func (h *Handover) StepDown(ctx context.Context) error {
 	}
 }
 
-// ifDiskStalled transfers the leadership if this node leads and its disk has been stalled for too long. No
-// other node would start an election, because the heartbeats continue. The successor is called directly,
-// since raft's main loop is blocked on the disk. last is the time of the previous attempt, and the updated
-// time is returned.
+// ifDiskStalled transfers the leadership if this node leads and its disk has been stalled for too long. Such a
+// leader still sends heartbeats, so no other node would start an election. The transfer bypasses raft's main loop,
+// which is blocked on the disk. ifDiskStalled returns the time of the latest attempt to transfer the leadership,
+// which the caller passes to the next call as "last".
 func (h *Handover) ifDiskStalled(last time.Time) time.Time {
 	stalled, limit := h.cfg.PendingWrite(), h.cfg.Timeouts.Heartbeat*3/2
 	if h.cfg.Raft.State() != raft.Leader || stalled < limit || time.Since(last) < limit {

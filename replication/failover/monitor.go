@@ -120,7 +120,7 @@ func (m *Monitor) Run() {
 			if !m.cfg.Raft.HasOlderLog(request) {
 				continue
 			}
-			suspected = true // Raft refuses that candidate, so this node should campaign instead.
+			suspected = true // Raft refuses a candidate with an older log, so this node should campaign instead.
 			backoff.Reset(m.cfg.Raft.CurrentTerm())
 		case <-tick.C:
 			heard = m.watchSilence(&watch, heard)
@@ -132,8 +132,8 @@ func (m *Monitor) Run() {
 	}
 }
 
-// watchSilence checks for signs of life from the leader, and pings the leader if necessary. heard is the
-// time of the leader's last message as of the previous check, and the updated time is returned.
+// watchSilence checks for signs of life from the leader, and pings the leader if necessary. It returns the time of
+// the leader's last message, which the caller passes to the next call as "heard".
 func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time {
 	last, term := m.cfg.Raft.LastContact(), m.cfg.Raft.CurrentTerm()
 	leader, known := m.cfg.Leadership.Remote()

@@ -175,8 +175,8 @@ func (id *Store) SetCluster(c peer.ClusterID) error {
 	return id.update(func(s *State) bool {
 		changed := s.Cluster == ""
 		if changed {
-			// Drop this node's own tombstone, which may have come from another cluster that refused the
-			// node.
+			// Forget any record that this node was removed. The node had no cluster until now, so the record may
+			// have come from a different cluster that refused the node.
 			delete(s.Removed, s.NodeID)
 		}
 		s.Cluster = c.String()
@@ -184,8 +184,8 @@ func (id *Store) SetCluster(c peer.ClusterID) error {
 	})
 }
 
-// NextBoot increments the boot number and records the log's last index, which the callback last returns.
-// The callback runs under the lock, so that it cannot race with Truncated.
+// NextBoot increments the boot number, and records the log's last index as returned by the given callback. The
+// callback runs under the lock, so that it cannot race with Truncated.
 func (id *Store) NextBoot(last func() uint64) error {
 	return id.update(func(s *State) bool {
 		s.Boot++
@@ -266,9 +266,9 @@ func (id *Store) Rejoined() error {
 	})
 }
 
-// Observe records the boot number and nonce s that peer has announced. It returns false if s is outdated, which
-// means that another run of peer has already reached that boot number. The map others holds the boot numbers and
-// nonces that peer has seen of other nodes, and Observe records these too.
+// Observe records s, which holds the boot number and nonce that the given peer has announced. It returns false if s
+// is outdated, which means that another process with the peer's id has already reached that boot number. Observe
+// also records the map "others", in which the peer passes on the boot numbers and nonces of other nodes.
 func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool, err error) {
 	err = id.update(func(now *State) (changed bool) {
 		for name, theirs := range others {
@@ -286,8 +286,8 @@ func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool
 // maxPeers limits how many nodes are remembered, because a peer can make up ids.
 const maxPeers = 1000
 
-// raise stores theirs in s.Peers[peer] if theirs.Boot exceeds the boot number that is stored for peer. It reports
-// whether the state has changed.
+// raise stores the given Start in s.Peers[peer] if its boot number is higher than the stored boot number. It
+// reports whether the state has changed.
 func (s *State) raise(peer string, theirs Start) bool {
 	seen, known := s.Peers[peer]
 	later := theirs.Boot > seen.Boot && (known || len(s.Peers) < maxPeers)

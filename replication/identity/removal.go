@@ -48,7 +48,7 @@ func (id *Store) Configured(index uint64, servers []raft.Server) error {
 	})
 }
 
-// Learn merges removed, the tombstones that another node has sent, into the stored tombstones.
+// Learn merges the tombstones that another node has sent into the stored tombstones.
 func (id *Store) Learn(removed map[string]Removal) error {
 	return id.update(func(s *State) (changed bool) {
 		for name, r := range removed {
@@ -58,9 +58,9 @@ func (id *Store) Learn(removed map[string]Removal) error {
 	})
 }
 
-// Admitted records that this node is a member as of the given log index, whatever earlier configurations in
-// its own log say. join and vote are stored as State.Joined and State.Vote; vote is empty until the node
-// has its configured role.
+// Admitted records that this node is a member as of the given log index, even if earlier configurations in its own
+// log do not list it. The arguments "join" and "vote" are stored as State.Joined and State.Vote. The caller passes
+// an empty "vote" until the node has its configured role.
 func (id *Store) Admitted(index uint64, join, vote string) error {
 	return id.update(func(s *State) bool {
 		changed := index > s.Admitted || s.Joined != join || s.Vote != vote

@@ -24,7 +24,7 @@ func (w *Watermark) Position() session.Position {
 	return w.at
 }
 
-// Index returns the index of Position.
+// Index returns the index of the last entry that was applied.
 func (w *Watermark) Index() uint64 { return w.index.Load() }
 
 // advance moves the watermark forward to the given position. It never moves the watermark back.

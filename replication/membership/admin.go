@@ -108,7 +108,7 @@ func (a *Admin) Appoint(ctx context.Context, id string) error {
 	defer cancel()
 	err := a.onLeader(ctx, adminRequest{Op: opAppoint, Member: peer.Member{ID: id}})
 	if fault.Is(err, fault.InvalidArgument) {
-		return nil // The leader runs an older version without opAppoint, and keeps its leadership anyway.
+		return nil // The leader's version predates opAppoint. Such a leader stays in office without an appointment.
 	}
 	return err
 }
@@ -180,8 +180,8 @@ func (a *Admin) ServeAdmin(ctx context.Context, _ string, req adminRequest) (str
 	return struct{}{}, consensus.ForPeer(err)
 }
 
-// add adds m as a non-voter and, if voter is true, promotes it once it has caught up. Other membership
-// changes may run in between.
+// add adds m as a non-voter. If voter is true, add then waits until m has caught up, and promotes m. Other
+// membership changes may run during that wait.
 func (a *Admin) add(ctx context.Context, m peer.Member, voter bool) error {
 	promote := false
 	err := a.exclusively(ctx, func() (err error) {
@@ -265,8 +265,8 @@ func (a *Admin) remove(ctx context.Context, id string) error {
 	return nil
 }
 
-// exclusively calls change while no other membership change is running, so that the conditions that change has
-// checked still hold when it passes the new configuration to raft.
+// exclusively calls the given function while no other membership change is running. The conditions that the
+// function checks therefore still hold when it passes the new configuration to raft.
 func (a *Admin) exclusively(ctx context.Context, change func() error) error {
 	select {
 	case a.changing <- struct{}{}:

@@ -21,7 +21,7 @@ type Reading struct {
 	Sure bool `json:"sure,omitempty"`
 }
 
-// clocks holds the latest readings of the other members.
+// clocks holds the latest clock readings of the other members.
 type clocks struct {
 	mu       sync.Mutex
 	readings map[string]remoteReading

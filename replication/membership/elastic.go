@@ -55,8 +55,8 @@ func (a *Admin) removeStopped(id string) {
 	a.cfg.Logger.Info("removed a member that has stopped", "member", id)
 }
 
-// runs reports whether m accepts a connection. A member accepts connections even while it is starting or
-// copying data, when it does not answer calls yet.
+// runs reports whether the process of m is running. It opens a connection instead of making a call, because a
+// member that is starting or copying data accepts connections but does not answer calls yet.
 func (a *Admin) runs(ctx context.Context, m peer.Member) bool {
 	if m.ID == a.cfg.ID {
 		return true

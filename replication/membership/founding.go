@@ -31,8 +31,9 @@ func (g *Gossip) foundingHash() string {
 	return hex.EncodeToString(h[:])
 }
 
-// blank reports whether this node's log holds nothing but, at most, the initial configuration. A founder
-// that bootstrapped before the other founders restarted is therefore still blank.
+// blank reports whether this node's log is empty or holds only the initial configuration. Bootstrapping writes only
+// that configuration. So if one founder bootstraps and the other founders restart before they do the same, all of
+// them still count as nodes without data.
 func (g *Gossip) blank() bool {
 	if g.cfg.Identity.Cluster().Known() {
 		return false
@@ -46,9 +47,10 @@ func (g *Gossip) blank() bool {
 	return len(servers) == 0 || len(servers) == len(list) && g.cfg.Raft.LastIndex() <= 1
 }
 
-// founders remembers the peers that were seen blank (see Gossip.blank) with the same list of founders as
-// this node. Such a peer counts as blank until it restarts or joins a cluster, because any data that it
-// gains until then belongs to the cluster that it founded together with this node.
+// founders remembers the peers with which this node is founding a cluster. These are the peers that have reported
+// the same list of founders as this node while they had no data (see Gossip.blank). Such a peer still counts as
+// having no data until it restarts or joins a cluster. Any data that it gains before then belongs to the cluster
+// that it founded together with this node.
 type founders struct{ seen sync.Map } // seen maps a peer's id to the nonce of the run in which it was blank.
 
 func (f *founders) note(id string, s identity.Start, blank, joined bool) {
@@ -116,9 +118,9 @@ func (j *Joiner) found() error {
 	return j.cfg.Roster.Bootstrap(j.cfg.founders())
 }
 
-// joinHolder tries to join an existing cluster. holder names the nodes that have the cluster's data, and
-// restored names a node that was restored from a backup; one of the two may be empty. If there is no
-// leader, the error tells the operator what to do.
+// joinHolder tries to join an existing cluster. If that cluster has no leader, the error tells the operator what to
+// do. The parameters are node names for that error, and one of them may be empty. "holder" lists the nodes that
+// have the cluster's data, and "restored" is a node that was restored from a backup.
 func (j *Joiner) joinHolder(holder, restored string) error {
 	err := j.rejoin()
 	switch {
@@ -141,8 +143,9 @@ const listenTime = gossipPeriod + time.Second
 
 var errListening = errors.New("listening for a few seconds, in case the members of an existing cluster call")
 
-// listens reports whether a node of an elastic cluster must keep waiting to be contacted. It is called when
-// nothing else prevents the node from founding a cluster, and returns true for the first listenTime.
+// listens reports whether this node must still wait for a call from an existing cluster before it founds a new
+// cluster. Only the nodes of an elastic cluster wait. listens is called when nothing else prevents the founding.
+// The wait begins with the first such call, and lasts for listenTime.
 func (j *Joiner) listens() bool {
 	if j.quietSince.IsZero() {
 		j.quietSince = time.Now()

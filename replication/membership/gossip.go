@@ -107,7 +107,7 @@ func (g *Gossip) Run() {
 	}
 }
 
-// waitForRound waits until the next gossip round is due, but not beyond latest. It returns false if the
+// waitForRound waits until the next gossip round is due, or at most until the given time. It returns false if the
 // replica stops.
 func (g *Gossip) waitForRound(latest time.Time) bool {
 	for {

@@ -108,8 +108,8 @@ func (j *Joiner) settle() {
 		why := err.Error()
 		j.blockedBy.set(why)
 		if errors.Is(err, errListening) {
-			// Do not back off, so that all founders finish waiting for calls from an existing cluster at about the
-			// same time.
+			// This node is waiting to see whether an existing cluster calls it. Retry without a backoff, so that
+			// all founders end this wait at about the same time.
 			tries = 0
 		}
 		if tries >= 10 && (why != logged || tries%50 == 0) {
@@ -159,8 +159,8 @@ func (j *Joiner) step(from state) error {
 		if !j.wantsBack() {
 			return shortError(j.cfg.Self.Removed())
 		}
-		// Join as a new node, because most voters of the last known configuration may be gone and could not
-		// confirm the boot number.
+		// Join like a new node. An ordinary restart needs a majority of the last known voters to confirm this
+		// node's boot number, but most of those voters may have left since this node was removed.
 		return j.rejoin()
 	case stateRestored:
 		return j.openRestored()
@@ -178,10 +178,11 @@ func (j *Joiner) step(from state) error {
 	return j.cfg.Identity.Admitted(0, j.cfg.joinSetting(), j.cfg.voteSetting())
 }
 
-// confirmMembership asks the leader whether this node is still a member. The voters that confirmed the boot number
-// may not have heard of a removal yet. A removed node may rejoin if its configured join addresses differ from the
-// stored addresses. The new addresses are therefore stored only after this check, or the node would lose that
-// chance to rejoin.
+// confirmMembership asks the leader whether this node is still a member. The confirmation of the boot number does
+// not prove that, because the voters that gave it may not have heard of a removal yet.
+//
+// The caller must make this check before it stores changed join addresses. A removed node may rejoin if its
+// configured join addresses differ from the stored addresses, so storing them too early would keep the node out.
 func (j *Joiner) confirmMembership() error {
 	if j.cfg.Leadership.Leads() {
 		return nil
@@ -263,8 +264,9 @@ func (j *Joiner) confirmStart() error {
 			confirmed++
 		}
 	}
-	// Before this node can become the leader, contact the configured peers that are not members, since they
-	// may belong to another cluster. A sole voter has not contacted any node so far.
+	// The configured peers that are not members may belong to another cluster, so contact them before this node can
+	// become the leader. The hellos above went only to the other voters, and thus to nobody if this node is the
+	// sole voter.
 	if j.gossip.outnumbered() {
 		helloAll(j.gossip.configuredPeers(j.cfg.Roster.IsMember), j.gossip.sayHello)
 	}
@@ -310,7 +312,8 @@ func (j *Joiner) rejoin() error {
 	return j.cfg.Identity.Renew(reply.Boot, reply.Index, reply.Term)
 }
 
-// requestRole asks the leader for the next step towards the address and the role of this node.
+// requestRole asks the leader for the next configuration change that is needed to give this node its configured
+// address and role.
 func (j *Joiner) requestRole() error {
 	reply, err := j.join(false)
 	if err != nil {
@@ -351,9 +354,10 @@ func (j *Joiner) join(fresh bool) (joinReply, error) {
 	return reply, j.cfg.Identity.Admitted(reply.Index, j.cfg.joinSetting(), "")
 }
 
-// askJoin sends req to the known nodes in turn, following their redirects to the leader. If none accepts it,
-// askJoin returns the first error other than a missing or unreachable leader, together with the node whose call
-// failed with that error. The error satisfies consensus.NotWritten only if no node knows a leader.
+// askJoin sends req to the known nodes in turn, following their redirects to the leader. If no node accepts req,
+// askJoin prefers to return the first error that is not caused by a missing or unreachable leader. "asked" is then
+// the node whose call failed with that error. The returned error satisfies consensus.NotWritten only if no node
+// knows a leader.
 func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ error) {
 	if j.cfg.Leadership.Leads() {
 		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)

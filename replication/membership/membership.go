@@ -72,8 +72,9 @@ func (s Settings) configured() JoinSetting {
 // joinSetting returns the configured Join in the form in which it is stored.
 func (s Settings) joinSetting() string { return strings.Join(s.configured().Join, ",") }
 
-// voteSetting returns the configured NonVoter in the form in which it is stored. It returns "" if the node
-// has no join addresses, or if the cluster is elastic, where a node asks for its role at every start.
+// voteSetting returns the configured role, "voter" or "non-voter", as it is stored in identity.State.Vote. It
+// returns "" if the node has no join addresses. It also returns "" in an elastic cluster, whose nodes ask for their
+// roles again at every start.
 func (s Settings) voteSetting() string {
 	switch c := s.configured(); {
 	case len(c.Join) == 0 || s.elastic():

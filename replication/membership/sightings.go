@@ -104,9 +104,9 @@ func (g *Gossip) Met(p peer.Preface) {
 	g.sightings.note(s)
 }
 
-// noteCluster records the cluster id that m has sent in a hello or its reply, and fails if this node
-// belongs to a different cluster. The handshake misses such a mismatch if either node was still empty when
-// they connected.
+// noteCluster records the cluster id that m has sent in a hello or in the reply to a hello. It fails if this node
+// belongs to a different cluster. The handshake compares cluster ids too, but misses the mismatch if either node
+// had no cluster id yet when the connection was opened.
 func (g *Gossip) noteCluster(m peer.Member, cluster string) error {
 	if m.ID != "" {
 		// Release 0.3 sends its cluster id only in the handshake.
@@ -181,10 +181,10 @@ func (g *Gossip) outnumbered() bool {
 // configuredPeers returns the other nodes of CLUSTER_PEERS and CLUSTER_JOIN, omitting the ids for which
 // except returns true.
 func (g *Gossip) configuredPeers(except func(id string) bool) []peer.Member {
-	// Addresses from CLUSTER_JOIN have no id to pass to except, and are included in only two cases. The first case
-	// is that this node is the sole member; with more members, it has already joined the nodes at those addresses.
-	// The second case is that this node has no configuration and the cluster is elastic, because the node then has
-	// no other way to learn that it was removed.
+	// Addresses from CLUSTER_JOIN have no node id, so the callback cannot filter them. They are included only in
+	// two cases. In the first case, this node is the sole member of its cluster. (If there are more members, this
+	// node has already joined the nodes at those addresses.) In the second case, this node has no configuration and
+	// the cluster is elastic. The node then has no other way to learn that it was removed.
 	members := len(g.cfg.Roster.Servers())
 	joining := members == 1 || members == 0 && g.cfg.elastic()
 	return slices.DeleteFunc(g.cfg.contacts(), func(m peer.Member) bool {

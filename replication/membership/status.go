@@ -74,8 +74,8 @@ func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 	return peer.CallJSON[info](ctx, a.cfg.Port, m, peer.MethodInfo, struct{}{})
 }
 
-// Copying returns the status of this node while it is receiving its first snapshot, during which List does
-// not include it. At all other times ok is false.
+// Copying returns the status of this node while the node is receiving its first snapshot. List omits the node
+// during that time, because the node's own configuration does not include it yet. At all other times ok is false.
 func (a *Admin) Copying() (_ Status, ok bool) {
 	if a.cfg.Raft.Receiving() == "" || a.cfg.Roster.IsMember(a.cfg.ID) {
 		return Status{}, false

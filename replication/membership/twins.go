@@ -99,8 +99,8 @@ func (t *twins) answered(id string, nonce uint64) {
 	})
 }
 
-// silence returns how long the address of member id has been unresponsive while the process with nonce
-// mover has been waiting to take the member's place.
+// silence returns how long the address of member id has been unresponsive. mover is the nonce of a process that
+// wants to take the member's place from a different address. The time starts again from zero when mover changes.
 func (t *twins) silence(id string, mover uint64) (d time.Duration) {
 	t.with(id, func(c *callers) {
 		if c.mover != mover {
@@ -160,7 +160,7 @@ func (g *Gossip) isTwin(ctx context.Context, caller peer.Member, s identity.Star
 	case err == nil:
 		g.twins.answered(caller.ID, reply.Start.Nonce)
 		return reply.Start.Nonce != s.Nonce, nil
-	case errors.As(err, &starting): // The process at that address is still starting, so it is not the caller.
+	case errors.As(err, &starting): // An error reply comes from a process that is still starting, not the caller.
 		return true, nil
 	case moved && errors.As(err, &network) && network.Timeout() && g.twins.silence(caller.ID, s.Nonce) < moveDelay:
 		return false, fault.New(fault.Timeout, "node %s may still run at %s", member.ID, member.Address)

@@ -273,9 +273,9 @@ func (c *clientConn) read() error {
 	}
 }
 
-// silentChecks is the number of consecutive checks without data after which a peer with pending calls
-// counts as stalled. A single deadline would not do, because it can expire while this process is paused
-// although data is waiting.
+// silentChecks is the number of consecutive checks without data after which a peer with pending calls counts as
+// stalled. A single read deadline would be unreliable: if this process is paused, the deadline can expire even
+// though the peer has sent data.
 const silentChecks = 3
 
 func (c *clientConn) checkInterval() time.Duration { return c.stall / silentChecks }

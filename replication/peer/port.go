@@ -56,7 +56,7 @@ type Config struct {
 	Address string // the address that is advertised to other nodes; defaults to the listener's address
 	Logger  *slog.Logger
 
-	// Self returns this node's current handshake preface. The port fills in the fields Kind and want.
+	// Self returns this node's current handshake preface. The port fills in Preface.Kind and Preface.want.
 	Self func() Preface
 	// Admit decides whether to accept the other node, for both inbound and outbound connections. It is
 	// called after the node ids and cluster ids have been checked.
@@ -318,7 +318,7 @@ func (p *Port) handshakeStep(ctx context.Context, c *peerConn, node string, exch
 	stop := context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })
 	err := exchange()
 	if !stop() && err == nil {
-		return ctx.Err() // The callback has expired the connection's deadline, or is about to.
+		return ctx.Err() // The AfterFunc above has set the connection's deadline to the past, or is about to.
 	}
 	return err
 }

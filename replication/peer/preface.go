@@ -54,7 +54,7 @@ const (
 	StatusWrongNode                   // The dialer expects another id, or both nodes have the same id.
 	StatusUnknownMember               // The peer is not in the cluster configuration.
 	statusWrongVersion
-	statusBusy             // This status is sent in place of newer statuses; see compat.go.
+	statusBusy             // This status stands in for those that version 0.1 does not know; see compat.go.
 	StatusWrongMachine     // The nodes have different versions of the state machine.
 	statusWrongCertificate // The peer's certificate was issued for another node.
 
@@ -88,8 +88,8 @@ func (s Status) String() string {
 	return fmt.Sprintf("status %d", uint8(s))
 }
 
-// Preface is the handshake message that identifies a node at the beginning of a connection. In a reply,
-// Kind is not set, and the field want is used only to give the reason for statusBusy.
+// Preface is the handshake message that identifies a node at the beginning of a connection. In a reply, Kind is not
+// set, and the field "want" is used only to give the reason for statusBusy.
 type Preface struct {
 	Kind     Kind
 	Cluster  ClusterID
@@ -215,9 +215,9 @@ func (e *RefusedError) Error() string {
 	return msg
 }
 
-// offerPreface sends the preface self and returns the peer's reply, which is valid even if the error is a
-// *RefusedError. certified reports whether the peer has a certificate for the id that it claims. If the peer has no
-// such certificate, the rest of its reply is ignored.
+// offerPreface sends this node's preface and returns the peer's reply, which is valid even if the error is a
+// *RefusedError. The callback "certified" reports whether the peer has a certificate for the id that it claims. If
+// the peer has no such certificate, the rest of its reply is ignored.
 func offerPreface(
 	rw io.ReadWriter, self Preface, certified func(node string) bool, admit func(Preface) Status,
 ) (Preface, error) {

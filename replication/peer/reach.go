@@ -24,7 +24,7 @@ type prober struct {
 	target  target
 	waiters int           // the number of waiting callers; guarded by reachability.mu
 	back    chan struct{} // closed when the target has answered
-	once    sync.Once     // ensures that the channel back is closed only once
+	once    sync.Once     // ensures that prober.back is closed only once
 	wake    task.Signal   // notified to send the next probe immediately
 	ctx     context.Context
 	cancel  context.CancelFunc

@@ -43,7 +43,7 @@ type serverConn struct {
 	out      *outbox
 }
 
-// serveRPC answers the requests of conn until it or ctx ends.
+// serveRPC answers the requests that arrive on conn, until conn is closed or ctx ends.
 func serveRPC(ctx context.Context, conn net.Conn, from string, handlers *[256]Handler, beat time.Duration) {
 	s := &serverConn{
 		conn: conn, from: from, handlers: handlers,

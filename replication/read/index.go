@@ -166,9 +166,9 @@ func (x *Index) leadsIn(term uint64) bool {
 	return ok && now == term
 }
 
-// confirmLeadership checks with a majority that this node is still the leader. It returns the commit index
-// from before the check. The applied index would not do, because a follower may already have applied more
-// than the leader.
+// confirmLeadership checks with a majority that this node is still the leader. It returns the commit index from
+// before the check, which serves as the read index. The leader's applied index could be too low for that purpose,
+// because a follower may already have applied later entries and shown them to clients.
 func (x *Index) confirmLeadership() (session.Position, error) {
 	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()

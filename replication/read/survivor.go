@@ -20,7 +20,7 @@ type Survivor struct {
 	Raft            *consensus.Raft
 	Log             *storage.Log
 	Applied         *machine.Watermark
-	AppliedAtStart  session.Position // a lower bound for the last entry that the previous run applied
+	AppliedAtStart  session.Position // a lower bound for the last entry that was applied before the restart
 	Complete        func() bool      // reports whether this node has a cluster's data, and is not copying it
 	ElectionTimeout time.Duration
 

@@ -81,9 +81,10 @@ func (p *Replay) Log(part *logpart.Part) error {
 	})
 }
 
-// Folder applies the data directory of a stopped replica: the newest snapshot, and the whole log after it. That
-// includes entries that are not known to be committed, because they may have been acknowledged. Folder leaves dir
-// unchanged: it copies dir into work, which must be an empty directory, and opens the copy.
+// Folder applies the newest snapshot in the data directory of a stopped replica, and then the whole log after that
+// snapshot. It applies even the entries that are not known to be committed, because their writes may have been
+// acknowledged to clients. Folder leaves dir unchanged: it copies dir into the directory "work", which must be
+// empty, and opens the copy.
 func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	if err := storage.Copy(dir, work); err != nil {
 		return fmt.Errorf("copy the log: %w", err)

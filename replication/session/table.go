@@ -108,8 +108,8 @@ func (s *Table) AllNew(parts []Batch) bool {
 	return true
 }
 
-// Add records that the batches in parts were applied as the entry at position at. results holds one result for each
-// record of these batches, in order.
+// Add records that the given batches were applied as one log entry at the given position. The results slice holds
+// one result for each record of these batches, in order.
 func (s *Table) Add(at Position, parts []Batch, results [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,9 +201,10 @@ func (s *Table) Restore(all []State) {
 	}
 }
 
-// EncodeTable encodes all, which is a result of Table.Freeze. The encoding begins with the number of sessions. Each
-// session consists of its fields id (8 bytes), low and used, the number of its batches, and the batches. Each batch
-// consists of its seq, index, term and results. All numbers except the id are unsigned varints.
+// EncodeTable encodes the sessions that Table.Freeze has returned. The encoding begins with the number of sessions.
+// Each session consists of State.id (8 bytes), State.low, State.used, the number of its batches, and the batches.
+// Each batch consists of its sequence number, index, term and results. All numbers except the id are unsigned
+// varints.
 func EncodeTable(all []State) []byte {
 	b := binary.AppendUvarint(nil, uint64(len(all)))
 	for _, state := range all {

@@ -70,7 +70,8 @@ func New(cfg Config) *Manager {
 	return m
 }
 
-// firstWanted returns the first log index to keep until Manager.KeepLog is called for the first time.
+// firstWanted returns the index from which log entries should be kept at startup. The first call of Manager.KeepLog
+// replaces that index.
 func (r Retention) firstWanted() uint64 {
 	if r.KeepLog {
 		return 1

@@ -27,10 +27,13 @@ const (
 )
 
 // threshold returns two limits for the backlog, which is the part of the log that was applied since the last
-// snapshot. cost is the number of bytes that a snapshot would write. When the backlog reaches due, a snapshot
-// should be taken. When the backlog reaches urgent, this node no longer waits for other members to finish their
-// snapshots. The limits leave room in the log for the entries of two snapshot intervals, plus the entries that
-// arrive while the third snapshot is written.
+// snapshot. At the lower limit, "due", a snapshot should be taken. Members normally take their snapshots one at a
+// time, but at the higher limit, "urgent", this node stops waiting for its turn. cost is the number of bytes that a
+// snapshot would write.
+//
+// Neither limit exceeds a quarter of r.LogBytes, because the log holds more than the backlog. A node keeps two
+// snapshots, and also keeps the entries between them, which take up to another quarter. That leaves half of the log
+// for the entries that arrive while a new snapshot is being written.
 func (r Retention) threshold(cost int64) (due, urgent machine.Growth) {
 	urgent = machine.Growth{Bytes: r.LogBytes / 4, Replay: maxReplay}
 	due = machine.Growth{Bytes: urgent.Bytes / 3 * 2, Replay: urgent.Replay / 3 * 2}
@@ -90,7 +93,8 @@ func (m *Manager) schedule() {
 }
 
 // takeInTurn takes a snapshot. Members take their snapshots one at a time, so takeInTurn first waits for this
-// member's turn, unless the disk is nearly full or the backlog reaches the limit urgent.
+// member's turn. It stops waiting when the backlog reaches the given limit, and does not wait at all if the disk is
+// nearly full.
 func (m *Manager) takeInTurn(urgent machine.Growth) {
 	take := m.Take
 	if m.cfg.DiskNearlyFull() {

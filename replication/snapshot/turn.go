@@ -22,7 +22,8 @@ const (
 	turnTimeout = time.Minute            // the longest that a member waits for its turn
 )
 
-// Turn returns the membership.Status.SnapshotTurn of this node.
+// Turn reports whether this node is writing a snapshot, is waiting to write one, or neither. Other members see the
+// result as membership.Status.SnapshotTurn.
 func (m *Manager) Turn() int32 {
 	if m.cfg.Machine.Backlog.Writing() {
 		return turnWriting

@@ -153,12 +153,12 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	return snapshots[0].Index, older, err
 }
 
-// CompactLog deletes old entries so that the log takes at most logBytes. The parameters needed and wanted are log
-// indexes. Entries at or after needed are always kept, and entries at or after wanted are kept if logBytes allows
-// it.
+// CompactLog deletes old entries so that the log takes at most logBytes. Entries at or after the index "needed" are
+// always kept. Entries at or after the index "wanted" are kept if they fit within logBytes.
 //
-// The last entry of the newest snapshot is kept too. A follower that installs this snapshot continues from
-// that entry, and once a later snapshot exists, raft can find the entry's term only in the log.
+// The last entry of the newest snapshot is kept too. To send further entries to a follower that has installed this
+// snapshot, raft needs the term of that last entry. Once a later snapshot exists, raft can find the term only in
+// the log.
 func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	small := SmallLog(logBytes)
 	// Leave room for the next segment, and for the entries that are written during the compaction.

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Copy copies the storage directory at path from to the path to. The source must not be open. Snapshots are
-// immutable, so their files are hard-linked if the file system allows.
+// Copy copies a storage directory to a new path. The source must not be open. Snapshots are immutable, so their
+// files are hard-linked if the file system allows.
 func Copy(from, to string) error {
 	from += "/" // The trailing slash makes WalkDir follow the root if it is a symbolic link.
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {

@@ -109,8 +109,8 @@ func prefix(t *testing.T, path string) []byte {
 	return b
 }
 
-// copyDamaged copies the directory at path from to the path to. In the copy of the file called name, it flips one
-// bit of the byte at offset at.
+// copyDamaged copies a directory to a new path. In the copy of the named file, it flips one bit of the byte at the
+// given offset.
 func copyDamaged(t *testing.T, from, to, name string, at int) {
 	t.Helper()
 	must(t, filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {

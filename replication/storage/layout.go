@@ -85,8 +85,9 @@ type Files interface {
 	Size() int64
 }
 
-// Unwrap returns a reader that reads from r and also implements Files, if r is raft's wrapper around a
-// reader that implements Files. Otherwise it returns r.
+// Unwrap restores access to the Files methods of a snapshot reader, which raft hides by wrapping the reader. If r
+// wraps a reader that implements Files, the result reads from r and also implements Files. Otherwise Unwrap returns
+// r.
 func Unwrap(r io.Reader) io.Reader {
 	wrapper, ok := r.(raft.ReadCloserWrapper)
 	if !ok {

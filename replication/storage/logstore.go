@@ -34,8 +34,9 @@ type Log struct {
 	monotonicLog
 	recent  recent
 	writing sync.Mutex // held while entries are stored or deleted
-	// installed is the index that was passed to Installed if the log had entries after that index, and otherwise 0.
-	// It makes DeleteRange ignore raft's attempt to empty the log. It is guarded by the mutex writing.
+	// installed is the index of a snapshot that was just installed, if the log has entries after that index.
+	// Otherwise it is 0. Raft tries to empty the log after it installs a snapshot, and this field makes DeleteRange
+	// ignore that attempt; see Installed. The field is guarded by Log.writing.
 	installed  uint64
 	fatal      func(error)
 	end        atomic.Uint64 // index of the last entry

@@ -30,9 +30,9 @@ func (s *memorySnapshots) Create(
 	return s.DiscardSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
 }
 
-// TakeTemporary calls take to create a snapshot of an in-memory node, and opens that snapshot. The snapshot
-// is kept in a temporary directory until content is closed. See OpenSnapshot for the meaning of from and
-// files.
+// TakeTemporary creates a snapshot of an in-memory node by calling take(), and opens that snapshot. The snapshot is
+// kept in a temporary directory until the returned reader is closed. The callback "from" and the returned files
+// have the same meaning as in OpenSnapshot.
 func (s *Store) TakeTemporary(
 	take func() error, from func(SnapshotFile) int64,
 ) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {

@@ -61,8 +61,9 @@ func TestSnapshotOfFewerBytesThanKnown(t *testing.T) {
 	}
 }
 
-// TestSnapshotKeepsWhatItContinues checks that the snapshots whose checksums a sink may reuse are kept
-// until the sink is closed. Otherwise a new file could reuse the inode of one of their files.
+// TestSnapshotKeepsWhatItContinues checks that older snapshots are kept while a new snapshot that may reuse their
+// checksums is being written. Files are recognized by their inodes. If an older snapshot were removed, a new file
+// could get the inode of one of its files, and with it the wrong checksum.
 func TestSnapshotKeepsWhatItContinues(t *testing.T) {
 	for name, end := range map[string]func(*snapshotSink) error{
 		"close": (*snapshotSink).Close, "cancel": (*snapshotSink).Cancel,

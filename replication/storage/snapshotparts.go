@@ -60,8 +60,9 @@ func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, erro
 	return part, err
 }
 
-// link creates a hard link, and reports whether it refers to the file that want describes. The source path
-// may meanwhile name a different file, in which case the link is removed again.
+// link creates a hard link, and reports whether the link refers to the file that the given FileInfo describes. The
+// link refers to another file if the source path was replaced after the caller opened it. In that case the link is
+// removed again.
 func (k *snapshotSink) link(from, to string, want os.FileInfo) (bool, error) {
 	if err := k.store.link(from, to); err != nil {
 		if cannotLink(err) {
@@ -127,8 +128,9 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 // attachBuffer is how much of a file is read at once.
 const attachBuffer = 256 << 10
 
-// readInSteps calls fn with successive chunks of f in the byte range [from, to). After every durable.FlushStep
-// bytes, it starts the write-back of dirty pages for the file in the parameter written.
+// readInSteps calls fn with successive chunks of f in the byte range [from, to). "written" is the file that the
+// caller will sync afterwards. After every durable.FlushStep bytes, readInSteps starts writing that file's dirty
+// pages to disk.
 func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written *os.File) error {
 	buf := make([]byte, min(attachBuffer, to-from))
 	for at, flushed := from, from; at < to; {

@@ -174,8 +174,9 @@ func TestSnapshotTruncatedPart(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfManySteps attaches a file that is larger than durable.FlushStep: as a hard link, as a link
-// whose checksum continues from an unaligned offset, and as a copy.
+// TestSnapshotOfManySteps attaches a file that is larger than durable.FlushStep, both as a hard link and as a copy.
+// A first snapshot holds only a prefix of the file. With a hard link, the second snapshot must therefore extend the
+// prefix's checksum from an unaligned offset.
 func TestSnapshotOfManySteps(t *testing.T) {
 	const size = 2*durable.FlushStep + attachBuffer + 5
 	b := make([]byte, size)

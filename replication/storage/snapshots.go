@@ -192,8 +192,8 @@ func (s *Snapshots) describe(m snapshotMeta) *raft.SnapshotMeta {
 	return meta
 }
 
-// OpenSnapshot opens a snapshot like Snapshots.Open. The callback from returns how many bytes to skip at
-// the beginning of each file. The files are returned in the order in which they are read.
+// OpenSnapshot opens a snapshot like Snapshots.Open. The callback returns how many bytes to skip at the beginning
+// of each file. The files are returned in the order in which they are read.
 func (s *Store) OpenSnapshot(id string, from func(SnapshotFile) int64) ([]SnapshotFile, io.ReadCloser, error) {
 	m, content, err := s.disk.open(id, from)
 	return m.Files, content, err
@@ -280,8 +280,8 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return s.describe(m), content, nil
 }
 
-// open pins and opens the snapshot with the given id. The callback from returns how many bytes to skip at
-// the beginning of each file.
+// open pins and opens the snapshot with the given id. The callback returns how many bytes to skip at the beginning
+// of each file.
 func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta, io.ReadCloser, error) {
 	s.pin(id)
 	m, err := readSnapshotMeta(s.dir, id)

@@ -18,8 +18,8 @@ const roomStep = 8 << 20
 
 var errSnapshotClosed = errors.New("snapshot: use after close")
 
-// snapshotSink writes a snapshot, whose content is the written bytes and the attached files in the order of
-// the calls. The snapshot becomes visible once Close has made it durable.
+// snapshotSink writes a snapshot. Write adds bytes to the snapshot and Attach adds a file, and the snapshot's
+// content follows the order of these calls. The snapshot becomes visible once Close has made it durable.
 type snapshotSink struct {
 	store *Snapshots
 	dir   string // the temporary directory, which Close renames

@@ -120,7 +120,7 @@ func (s *stableStore) copyValue(key, val []byte) (err error) {
 	return s.copy.write(s.copied)
 }
 
-// SetUint64 implements raft.StableStore, in the form that GetUint64 reads.
+// SetUint64 implements raft.StableStore. It stores val as 8 big-endian bytes, which is what GetUint64 expects.
 func (s *stableStore) SetUint64(key []byte, val uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, val))
 }

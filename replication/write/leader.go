@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// commit writes the proposals in taken as one log entry, and answers them once the entry is applied. If the
-// outcome is unknown, it returns the batch of this node's own records, so that the caller can send it to
-// the next leader.
+// commit writes the given proposals as one log entry, and answers them once the entry is applied. If the outcome is
+// unknown, commit returns the records of this node's own clients as a batch, so that the caller can send that batch
+// to the next leader.
 func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	own, forwarded := split(taken)
 	own, forwarded = w.admit(own), w.admit(w.dropDuplicates(term, forwarded))
@@ -65,8 +65,8 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 		case state == session.BatchClosed:
 			p.finish(outcome{err: errUnknown})
 		case slices.ContainsFunc(fresh, func(f *proposal) bool { return f.ticket.SameBatch(p.ticket) }):
-			// A second copy of the same batch is requeued, and is answered from the session table next
-			// time.
+			// The same batch is already going into this entry. Requeue the duplicate, so that it is answered from
+			// the session table once the entry has been applied.
 			repeated = append(repeated, p)
 		default:
 			fresh = append(fresh, p)

@@ -38,8 +38,8 @@ func asFault(err error) *fault.Error {
 	return errUnknown
 }
 
-// resolveAll sets the outcome of each proposal in all. Each proposal gets either o.err, or the part of o.results
-// that belongs to its own records.
+// resolveAll sets the outcome of each of the given proposals. Each proposal gets either o.err, or the part of
+// o.results that belongs to its own records.
 func resolveAll(all []*proposal, o outcome) {
 	next := 0
 	for _, p := range all {

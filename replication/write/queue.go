@@ -92,7 +92,7 @@ type queue struct {
 	items  []*proposal
 	bytes  int
 	closed bool
-	wakeAt int         // the minimum number of items at which put notifies wake
+	wakeAt int         // the minimum number of items at which queue.put notifies queue.wake
 	wake   task.Signal // notified when there may be something to take
 }
 

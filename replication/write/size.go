@@ -33,8 +33,9 @@ func (w *Writer) sizeLimit() int {
 	return int(limit)
 }
 
-// sizeEntries adapts the size limit for entries after the proposals in taken were committed as one entry.
-// If that entry was large, it returns the round-trip time to a majority, and otherwise 0.
+// sizeEntries adapts the size limit for entries after the given proposals were committed as one entry. "took" is
+// the duration of the commit. If the entry was large, sizeEntries returns the round-trip time to a majority of the
+// voters. Otherwise it returns 0.
 func (w *Writer) sizeEntries(taken []*proposal, took time.Duration) (roundTrip time.Duration) {
 	if bytes := sizeOf(taken); bytes > peer.MinWindow/2 {
 		roundTrip, _ = w.cfg.Raft.VoterRoundTrips()

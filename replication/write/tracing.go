@@ -105,8 +105,9 @@ func (s spans) end(err error, options ...trace.SpanEndOption) {
 	}
 }
 
-// endLog ends the spans in log, after the entry with the proposals in all has been written and applied. It ends
-// them at the time when applying began, and records the remaining time as "apply" spans.
+// endLog ends the "log" spans of the given proposals. It is called after their entry has been both written and
+// applied. It therefore backdates the end of the spans to the time when applying began, and records the remaining
+// time as "apply" spans.
 func (t tracer) endLog(log spans, all []*proposal, o outcome) {
 	if log == nil {
 		return

@@ -5,11 +5,12 @@ package write
 type Urgency uint8
 
 const (
-	// Growing records make the store larger, and are refused first.
+	// Growing is the urgency of records that make the store larger. They are refused first.
 	Growing Urgency = iota
-	// Freeing records delete data, or add very little.
+	// Freeing is the urgency of records that delete data, or add very little.
 	Freeing
-	// Ending records end work that is already running. They are accepted for as long as the log can be written.
+	// Ending is the urgency of records that end work that is already running. They are accepted for as long as the
+	// log can be written.
 	Ending
 )
 

@@ -232,7 +232,8 @@ func split(taken []*proposal) (own, forwarded []*proposal) {
 	return own, forwarded
 }
 
-// batch is a group of records from this node's clients that are sent under one ticket.
+// batch is a group of records from this node's clients that are sent together. The batch has a unique id, called
+// its ticket, by which the leader recognizes a retry.
 type batch struct {
 	seq                  uint64 // the batch's sequence number in this node's session
 	own                  []*proposal
