@@ -47,7 +47,11 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 	if !ok || r.primary.tap.SQLTransactions().Stats().Open > 0 {
 		return nil, nil
 	}
-	plain, err := copyDatabase(r.primary.database)
+	var plain *sqlite3.Conn
+	err := r.primary.readDatabase(func(path string) (err error) {
+		plain, err = copyDatabase(path)
+		return err
+	})
 	if plain == nil {
 		return nil, err
 	}
@@ -75,7 +79,7 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 		if refused && !plain.GetAutocommit() {
 			plain.Exec("ROLLBACK")
 		}
-		return compareDatabases(r.primary.database, plain)
+		return r.primary.readDatabase(func(path string) error { return compareDatabases(path, plain) })
 	}, nil
 }
 

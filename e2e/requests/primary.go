@@ -82,6 +82,14 @@ func (p *primary) close() {
 	p.node.Close(ctx)
 }
 
+// readDatabase calls read with the path of the node's SQLite file, and holds the store's read lock meanwhile.
+// Without the lock, the file could be missing, because a new node replaces its empty database in the
+// background; see sqlite.Store.FollowFormat.
+func (p *primary) readDatabase(read func(path string) error) (err error) {
+	p.tap.View(func(*fsm.View) { err = read(p.database) })
+	return err
+}
+
 func (p *primary) advance(d time.Duration) { p.elapsed.Add(int64(d)) }
 
 // response records an HTTP response. A stream is recorded up to its caught_up event.
