@@ -54,8 +54,9 @@ func TestRestartWhileRejoining(t *testing.T) {
 	})
 }
 
-// TestRenewedNodeIsNoCopy covers a voter that has seen a higher boot number of a wiped node than the leader has
-// seen. The rejoined node must not be mistaken for an old copy.
+// TestRenewedNodeIsNoCopy wipes a node's data directory and lets the node rejoin. The other nodes then learn of a
+// high boot number from before the wipe. A boot number that goes backwards normally means that a node runs on an
+// old copy of its directory, but the wiped node must still be accepted.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
 	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
 		c.found()

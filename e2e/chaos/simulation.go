@@ -56,7 +56,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	if slices.Contains(names, "restore") {
 		p.Tuning.BackupInterval = 30 * time.Second
 	}
-	// The log must retain entries until they are backed up.
+	// Compact the log aggressively, to test that it still retains the entries that are not backed up yet.
 	if p.Tuning.BackupInterval > 0 {
 		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
 	}

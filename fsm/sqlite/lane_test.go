@@ -184,8 +184,8 @@ func TestLargeCommitIsCheckpointed(t *testing.T) {
 }
 
 // TestFailedLane checks that a panic in background SQL does not end the process. The panic becomes the error
-// of the log entry that ends the transaction. A restore that stops before that entry must be able to drop the
-// transaction with DiscardLane.
+// of the log entry that ends the transaction. A point-in-time restore may stop replaying the log before that
+// entry. It then drops the transaction with DiscardLane, which must succeed despite the panic.
 func TestFailedLane(t *testing.T) {
 	t.Parallel()
 	for _, discard := range []bool{false, true} {

@@ -58,7 +58,7 @@ const (
 	maxSkew = 4
 )
 
-// method is how matching rows are compared.
+// method is how a search scores the rows that pass its filter against the query vector.
 type method int
 
 const (
