@@ -145,6 +145,25 @@ func TestReadIndexSeesWhatWasCommitted(t *testing.T) {
 	}
 }
 
+// TestWriteNeedsAMajority checks that a leader acknowledges a write with three of five voters, but not with two.
+// In simulated time, the write always reaches the leader before its lease ends.
+func TestWriteNeedsAMajority(t *testing.T) {
+	simulate(t, 5, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		leader := c.leader()
+		c.crash(c.follower().id)
+		c.crash(c.follower().id)
+		propose(t, leader, "three of five")
+
+		c.crash(c.follower().id)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := leader.Propose(ctx, []byte("two of five")); err == nil {
+			t.Fatal("a leader without a majority acknowledged a write")
+		}
+	})
+}
+
 func TestReadIndexNeedsAMajority(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

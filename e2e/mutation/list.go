@@ -35,7 +35,7 @@ var mutations = []mutation{
 		module: raft, file: "commitment.go",
 		old: "matched[(len(matched)-1)/2]",
 		new: "matched[len(matched)-1]",
-		by:  chaos("kill,pause"), says: lost + "|" + differs,
+		by:  test("replication", "TestWriteNeedsAMajority"), says: "without a majority acknowledged",
 	},
 	{
 		name:   "old-suffix",
