@@ -67,9 +67,9 @@ func (c check) run(ctx context.Context, root, dir, flag string) (took time.Durat
 	program := filepath.Join(dir, "check")
 	build, args := []string{"build"}, strings.Fields(c.args)
 	if c.name != "" {
-		build, args = []string{"test", "-c"}, []string{"-test.run=^" + c.name + "$", "-test.timeout=5m"}
+		build, args = []string{"test", "-c", "-vet=off"}, []string{"-test.run=^" + c.name + "$", "-test.timeout=5m"}
 	}
-	compile := exec.CommandContext(ctx, "go", append(build, "-o", program, "./"+c.pkg)...)
+	compile := exec.CommandContext(ctx, "go", append(build, "-ldflags=-w", "-o", program, "./"+c.pkg)...)
 	compile.Dir, compile.Env = root, env
 	if out, err := compile.CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("compile: %w\n%s", err, out)
