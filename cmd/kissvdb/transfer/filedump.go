@@ -88,10 +88,11 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	}
 	name := literal(quote(t.name))
 	// The rowids are preserved if a column is an alias of the rowid, or if they run from 1 without gaps.
+	// The second query avoids indexes, so it fails only if the table has no rowids or its rows are unreadable.
 	t.positional = f.exists(ctx, "SELECT 1 FROM pragma_table_xinfo("+name+") WHERE name LIKE 'rowid'"+
 		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") ||
 		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
-			" HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
+			" NOT INDEXED HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
 	if !t.positional {
 		t.columns = slices.Insert(t.columns, 0, "rowid")
 	}

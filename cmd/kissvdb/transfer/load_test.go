@@ -93,6 +93,25 @@ func TestWrongPageChecksum(t *testing.T) {
 	}
 }
 
+// TestDamagedIndexKeepsRowids checks that rows keep their rowids if an index in the file is unreadable.
+func TestDamagedIndexKeepsRowids(t *testing.T) {
+	t.Parallel()
+	content := []byte(sqliteBytes(t, `PRAGMA page_size=4096; CREATE TABLE t (a TEXT, b TEXT);
+		CREATE INDEX i ON t (a); INSERT INTO t (rowid) VALUES (1), (5), (9)`))
+	clear(content[2*4096:]) // The third page holds the index.
+	path := filepath.Join(t.TempDir(), "a.db")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := startSQL(t)
+	if _, err := (&Import{Client: c, Into: "sql", File: path, Report: t.Output()}).Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := selectText(t, c, "SELECT rowid FROM t ORDER BY rowid"), "[1][5][9]"; got != want {
+		t.Errorf("the rowids are %s, want %s", got, want)
+	}
+}
+
 // TestScripts checks that scripts and files give the same result as in the sqlite3 shell.
 func TestScripts(t *testing.T) {
 	t.Parallel()
