@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,21 +120,18 @@ func matching(clusters []*Cluster, prefix string) []*Cluster {
 // extend advances c.Until and c.Offset to the end of the cluster's archived log, even if that log has a
 // gap.
 func (r *Repository) extend(ctx context.Context, c *Cluster) error {
-	for readAttempts := 0; ; readAttempts++ {
+	last, err := relisting(func() (*Run, error) {
 		runs, err := r.runs(ctx, c.ID)
 		if err != nil || len(runs) == 0 {
-			return err
+			return &Run{}, err
 		}
-		last, err := r.loadRun(ctx, lastRun(runs))
-		if errors.Is(err, fs.ErrNotExist) && readAttempts < runReadAttempts {
-			continue // Since the listing, this piece of the log was merged into a longer piece.
-		}
-		if err != nil {
-			return fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)
-		}
-		if last.Offset > c.Offset {
-			c.Until, c.Offset = time.UnixMilli(last.TimeMS), last.Offset
-		}
-		return nil
+		return r.loadRun(ctx, lastRun(runs))
+	})
+	if err != nil {
+		return fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)
 	}
+	if last.Offset > c.Offset {
+		c.Until, c.Offset = time.UnixMilli(last.TimeMS), last.Offset
+	}
+	return nil
 }

@@ -34,8 +34,6 @@ type Run struct {
 const (
 	logPrefix   = "log/"
 	maxRunBytes = 4 << 30
-	// runReadAttempts limits the retries when a log run is replaced between listing and reading it.
-	runReadAttempts = 5
 )
 
 func logDir(cluster string) string { return logPrefix + cluster + "/" }
@@ -188,6 +186,7 @@ func checkGap(runs []Run, after uint64) error {
 // ReadLog reads the cluster's archived log after the given index, and calls fn with each Run. If entries are
 // missing between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
+	reachedEnd := false
 	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
@@ -200,12 +199,18 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 			after, readAttempts = run.Last, 0
 			return nil
 		})
-		if err == nil {
+		if err == nil && reachedEnd {
 			return checkGap(runs, after)
+		}
+		if err == nil {
+			// Confirm the end with a second listing. Listing a directory is not atomic, and can miss both a
+			// run that is being replaced and its replacement.
+			reachedEnd, readAttempts = true, 0
+			continue
 		}
 		// If a listed piece of the log no longer exists, list the pieces again. A running cluster may have
 		// merged it into a longer piece.
-		if !errors.Is(err, fs.ErrNotExist) || readAttempts == runReadAttempts {
+		if !errors.Is(err, fs.ErrNotExist) || readAttempts == maxRelistings {
 			return err
 		}
 	}
@@ -243,13 +248,6 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 // logEnds finds where the log after each backup ends. Element i of the result is the last Run that can be
 // reached from list[i] without a gap, or nil if no log follows that backup.
 func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) {
-	return r.logEndsAgain(ctx, list, map[string]bool{})
-}
-
-// logEndsAgain implements logEnds with retries. A Run can disappear between being listed and being read, because
-// it was merged into a longer Run. logEndsAgain then adds the run's name to the missing map and starts over. It
-// returns an error if the same run is listed again and still cannot be found.
-func (r *Repository) logEndsAgain(ctx context.Context, list []Entry, missing map[string]bool) ([]*Run, error) {
 	logs, loaded := map[string][]Run{}, map[string]*Run{}
 	ends := make([]*Run, len(list))
 	for i, e := range list {
@@ -268,10 +266,6 @@ func (r *Repository) logEndsAgain(ctx context.Context, list []Entry, missing map
 		last := c[len(c)-1]
 		if loaded[last.name()] == nil {
 			run, err := r.loadRun(ctx, last)
-			if errors.Is(err, fs.ErrNotExist) && !missing[last.name()] {
-				missing[last.name()] = true
-				return r.logEndsAgain(ctx, list, missing)
-			}
 			if err != nil {
 				return nil, err
 			}

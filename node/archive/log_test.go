@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -33,35 +33,66 @@ func (s *replacing) list(ctx context.Context, prefix string, fn func(name string
 	return s.store.list(ctx, prefix, fn)
 }
 
-// TestListedRunCannotBeOpened checks that a dangling symbolic link in place of a log run causes an error
-// instead of endless retries.
-func TestListedRunCannotBeOpened(t *testing.T) {
-	t.Parallel()
-	to := Target{Name: t.TempDir()}
+// repositoryWithLog returns a repository in dir with a backup at index 4 and the log entries 5 and 6.
+func repositoryWithLog(t *testing.T, dir string) *Repository {
+	t.Helper()
+	to := Target{Name: dir}
 	backedUp := backup(1, noise(100))
 	backedUp.Index = 4
 	add(t, to, backedUp)
-	link := filepath.Join(to.Name, indexRun(5, 6).name())
-	if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o700), os.Symlink("absent", link)); err != nil {
-		t.Fatal(err)
-	}
 	r, err := Create(t.Context(), to)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
-	list, err := r.List(t.Context())
-	if err != nil {
+	t.Cleanup(func() { r.Close() })
+	if err := r.AddRun(t.Context(), indexRun(5, 6), nil); err != nil {
 		t.Fatal(err)
 	}
-	listings := 0
-	r.objects = &replacing{r.objects, func() {
-		if listings++; listings > 10 {
-			t.Fatal("the log is listed again and again")
+	return r
+}
+
+// TestDanglingLink checks that a log behind a dangling symbolic link is not mistaken for an empty log.
+func TestDanglingLink(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{logPrefix, logDir(testCluster), indexRun(5, 6).name()} {
+		dir := t.TempDir()
+		r := repositoryWithLog(t, dir)
+		link := filepath.Join(dir, name)
+		if err := errors.Join(os.RemoveAll(link), os.Symlink("absent", link)); err != nil {
+			t.Fatal(err)
+		}
+		_, listErr := r.Saved(t.Context(), 1)
+		for method, err := range map[string]error{
+			"Saved":   listErr,
+			"Verify":  r.Verify(t.Context()),
+			"ReadLog": r.ReadLog(t.Context(), testCluster, 4, func(*Run) error { return nil }),
+		} {
+			if err == nil || !strings.Contains(err.Error(), link+" is a symbolic link") {
+				t.Errorf("%s returned %v, want an error about the link %s", method, err, name)
+			}
+		}
+	}
+}
+
+// TestListingMissesMergedRun checks that the log is read to its end although one listing contains neither
+// the last run nor the run that replaces it.
+func TestListingMissesMergedRun(t *testing.T) {
+	t.Parallel()
+	r := repositoryWithLog(t, t.TempDir())
+	whole := r.objects
+	r.objects = &replacing{whole, func() {
+		r.objects = whole
+		if err := r.AddRun(t.Context(), indexRun(7, 9), nil); err != nil {
+			t.Error(err)
 		}
 	}}
-	if _, err := r.logEnds(t.Context(), list); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("logEnds returned %v, want %v", err, fs.ErrNotExist)
+	var got string
+	err := r.ReadLog(t.Context(), testCluster, 4, func(run *Run) error {
+		got += string(run.Entries)
+		return nil
+	})
+	if want := "5,6,7,8,9,"; err != nil || got != want {
+		t.Errorf("ReadLog read %q and returned %v, want %q", got, err, want)
 	}
 }
 

@@ -87,3 +87,28 @@ func TestReplacedBackupKeepsItsTime(t *testing.T) {
 		t.Errorf("%+v, %v", e, err)
 	}
 }
+
+// TestListDuringPrune checks that a reader without a lock still finds the newest backup if an older backup
+// is pruned after it was listed.
+func TestListDuringPrune(t *testing.T) {
+	t.Parallel()
+	inEach(t, func(t *testing.T, to Target) {
+		add(t, to, backup(1, noise(100)))
+		add(t, to, backup(2, noise(100)))
+		r, err := open(t.Context(), to, lockNone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		whole := r.objects
+		r.objects = &replacing{whole, func() {
+			r.objects = whole
+			if _, _, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil {
+				t.Error(err)
+			}
+		}}
+		if list, err := r.List(t.Context()); err != nil || len(list) != 1 || list[0].Offset != 2 {
+			t.Errorf("List returned %+v, %v, want only the backup of offset 2", list, err)
+		}
+	})
+}

@@ -187,7 +187,7 @@ func (r *Repository) Newest(ctx context.Context, cluster string) (*Entry, error)
 
 // List returns all backups, the oldest first.
 func (r *Repository) List(ctx context.Context) ([]Entry, error) {
-	return r.newestEntries(ctx, math.MaxInt)
+	return relisting(func() ([]Entry, error) { return r.newestEntries(ctx, math.MaxInt) })
 }
 
 // newestEntries returns at most limit backups with the highest offsets, oldest first.
@@ -224,11 +224,11 @@ type Saved struct {
 
 // Saved describes at most limit backups with the highest offsets, oldest first.
 func (r *Repository) Saved(ctx context.Context, limit int) ([]Saved, error) {
-	list, err := r.newestEntries(ctx, limit)
+	list, err := relisting(func() ([]Entry, error) { return r.newestEntries(ctx, limit) })
 	if err != nil {
 		return nil, err
 	}
-	ends, err := r.logEnds(ctx, list)
+	ends, err := relisting(func() ([]*Run, error) { return r.logEnds(ctx, list) })
 	if err != nil {
 		return nil, err
 	}

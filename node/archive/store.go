@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,20 @@ type store interface {
 
 type putFunc func(ctx context.Context, name string, data []byte) error
 
+// maxRelistings limits the retries when an object is removed between listing and reading it.
+const maxRelistings = 5
+
+// relisting calls read, which lists objects and reads them, and calls it again if a listed object no longer
+// exists. A running cluster replaces the last run of its log, and prunes a bucket without waiting for readers.
+func relisting[T any](read func() (T, error)) (T, error) {
+	for retries := 0; ; retries++ {
+		result, err := read()
+		if !errors.Is(err, fs.ErrNotExist) || retries == maxRelistings {
+			return result, err
+		}
+	}
+}
+
 // readAll is like io.ReadAll, but reuses the memory of buf.
 func readAll(r io.Reader, buf []byte) ([]byte, error) {
 	all := bytes.NewBuffer(buf[:0])
@@ -66,10 +81,24 @@ func (f directory) path(name string) string {
 	return filepath.Join(string(f), filepath.FromSlash(name))
 }
 
+// checkLinks returns an error if path or one of its parents is a dangling symbolic link, for example to a
+// volume that is not mounted. The error is not fs.ErrNotExist, because the objects behind the link may exist.
+func checkLinks(path string) error {
+	for path = filepath.Clean(path); path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if target, err := os.Readlink(path); err == nil {
+			return fmt.Errorf("%s is a symbolic link to %s, which does not exist", path, target)
+		}
+	}
+	return nil
+}
+
 func (f directory) get(_ context.Context, name string, buf []byte) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(checkLinks(f.path(name)), err)
 	}
 	defer file.Close()
 	defer durable.Uncache(file)
@@ -109,7 +138,7 @@ func (f directory) list(ctx context.Context, prefix string, fn func(name string,
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil
+			return checkLinks(path)
 		case err == nil && entry.IsDir() && entry.Name() == "lost+found": // only root may read it
 			return fs.SkipDir
 		case err != nil || entry.IsDir():
