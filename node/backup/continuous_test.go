@@ -174,12 +174,21 @@ func TestFullBackupFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	repository.Close()
-	// A dangling link in this place makes the last step of a backup fail.
-	dangling := filepath.Join(target.Name, "backups")
-	if err := os.Symlink("nowhere", dangling); err != nil {
+	// While the directory behind this link is absent, full backups fail, but the log can still be written.
+	volume := filepath.Join(t.TempDir(), "volume")
+	if err := errors.Join(os.Mkdir(volume, 0o700), os.Symlink(volume, filepath.Join(target.Name, "backups"))); err != nil {
 		t.Fatal(err)
 	}
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Backup = backup.Config{To: target, Interval: time.Second}.Eager() })
+	testenv.WaitFor(t, func() error {
+		if files, _ := os.ReadDir(volume); len(files) == 0 {
+			return errors.New("the first backup has not begun")
+		}
+		return nil
+	})
+	if err := os.Rename(volume, volume+".unmounted"); err != nil {
+		t.Fatal(err)
+	}
 	nodetest.Fill(t, n)
 	warns := func(want bool) {
 		t.Helper()
@@ -191,7 +200,7 @@ func TestFullBackupFails(t *testing.T) {
 		})
 	}
 	warns(true)
-	if err := os.Remove(dangling); err != nil {
+	if err := os.Rename(volume+".unmounted", volume); err != nil {
 		t.Fatal(err)
 	}
 	warns(false)
