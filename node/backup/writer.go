@@ -204,26 +204,27 @@ func (w *writer) pollFull() {
 	if w.full == nil {
 		return
 	}
-	select {
-	case w.fullAt = <-w.full.started:
+	// Check for the end first, so that the loop below receives every index that a finished backup has sent.
+	finished := len(w.full.done) > 0
+	for len(w.full.started) > 0 {
+		w.fullAt = <-w.full.started
 		if w.at == 0 {
 			w.at = w.fullAt
 		}
-	default:
 	}
-	select {
-	case err := <-w.full.done:
-		w.full.cancel()
-		w.full = nil
-		if err != nil {
-			w.fullAt, w.nextFull = 0, time.Now().Add(min(w.cfg.Interval, fullRetryDelay))
-			w.progress.update(func(p *Progress) { p.FullError = err.Error() })
-			return
-		}
-		w.restorable, w.origin, w.nextFull = w.at > 0, nil, time.Now().Add(w.cfg.Interval)
-		w.progress.update(func(p *Progress) { p.FullError = "" })
-	default:
+	if !finished {
+		return
 	}
+	err := <-w.full.done
+	w.full.cancel()
+	w.full = nil
+	if err != nil {
+		w.fullAt, w.nextFull = 0, time.Now().Add(min(w.cfg.Interval, fullRetryDelay))
+		w.progress.update(func(p *Progress) { p.FullError = err.Error() })
+		return
+	}
+	w.restorable, w.origin, w.nextFull = w.at > 0, nil, time.Now().Add(w.cfg.Interval)
+	w.progress.update(func(p *Progress) { p.FullError = "" })
 }
 
 func (w *writer) startFull(ctx context.Context, origin *replication.Origin) *fullBackup {
