@@ -125,10 +125,14 @@ func (r *Repository) extend(ctx context.Context, c *Cluster) error {
 		if err != nil || len(runs) == 0 {
 			return &Run{}, err
 		}
-		return r.loadRun(ctx, lastRun(runs))
+		run, err := r.loadRun(ctx, lastRun(runs))
+		if err != nil {
+			return nil, fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)
+		}
+		return run, nil
 	})
 	if err != nil {
-		return fmt.Errorf("%w: the end of the log is unknown, so choose a cluster with --cluster", err)
+		return err
 	}
 	if last.Offset > c.Offset {
 		c.Until, c.Offset = time.UnixMilli(last.TimeMS), last.Offset

@@ -186,8 +186,9 @@ func checkGap(runs []Run, after uint64) error {
 // ReadLog reads the cluster's archived log after the given index, and calls fn with each Run. If entries are
 // missing between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
-	reachedEnd := false
-	for readAttempts := 0; ; readAttempts++ {
+	// Unlike relisting, this loop counts only the retries since it last made progress. A replay that is slowly
+	// catching up with a running cluster can find the last listed run replaced any number of times.
+	for retries := 0; ; retries++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
 			return err
@@ -196,21 +197,13 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 			if err := fn(run); err != nil {
 				return err
 			}
-			after, readAttempts = run.Last, 0
+			after, retries = run.Last, 0
 			return nil
 		})
-		if err == nil && reachedEnd {
+		if err == nil {
 			return checkGap(runs, after)
 		}
-		if err == nil {
-			// Confirm the end with a second listing. Listing a directory is not atomic, and can miss both a
-			// run that is being replaced and its replacement.
-			reachedEnd, readAttempts = true, 0
-			continue
-		}
-		// If a listed piece of the log no longer exists, list the pieces again. A running cluster may have
-		// merged it into a longer piece.
-		if !errors.Is(err, fs.ErrNotExist) || readAttempts == maxRelistings {
+		if !errors.Is(err, fs.ErrNotExist) || retries == maxRelistings {
 			return err
 		}
 	}

@@ -74,25 +74,26 @@ func TestDanglingLink(t *testing.T) {
 	}
 }
 
-// TestListingMissesMergedRun checks that the log is read to its end although one listing contains neither
-// the last run nor the run that replaces it.
-func TestListingMissesMergedRun(t *testing.T) {
-	t.Parallel()
-	r := repositoryWithLog(t, t.TempDir())
-	whole := r.objects
-	r.objects = &replacing{whole, func() {
-		r.objects = whole
-		if err := r.AddRun(t.Context(), indexRun(7, 9), nil); err != nil {
-			t.Error(err)
+// TestListingDuringMerge checks that a listing reaches the end of the log while the last run is replaced. The
+// directory has too many files to be read in one system call.
+func TestListingDuringMerge(t *testing.T) {
+	t.Setenv("GOTMPDIR", os.TempDir()) // A disk file system shows the race more readily than tmpfs.
+	const files, merges = 600, 100
+	dir := directory(t.TempDir())
+	r := repositoryWithLog(t, string(dir))
+	path := func(first, last uint64) string { return dir.path(indexRun(first, last).name()) }
+	for index := uint64(7); index <= files; index++ {
+		if err := os.WriteFile(path(index, index), nil, 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}}
-	var got string
-	err := r.ReadLog(t.Context(), testCluster, 4, func(run *Run) error {
-		got += string(run.Entries)
-		return nil
-	})
-	if want := "5,6,7,8,9,"; err != nil || got != want {
-		t.Errorf("ReadLog read %q and returned %v, want %q", got, err, want)
+	}
+	for end := uint64(files); end < files+merges; end++ {
+		merged := make(chan error)
+		go func() { merged <- os.Rename(path(files, end), path(files, end+1)) }()
+		got, err := r.LogEnd(t.Context(), testCluster, 4)
+		if err = errors.Join(err, <-merged); err != nil || got < end {
+			t.Fatalf("LogEnd returned %d, %v, want at least %d", got, err, end)
+		}
 	}
 }
 

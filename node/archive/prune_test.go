@@ -88,27 +88,38 @@ func TestReplacedBackupKeepsItsTime(t *testing.T) {
 	}
 }
 
-// TestListDuringPrune checks that a reader without a lock still finds the newest backup if an older backup
-// is pruned after it was listed.
-func TestListDuringPrune(t *testing.T) {
+// TestReadDuringPrune checks that a reader without a lock finds the newest backup if the backup that it has
+// listed is superseded and pruned.
+func TestReadDuringPrune(t *testing.T) {
 	t.Parallel()
 	inEach(t, func(t *testing.T, to Target) {
 		add(t, to, backup(1, noise(100)))
-		add(t, to, backup(2, noise(100)))
 		r, err := open(t.Context(), to, lockNone)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer r.Close()
 		whole := r.objects
-		r.objects = &replacing{whole, func() {
-			r.objects = whole
-			if _, _, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil {
-				t.Error(err)
-			}
-		}}
+		supersedeAfterListing := func(offset uint64) {
+			r.objects = &replacing{whole, func() {
+				r.objects = whole
+				add(t, to, backup(offset, noise(100)))
+				if _, _, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil {
+					t.Error(err)
+				}
+			}}
+		}
+		supersedeAfterListing(2)
 		if list, err := r.List(t.Context()); err != nil || len(list) != 1 || list[0].Offset != 2 {
 			t.Errorf("List returned %+v, %v, want only the backup of offset 2", list, err)
+		}
+		supersedeAfterListing(3)
+		if newest, err := r.Newest(t.Context(), testCluster); err != nil || newest == nil || newest.Offset != 3 {
+			t.Errorf("Newest returned %+v, %v, want the backup of offset 3", newest, err)
+		}
+		supersedeAfterListing(4)
+		if err := r.Verify(t.Context()); err != nil {
+			t.Errorf("Verify reported a pruned backup: %v", err)
 		}
 	})
 }

@@ -178,7 +178,7 @@ func (r *Repository) heads(ctx context.Context) (heads []*Entry, err error) {
 
 // Newest returns the newest backup of a cluster; nil if there is none, or it is unreadable.
 func (r *Repository) Newest(ctx context.Context, cluster string) (*Entry, error) {
-	heads, err := r.heads(ctx)
+	heads, err := relisting(func() ([]*Entry, error) { return r.heads(ctx) })
 	if i := slices.IndexFunc(heads, func(e *Entry) bool { return e.Cluster == cluster }); i >= 0 {
 		return heads[i], nil
 	}

@@ -134,28 +134,53 @@ func (f directory) batch() (put putFunc, end func() error) {
 
 // list implements store. A file that is removed meanwhile may be listed, with a size of 0.
 func (f directory) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	root := f.path(prefix) + "/" // The trailing slash makes WalkDir follow a symbolic link.
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	names, err := readChangingDir(f.path(prefix))
+	if errors.Is(err, fs.ErrNotExist) {
+		return checkLinks(f.path(prefix))
+	}
+	if err != nil {
+		return err
+	}
+	for _, base := range names {
+		name := prefix + base
+		info, err := os.Lstat(f.path(name))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return checkLinks(path)
-		case err == nil && entry.IsDir() && entry.Name() == "lost+found": // only root may read it
-			return fs.SkipDir
-		case err != nil || entry.IsDir():
-			return errors.Join(err, ctx.Err())
-		}
-		var size int64
-		if info, err := entry.Info(); err == nil {
-			size = info.Size()
-		} else if !errors.Is(err, fs.ErrNotExist) {
+			err = fn(name, 0)
+		case err != nil:
 			return err
+		case !info.IsDir():
+			err = fn(name, info.Size())
+		case base != "lost+found": // Only root may read lost+found.
+			err = f.list(ctx, name+"/", fn)
 		}
-		name, err := filepath.Rel(string(f), path)
 		if err != nil {
 			return err
 		}
-		return fn(filepath.ToSlash(name), size)
-	})
+	}
+	return nil
+}
+
+// readChangingDir returns the sorted names that are found in either of two passes over a directory.
+//
+// Reading a directory is not atomic. If a file is replaced by a file with another name, as the last run of the
+// log is, a single pass can miss both names. Two passes miss the file only if it is replaced during each pass.
+func readChangingDir(path string) ([]string, error) {
+	var names []string
+	for range 2 {
+		entries, err := os.ReadDir(path)
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range entries {
+			names = append(names, entry.Name())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }
 
 func (f directory) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }

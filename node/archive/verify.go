@@ -20,8 +20,8 @@ type verification struct {
 // Verify reads all backups and the log, and returns an error that lists everything that cannot be restored.
 // It changes nothing.
 func (r *Repository) Verify(ctx context.Context) error {
-	v := &verification{Repository: r}
-	if err := v.run(ctx); err != nil {
+	v, err := r.verify(ctx)
+	if err != nil {
 		return err
 	}
 	if len(v.damaged) > 0 {
@@ -40,8 +40,7 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &verification{Repository: r}
-	err = v.run(ctx)
+	v, err := r.verify(ctx)
 	r.Close()
 	if err != nil || len(v.damaged) == 0 {
 		return nil, err
@@ -63,6 +62,24 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	return removed, nil
 }
 
+// verify makes a pass over the repository, and repeats the pass if a concurrent prune has disturbed it.
+func (r *Repository) verify(ctx context.Context) (*verification, error) {
+	return relisting(func() (*verification, error) {
+		v := &verification{Repository: r}
+		return v, v.run(ctx)
+	})
+}
+
+// report records a problem of the named backup. If that backup has been pruned since it was listed, report returns
+// fs.ErrNotExist instead.
+func (v *verification) report(ctx context.Context, backup string, finding error) error {
+	if _, err := v.objects.get(ctx, backup, nil); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("a backup was removed during the verification: %w", err)
+	}
+	v.findings = append(v.findings, finding)
+	return nil
+}
+
 // run checks the repository and collects the problems in v.findings. It returns an error only if it could
 // not finish.
 func (v *verification) run(ctx context.Context) error {
@@ -82,7 +99,9 @@ func (v *verification) run(ctx context.Context) error {
 	for _, name := range names {
 		var e *Entry
 		if err := v.check(func() (err error) { e, err = v.entry(ctx, name); return err }); err != nil {
-			v.findings = append(v.findings, err)
+			if err := v.report(ctx, name, err); err != nil {
+				return err
+			}
 			continue
 		}
 		newest[e.Cluster] = e
@@ -98,7 +117,9 @@ func (v *verification) run(ctx context.Context) error {
 		}
 		if first != nil {
 			finding := fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first)
-			v.findings = append(v.findings, finding)
+			if err := v.report(ctx, name, finding); err != nil {
+				return err
+			}
 		}
 	}
 	for _, e := range newest {
@@ -127,7 +148,7 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 		}
 	}
 	if gap := checkGap(runs, newest.Index); gap != nil {
-		v.findings = append(v.findings, fmt.Errorf("%w after the backup of offset %d: "+
+		return v.report(ctx, newest.name(), fmt.Errorf("%w after the backup of offset %d: "+
 			"the latest changes cannot be restored until there is another backup", gap, newest.Offset))
 	}
 	return nil
