@@ -26,7 +26,10 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 		var indexes, settings []dumpStatement
 		for i, obj := range objects {
 			if obj.table != nil {
-				f.chooseColumns(ctx, obj)
+				if err := f.chooseColumns(ctx, obj); err != nil {
+					yield(dumpStatement{}, err)
+					return
+				}
 				settings = append(settings, f.fullTextSettings(ctx, obj)...)
 			} else if inParts && obj.kind == "index" {
 				// Create indexes before inserting rows: a foreign key may need the index, and building it
@@ -81,21 +84,27 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 // chooseColumns decides which columns the INSERT statements for a table list. If the rows would get
 // different rowids when inserted, it adds the rowid to the column list. Otherwise it marks the table as
 // needing no column list.
-func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
+func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) error {
 	t := obj.table
 	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
-		return
+		return nil
 	}
-	name := literal(quote(t.name))
-	// The rowids are preserved if a column is an alias of the rowid, or if they run from 1 without gaps.
-	// The second query avoids indexes, so it fails only if the table has no rowids or its rows are unreadable.
-	t.positional = f.exists(ctx, "SELECT 1 FROM pragma_table_xinfo("+name+") WHERE name LIKE 'rowid'"+
-		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") ||
-		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
-			" NOT INDEXED HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
+	t.positional = true
+	rowid, err := rowidName(ctx, f, t.name)
+	if err != nil || rowid == "" {
+		return err
+	}
+	if aliased, err := hasRowidAlias(ctx, f, t.name); err != nil || aliased {
+		return err
+	}
+	// Inserting the rows in order reproduces rowids that run from 1 without gaps. The query avoids indexes, which
+	// may be damaged.
+	t.positional = f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
+		" NOT INDEXED HAVING count(*) = 0 OR min("+rowid+") = 1 AND max("+rowid+") = count(*)")
 	if !t.positional {
-		t.columns = slices.Insert(t.columns, 0, "rowid")
+		t.columns = slices.Insert(t.columns, 0, rowid)
 	}
+	return nil
 }
 
 // fullTextSettings returns the statements that restore the configuration of an FTS5 table. It returns nil
@@ -212,10 +221,14 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 		if err != nil {
 			return true
 		}
-		// This query returns a result if no row references a later row. The query can fail, as it does on a
-		// table without a rowid. The safe assumption then is that some row does reference a later row.
+		rowid, err := rowidName(ctx, f, t.name)
+		if err != nil || rowid == "" {
+			return true
+		}
+		// This query returns a result if no row references a later row. If the query fails, the safe assumption
+		// is that some row does reference a later row.
 		query := "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM " + table + " c JOIN " + table + " p" +
-			" ON " + unquote(join[0]) + " WHERE p.rowid > c.rowid)"
+			" ON " + unquote(join[0]) + " WHERE p." + rowid + " > c." + rowid + ")"
 		if !f.exists(ctx, query) {
 			return true
 		}

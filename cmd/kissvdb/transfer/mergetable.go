@@ -56,16 +56,15 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 	if err != nil {
 		return s, err
 	}
-	hidden, err := queryTexts(ctx, db, "SELECT column1 FROM (VALUES ('rowid'), ('_rowid_'), ('oid'))"+
-		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo("+name+"))"+
-		" AND NOT (SELECT wr FROM pragma_table_list("+name+"))"+
-		" AND ("+strconv.FormatBool(s.key == nil)+
-		" OR EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk'))")
-	if hidden != nil {
-		s.rowid, s.columns = hidden[0], slices.Insert(s.columns, 0, hidden[0])
+	if aliased, err := hasRowidAlias(ctx, db, t.name); err != nil || aliased {
+		return s, err
 	}
-	if s.key == nil && hidden != nil {
-		s.key = hidden[:1]
+	s.rowid, err = rowidName(ctx, db, t.name)
+	if s.rowid != "" {
+		s.columns = slices.Insert(s.columns, 0, s.rowid)
+		if s.key == nil {
+			s.key = []string{s.rowid}
+		}
 	}
 	if s.key == nil && err == nil {
 		err = fmt.Errorf("sql/%s has no primary key, and its columns hide its rowid", s.name)

@@ -92,12 +92,28 @@ func (f *sqliteFile) exec(sql string) (err error) {
 	return f.conn.Exec(sql)
 }
 
+// tableScan returns a FROM clause that reads a table itself instead of a secondary index, which may lack rows if
+// it is damaged. SQLite ignores NOT INDEXED for a WITHOUT ROWID table, so the clause names its primary key.
+func (f *sqliteFile) tableScan(ctx context.Context, table string) (string, error) {
+	name := literal(quote(table))
+	primary, err := queryTexts(ctx, f, "SELECT name FROM pragma_index_list("+name+")"+
+		" WHERE origin = 'pk' AND "+withoutRowid(table))
+	if err != nil || len(primary) == 0 {
+		return sqlite3.QuoteIdentifier(table) + " NOT INDEXED", err
+	}
+	return sqlite3.QuoteIdentifier(table) + " INDEXED BY " + sqlite3.QuoteIdentifier(primary[0]), nil
+}
+
 // rows returns the rows of tables, table by table, in rowid order.
 func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		for _, t := range tables {
-			query := "SELECT " + strings.Join(quoteNames(t.columns), ",") +
-				" FROM " + sqlite3.QuoteIdentifier(t.name) + " NOT INDEXED"
+			source, err := f.tableScan(ctx, t.name)
+			if err != nil {
+				yield(tableRow{}, err)
+				return
+			}
+			query := "SELECT " + strings.Join(quoteNames(t.columns), ",") + " FROM " + source
 			for values, err := range f.query(ctx, query) {
 				if !yield(tableRow{t, values}, err) {
 					return
