@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -46,7 +48,7 @@ func (processes) start(config nodeConfig, env environment, log *os.File) (instan
 	if err != nil {
 		return nil, err
 	}
-	p := &process{cmd: exec.Command(program)}
+	p := &process{cmd: exec.Command(program), logPath: log.Name()}
 	// As in the container image, the node has no directory for temporary files.
 	p.cmd.Env = append(os.Environ(), nodeEnv+"="+string(text), "TMPDIR=/nonexistent", "SQLITE_TMPDIR=/nonexistent")
 	p.cmd.Stdout, p.cmd.Stderr = log, log
@@ -62,8 +64,9 @@ func (processes) start(config nodeConfig, env environment, log *os.File) (instan
 
 // process is a node instance in a child process, which executes runProcess.
 type process struct {
-	cmd   *exec.Cmd
-	stdin io.Writer
+	cmd     *exec.Cmd
+	stdin   io.Writer
+	logPath string
 }
 
 func (p *process) signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
@@ -79,7 +82,21 @@ func (p *process) wait() error {
 		// The signal arrived before the process had installed its handler.
 		return nil
 	}
+	if status.ExitStatus() == 1 {
+		// The process prints the error of runProcess just before it exits.
+		return fmt.Errorf("%w: %s", err, lastLine(p.logPath))
+	}
 	return err
+}
+
+// lastLine returns the last line of a text file, or the reason why the file cannot be read.
+func lastLine(path string) string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err.Error()
+	}
+	text = bytes.TrimSpace(text)
+	return string(text[bytes.LastIndexByte(text, '\n')+1:])
 }
 
 // runProcess runs a node in this process, with the JSON nodeConfig in text. It reads updates of the
