@@ -123,6 +123,27 @@ func (r *Repository) runs(ctx context.Context, cluster string) (all []Run, err e
 	return all, err
 }
 
+// OrphanedLogs returns the ids of the clusters that have an archived log but no backup to replay it from.
+func (r *Repository) OrphanedLogs(ctx context.Context) (clusters []string, err error) {
+	err = r.objects.list(ctx, logPrefix, func(name string, _ int64) error {
+		if run, ok := parseRun(name); ok && !slices.Contains(clusters, run.Cluster) {
+			clusters = append(clusters, run.Cluster)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	backups, err := r.entryNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range backups {
+		clusters = slices.DeleteFunc(clusters, func(id string) bool { return strings.HasPrefix(id, entryCluster(name)) })
+	}
+	return clusters, nil
+}
+
 // lastRun returns the run that ends at the highest index, or the zero Run if runs is empty.
 func lastRun(runs []Run) (last Run) {
 	for _, run := range runs {
@@ -186,24 +207,27 @@ func checkGap(runs []Run, after uint64) error {
 // ReadLog reads the cluster's archived log after the given index, and calls fn with each Run. If entries are
 // missing between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
-	// Unlike relisting, this loop counts only the retries since it last made progress. A replay that is slowly
-	// catching up with a running cluster can find the last listed run replaced any number of times.
+	// A running cluster can outdate a listing: a listed run may have been replaced, and a run that was added
+	// during the listing may be absent, which looks like a gap. Both cases are retried. Progress resets the count
+	// of retries, because a replay that is slowly catching up can meet any number of replaced runs.
 	for retries := 0; ; retries++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
 			return err
 		}
+		var stopped error // the error that fn returned, which is never retried
 		err = r.fetch(ctx, chain(runs, after), func(run *Run) error {
-			if err := fn(run); err != nil {
-				return err
+			if stopped = fn(run); stopped != nil {
+				return stopped
 			}
 			after, retries = run.Last, 0
 			return nil
 		})
 		if err == nil {
-			return checkGap(runs, after)
+			err = checkGap(runs, after)
 		}
-		if !errors.Is(err, fs.ErrNotExist) || retries == maxRelistings {
+		outdated := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrGap)
+		if stopped != nil || !outdated || retries == maxRelistings {
 			return err
 		}
 	}

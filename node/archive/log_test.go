@@ -77,7 +77,8 @@ func TestDanglingLink(t *testing.T) {
 // TestListingDuringMerge checks that a listing reaches the end of the log while the last run is replaced. The
 // directory has too many files to be read in one system call.
 func TestListingDuringMerge(t *testing.T) {
-	t.Setenv("GOTMPDIR", os.TempDir()) // A disk file system shows the race more readily than tmpfs.
+	// Package testenv puts t.TempDir on tmpfs, where the race rarely occurs.
+	t.Setenv("GOTMPDIR", os.TempDir())
 	const files, merges = 600, 100
 	dir := directory(t.TempDir())
 	r := repositoryWithLog(t, string(dir))

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Retention says which backups Prune keeps. It applies to each cluster separately.
@@ -94,18 +96,25 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 			}
 		}
 	}
-	freed, err = r.removeWhere(ctx, func(name string) bool {
-		run, isRun := parseRun(name)
-		return isRun && run.Last <= obsolete[run.Cluster] && strings.HasPrefix(run.Cluster, keep.Cluster) ||
-			strings.HasPrefix(name, chunksPrefix) && !needed[name]
+	chunkBytes, err := r.removeWhere(ctx, chunksPrefix, func(name string) bool {
+		return isChunk(name) && !needed[name] || strings.HasSuffix(name, durable.Tmp)
 	})
-	return removed, freed, err
+	if err != nil {
+		return removed, chunkBytes, err
+	}
+	logBytes, err := r.removeWhere(ctx, logPrefix, func(name string) bool {
+		run, isRun := parseRun(name)
+		return isRun && run.Last <= obsolete[run.Cluster] && strings.HasPrefix(run.Cluster, keep.Cluster)
+	})
+	return removed, chunkBytes + logBytes, err
 }
 
-// removeWhere removes the objects for which unneeded returns true, and returns their total size.
-func (r *Repository) removeWhere(ctx context.Context, unneeded func(name string) bool) (freed int64, err error) {
+// removeWhere removes the objects below prefix for which unneeded returns true, and returns their total size.
+func (r *Repository) removeWhere(
+	ctx context.Context, prefix string, unneeded func(name string) bool,
+) (freed int64, err error) {
 	var names []string
-	err = r.objects.list(ctx, "", func(name string, size int64) error {
+	err = r.objects.list(ctx, prefix, func(name string, size int64) error {
 		if unneeded(name) {
 			names = append(names, name)
 			freed += size

@@ -123,3 +123,26 @@ func TestReadDuringPrune(t *testing.T) {
 		}
 	})
 }
+
+// TestReadDuringLongPrune checks that readers finish although every listing is outdated by a prune in progress.
+func TestReadDuringLongPrune(t *testing.T) {
+	t.Parallel()
+	to := Target{Name: t.TempDir()}
+	left := 4 * maxRelistings
+	for i := range left {
+		add(t, to, backup(uint64(i+1), noise(100)))
+	}
+	r := create(t, to)
+	r.objects = &replacing{r.objects, func() {
+		left--
+		if _, _, err := Prune(t.Context(), to, Retention{Newest: left}); err != nil {
+			t.Error(err)
+		}
+	}}
+	if list, err := r.List(t.Context()); err != nil || len(list) != left {
+		t.Errorf("List returned %d backups and %v, want %d", len(list), err, left)
+	}
+	if err := r.Verify(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

@@ -152,6 +152,21 @@ func (r *Repository) entryNames(ctx context.Context) (names []string, err error)
 	return names, err
 }
 
+// entryCluster returns the beginning of the cluster id, which is part of the name of a backup.
+func entryCluster(name string) string {
+	_, cluster, _ := strings.Cut(name, "-")
+	return strings.TrimSuffix(cluster, ".json")
+}
+
+// superseded reports whether names contains a later backup of the same cluster as the named backup. A reader can
+// skip a superseded backup that has been pruned. If any other backup has been pruned, the reader must list the
+// backups again to find its successor.
+func superseded(name string, names []string) bool {
+	return slices.ContainsFunc(names, func(other string) bool {
+		return other > name && entryCluster(other) == entryCluster(name)
+	})
+}
+
 // heads returns each cluster's backup with the highest offset. It omits a cluster if that backup is damaged
 // or cannot be decrypted with the key.
 func (r *Repository) heads(ctx context.Context) (heads []*Entry, err error) {
@@ -161,7 +176,7 @@ func (r *Repository) heads(ctx context.Context) (heads []*Entry, err error) {
 	}
 	seen := map[string]bool{}
 	for _, name := range slices.Backward(names) {
-		_, cluster, _ := strings.Cut(name, "-")
+		cluster := entryCluster(name)
 		if seen[cluster] {
 			continue
 		}
@@ -197,16 +212,19 @@ func (r *Repository) newestEntries(ctx context.Context, limit int) ([]Entry, err
 		return nil, err
 	}
 	names = names[max(0, len(names)-limit):]
-	list := make([]Entry, len(names))
-	for i, name := range names {
+	list := make([]Entry, 0, len(names))
+	for _, name := range names {
 		e, err := r.entry(ctx, name)
+		if errors.Is(err, fs.ErrNotExist) && superseded(name, names) {
+			continue
+		}
 		if errors.Is(err, errDamaged) {
 			return nil, fmt.Errorf("%w: kissvdb backup verify --repair removes it", err)
 		}
 		if err != nil {
 			return nil, err
 		}
-		list[i] = *e
+		list = append(list, *e)
 	}
 	slices.SortStableFunc(list, func(a, b Entry) int { return a.Created.Compare(b.Created) })
 	return list, nil

@@ -132,7 +132,8 @@ func (f directory) batch() (put putFunc, end func() error) {
 	return b.put, func() error { return commit(b.files) }
 }
 
-// list implements store. A file that is removed meanwhile may be listed, with a size of 0.
+// list implements store. It follows symbolic links. A file that is removed meanwhile may be listed, with
+// a size of 0.
 func (f directory) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -146,10 +147,12 @@ func (f directory) list(ctx context.Context, prefix string, fn func(name string,
 	}
 	for _, base := range names {
 		name := prefix + base
-		info, err := os.Lstat(f.path(name))
+		info, err := os.Stat(f.path(name))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			err = fn(name, 0)
+			if err = checkLinks(f.path(name)); err == nil {
+				err = fn(name, 0)
+			}
 		case err != nil:
 			return err
 		case !info.IsDir():

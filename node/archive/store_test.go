@@ -53,3 +53,22 @@ func TestFolderWithShortName(t *testing.T) {
 		}
 	}
 }
+
+// TestPruneWithLinkedChunks checks that a prune keeps the chunks behind a symbolic link, and leaves unrelated
+// files in the linked directory alone.
+func TestPruneWithLinkedChunks(t *testing.T) {
+	t.Parallel()
+	to, content := Target{Name: t.TempDir()}, noise(1000)
+	add(t, to, backup(1, content))
+	link := filepath.Dir(filepath.Join(to.Name, chunkName(sumOf(content), "")))
+	moved := filepath.Join(t.TempDir(), "moved")
+	unrelated := filepath.Join(moved, "notes")
+	if err := errors.Join(os.Rename(link, moved), os.Symlink(moved, link), os.WriteFile(unrelated, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	_, _, pruneErr := Prune(t.Context(), to, Retention{Newest: 1})
+	_, statErr := os.Stat(unrelated)
+	if err := errors.Join(pruneErr, statErr, create(t, to).Verify(t.Context())); err != nil {
+		t.Error(err)
+	}
+}

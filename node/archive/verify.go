@@ -13,6 +13,7 @@ import (
 type verification struct {
 	*Repository
 	buffer   buffer
+	names    []string // the names of the backups at the start of the pass
 	damaged  []string // the names of the damaged objects
 	findings []error
 }
@@ -62,7 +63,7 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	return removed, nil
 }
 
-// verify makes a pass over the repository, and repeats the pass if a concurrent prune has disturbed it.
+// verify makes a pass over the repository, and repeats the pass if a cluster's newest backup is pruned meanwhile.
 func (r *Repository) verify(ctx context.Context) (*verification, error) {
 	return relisting(func() (*verification, error) {
 		v := &verification{Repository: r}
@@ -70,13 +71,16 @@ func (r *Repository) verify(ctx context.Context) (*verification, error) {
 	})
 }
 
-// report records a problem of the named backup. If that backup has been pruned since it was listed, report returns
-// fs.ErrNotExist instead.
+// report records a problem of the named backup, unless that backup has been pruned since it was listed. If the
+// pruned backup was the newest of its cluster, report returns fs.ErrNotExist, which makes verify start over.
 func (v *verification) report(ctx context.Context, backup string, finding error) error {
-	if _, err := v.objects.get(ctx, backup, nil); errors.Is(err, fs.ErrNotExist) {
+	_, err := v.objects.get(ctx, backup, nil)
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+		v.findings = append(v.findings, finding)
+	case !superseded(backup, v.names):
 		return fmt.Errorf("a backup was removed during the verification: %w", err)
 	}
-	v.findings = append(v.findings, finding)
 	return nil
 }
 
@@ -87,24 +91,62 @@ func (v *verification) run(ctx context.Context) error {
 		_, err := v.key.decrypt(nil)
 		return err
 	}
-	names, err := v.entryNames(ctx)
+	entries, err := v.entries(ctx)
 	if err != nil {
 		return err
 	}
+	if err := v.chunks(ctx, entries); err != nil {
+		return err
+	}
+	newest := map[string]*Entry{}
+	for _, e := range entries {
+		newest[e.Cluster] = e
+	}
+	for _, e := range newest {
+		if err := v.log(ctx, e); err != nil {
+			return err
+		}
+	}
+	orphans, err := v.OrphanedLogs(ctx)
+	if err != nil {
+		return err
+	}
+	for _, cluster := range orphans {
+		v.findings = append(v.findings, fmt.Errorf("%s cannot be restored, because its cluster has no full backup: "+
+			"remove this log if the cluster no longer exists", logDir(cluster)))
+	}
+	return ctx.Err()
+}
+
+// entries returns the readable descriptions of all backups, in the order of their offsets.
+func (v *verification) entries(ctx context.Context) (entries []*Entry, err error) {
+	if v.names, err = v.entryNames(ctx); err != nil {
+		return nil, err
+	}
+	for _, name := range v.names {
+		var e *Entry
+		finding := v.check(func() (err error) {
+			e, err = v.entry(ctx, name)
+			return err
+		})
+		if finding == nil {
+			entries = append(entries, e)
+		} else if err := v.report(ctx, name, finding); err != nil {
+			return nil, err
+		}
+	}
+	return entries, nil
+}
+
+// chunks reads each chunk of the given backups once.
+func (v *verification) chunks(ctx context.Context, entries []*Entry) error {
+	// A backup stores its chunks before its description, so this inventory includes the chunks of all entries.
 	have, err := v.inventory(ctx)
 	if err != nil {
 		return err
 	}
-	newest, checked := map[string]*Entry{}, map[string]error{}
-	for _, name := range names {
-		var e *Entry
-		if err := v.check(func() (err error) { e, err = v.entry(ctx, name); return err }); err != nil {
-			if err := v.report(ctx, name, err); err != nil {
-				return err
-			}
-			continue
-		}
-		newest[e.Cluster] = e
+	checked := map[string]error{}
+	for _, e := range entries {
 		var first error
 		for _, sum := range e.Chunks {
 			id := v.id(sum)
@@ -117,17 +159,12 @@ func (v *verification) run(ctx context.Context) error {
 		}
 		if first != nil {
 			finding := fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first)
-			if err := v.report(ctx, name, finding); err != nil {
+			if err := v.report(ctx, e.name(), finding); err != nil {
 				return err
 			}
 		}
 	}
-	for _, e := range newest {
-		if err := v.log(ctx, e); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
+	return nil
 }
 
 // log reads the whole archived Raft log of a cluster, and checks that the log has no gap after the cluster's
@@ -137,19 +174,30 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 	if err != nil {
 		return err
 	}
+	var found []Run
 	for _, run := range runs {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		// A run that no longer exists is not an error, because a longer run has replaced it.
 		err := v.check(func() error { return v.read(ctx, run.name()) })
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // The run has been pruned, or a longer run has replaced it.
+		}
+		found = append(found, run)
+		if err != nil {
 			v.findings = append(v.findings, err)
 		}
 	}
-	if gap := checkGap(runs, newest.Index); gap != nil {
-		return v.report(ctx, newest.name(), fmt.Errorf("%w after the backup of offset %d: "+
-			"the latest changes cannot be restored until there is another backup", gap, newest.Offset))
+	// Read what a running cluster has written since the listing, in the same way as a restore does.
+	err = v.check(func() error {
+		return v.ReadLog(ctx, newest.Cluster, chainEnd(found, newest.Index), func(*Run) error { return nil })
+	})
+	if errors.Is(err, ErrGap) {
+		err = fmt.Errorf("%w after the backup of offset %d: "+
+			"the latest changes cannot be restored until there is another backup", err, newest.Offset)
+	}
+	if err != nil {
+		return v.report(ctx, newest.name(), err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -74,7 +75,7 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	}
 	r.objects = whole
 
-	damaged := []string{chunkName(r.id(sumOf(first)), ""), (&Entry{Info: backup(2).Info}).name(), chunkName(r.id(sumOf(second)), ""), indexRun(1, 2).name()}
+	damaged := []string{(&Entry{Info: backup(2).Info}).name(), chunkName(r.id(sumOf(first)), ""), chunkName(r.id(sumOf(second)), ""), indexRun(1, 2).name()}
 	for _, name := range damaged {
 		corrupt(t, r, name)
 	}
@@ -131,5 +132,67 @@ func TestDamagedChunkIsStoredAgain(t *testing.T) {
 				t.Errorf("the earlier backups are not repaired: %v", err)
 			}
 		})
+	}
+}
+
+// TestLogWithoutBackup checks that Verify reports a log that no backup leads up to.
+func TestLogWithoutBackup(t *testing.T) {
+	t.Parallel()
+	inEach(t, func(t *testing.T, to Target) {
+		r := create(t, to)
+		if err := r.AddRun(t.Context(), indexRun(5, 6), nil); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), logDir(testCluster)) {
+			t.Errorf("Verify returned %v, want an error about the log", err)
+		}
+	})
+}
+
+// TestVerifyDuringChange makes a change after each of the listings of Verify in turn.
+func TestVerifyDuringChange(t *testing.T) {
+	t.Parallel()
+	verify := func(dir string, listings int, prepare, change func(*Repository)) error {
+		r := repositoryWithLog(t, dir)
+		prepare(r)
+		r.objects = &replacing{r.objects, func() {
+			if listings--; listings == 0 {
+				change(r)
+			}
+		}}
+		return r.Verify(t.Context())
+	}
+	addRun := func(run *Run) func(*Repository) {
+		return func(r *Repository) {
+			if err := r.AddRun(t.Context(), run, nil); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	for listings := 1; listings <= 3; listings++ {
+		if err := verify(t.TempDir(), listings, addRun(indexRun(9, 9)), addRun(indexRun(7, 8))); err != nil {
+			t.Errorf("a run that listing %d has missed: %v", listings, err)
+		}
+
+		err := verify(t.TempDir(), listings, addRun(indexRun(7, 8)), func(r *Repository) {
+			corrupt(t, r, indexRun(7, 9).name())
+			if err := r.objects.remove(t.Context(), indexRun(7, 8).name()); err != nil {
+				t.Error(err)
+			}
+		})
+		if !errors.Is(err, errDamaged) {
+			t.Errorf("a damaged run that appears after listing %d: %v", listings, err)
+		}
+
+		to, content := Target{Name: t.TempDir()}, noise(100000)
+		save := func(*Repository) {
+			content[5000]++
+			b := backup(2, content)
+			b.Index = 6
+			add(t, to, b)
+		}
+		if err := verify(to.Name, listings, save, save); err != nil {
+			t.Errorf("a backup that is replaced after listing %d: %v", listings, err)
+		}
 	}
 }

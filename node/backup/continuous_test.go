@@ -174,7 +174,8 @@ func TestFullBackupFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	repository.Close()
-	// While the directory behind this link is absent, full backups fail, but the log can still be written.
+	// While the directory behind this link is absent, full backups fail, but a writer that has already started
+	// can still write the log.
 	volume := filepath.Join(t.TempDir(), "volume")
 	if err := errors.Join(os.Mkdir(volume, 0o700), os.Symlink(volume, filepath.Join(target.Name, "backups"))); err != nil {
 		t.Fatal(err)

@@ -204,7 +204,7 @@ func (w *writer) pollFull() {
 	if w.full == nil {
 		return
 	}
-	// Check for the end first, so that the loop below receives every index that a finished backup has sent.
+	// Check first whether the backup has finished. If it has, the loop below receives every index that it sent.
 	finished := len(w.full.done) > 0
 	for len(w.full.started) > 0 {
 		w.fullAt = <-w.full.started

@@ -25,6 +25,7 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil {
 		return err
 	}
+	r.warnOfOrphans(repository)
 	base, err := r.replayFrom(p, repository, e)
 	gap := errors.Is(err, archive.ErrGap)
 	if err != nil && !gap {
@@ -76,6 +77,18 @@ func (r *restore) replayFrom(
 		return base, cmp.Or(r.ctx.Err(), r.endLog(p, nil), errReached)
 	}
 	return base, r.endLog(p, err)
+}
+
+// warnOfOrphans warns about clusters that could not be chosen for the restore, although they may have later changes.
+func (r *restore) warnOfOrphans(repository *archive.Repository) {
+	orphans, err := repository.OrphanedLogs(r.ctx)
+	if err != nil {
+		r.cfg.Logger.Warn("the logs of other clusters could not be listed", "error", err)
+	}
+	for _, cluster := range orphans {
+		r.cfg.Logger.Warn("another cluster has a log but no full backup: its changes are not restored",
+			"cluster", cluster)
+	}
 }
 
 // endAtGap is called where a part of the log is missing. It fails if a restore point was given.

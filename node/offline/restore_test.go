@@ -195,6 +195,30 @@ func TestDamagedBackup(t *testing.T) {
 	}
 }
 
+// TestRestoreWarnsOfOrphanedLog checks that a restore names a cluster whose log it has no backup for.
+func TestRestoreWarnsOfOrphanedLog(t *testing.T) {
+	t.Parallel()
+	_, backups := stampedLog(t)
+	target := archive.Target{Name: backups}
+	repository, err := archive.Create(t.Context(), target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer repository.Close()
+	const orphan = "0123456789abcdef"
+	if err := repository.AddRun(t.Context(), &archive.Run{Cluster: orphan, First: 1, Last: 2}, nil); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	cfg := offline.Config{Dir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	if _, err := offline.Inspect(t.Context(), cfg, target, offline.RestorePoint{}); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(log.String(), orphan) {
+		t.Errorf("no warning names the cluster %s:\n%s", orphan, &log)
+	}
+}
+
 // TestRestoreUpToAGap checks that a restore point after a gap in the log is refused. Without a restore
 // point, the restore stops at the gap and reports it.
 func TestRestoreUpToAGap(t *testing.T) {
