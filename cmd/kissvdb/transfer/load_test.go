@@ -117,23 +117,25 @@ func TestFileKeepsRows(t *testing.T) {
 	t.Parallel()
 	// Removing the condition from the definition of the partial index leaves an index that lacks a row.
 	content := sqliteBytes(t, `CREATE TABLE shadowed (rowid TEXT); INSERT INTO shadowed (oid, rowid) VALUES (4, 'x');
-		CREATE TABLE clustered (a PRIMARY KEY, b) WITHOUT ROWID; INSERT INTO clustered VALUES (1, 1), (2, 2);
+		CREATE TABLE clustered (a, b, PRIMARY KEY (a, b)) WITHOUT ROWID; INSERT INTO clustered VALUES (1, 1), (2, 2);
 		CREATE INDEX i ON clustered (b) WHERE b=1`)
 	content = strings.ReplaceAll(content, "WHERE b=1", "         ")
 	path := filepath.Join(t.TempDir(), "a.db")
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := startSQL(t)
-	if _, err := (&Import{Client: c, Into: "sql", File: path, Report: t.Output()}).Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for query, want := range map[string]string{
-		"SELECT oid FROM shadowed":           "[4]",
-		"SELECT a FROM clustered ORDER BY a": "[1][2]",
-	} {
-		if got := selectText(t, c, query); got != want {
-			t.Errorf("%s returned %s, want %s", query, got, want)
+	for _, skip := range []bool{false, true} {
+		c := startSQL(t)
+		if _, err := (&Import{Client: c, Into: "sql", File: path, SkipExisting: skip, Report: t.Output()}).Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for query, want := range map[string]string{
+			"SELECT oid FROM shadowed":           "[4]",
+			"SELECT a FROM clustered ORDER BY a": "[1][2]",
+		} {
+			if got := selectText(t, c, query); got != want {
+				t.Errorf("SkipExisting %t: %s returned %s, want %s", skip, query, got, want)
+			}
 		}
 	}
 }

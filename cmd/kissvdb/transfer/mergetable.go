@@ -167,8 +167,12 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	if count, err := queryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
 		set.size, _ = strconv.Atoi(count[0]) // the size is only used for the progress bar
 	}
-	query := "SELECT " + t.id(table) + "," + strings.Join(quoteNames(t.columns), ",") +
-		" FROM " + table + " NOT INDEXED"
+	scan, err := file.tableScan(ctx, t.source)
+	if err != nil {
+		set.rows = func(yield func(row, error) bool) { yield(row{}, err) }
+		return set
+	}
+	query := "SELECT " + t.id(table) + "," + strings.Join(quoteNames(t.columns), ",") + " FROM " + scan
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
 		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
 			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {

@@ -3,7 +3,7 @@ package transfer
 import "context"
 
 // withoutRowid returns an SQL condition that is true for a WITHOUT ROWID table, which SQLite stores as an index.
-// PRAGMA table_list also has this information, but it examines the whole schema on every call.
+// PRAGMA table_list would be too slow, because it examines the whole schema on every call.
 func withoutRowid(table string) string {
 	return "EXISTS (SELECT 1 FROM pragma_index_info(" + literal(quote(table)) + "))"
 }

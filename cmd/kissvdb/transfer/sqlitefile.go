@@ -104,7 +104,7 @@ func (f *sqliteFile) tableScan(ctx context.Context, table string) (string, error
 	return sqlite3.QuoteIdentifier(table) + " INDEXED BY " + sqlite3.QuoteIdentifier(primary[0]), nil
 }
 
-// rows returns the rows of tables, table by table, in rowid order.
+// rows returns the rows of tables, table by table, in the order in which they are stored.
 func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		for _, t := range tables {
