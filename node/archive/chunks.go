@@ -51,9 +51,6 @@ func parseChunk(name string) (id, base string) {
 	return id, base
 }
 
-// isChunk reports whether name has the form that chunkName produces.
-func isChunk(name string) bool { return name == chunkName(parseChunk(name)) }
-
 // inventory maps the id of each available chunk to the id of its base, the chunk against which it was
 // compressed. The value is "" for a chunk that is stored whole.
 type inventory map[string]string

@@ -207,9 +207,9 @@ func checkGap(runs []Run, after uint64) error {
 // ReadLog reads the cluster's archived log after the given index, and calls fn with each Run. If entries are
 // missing between two runs, it stops there and returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
-	// A running cluster can outdate a listing: a listed run may have been replaced, and a run that was added
-	// during the listing may be absent, which looks like a gap. Both cases are retried. Progress resets the count
-	// of retries, because a replay that is slowly catching up can meet any number of replaced runs.
+	// While the cluster is running, a listing can be stale. A listed run may have been replaced, and a run that was
+	// added during the listing may be absent, which looks like a gap. Both cases are retried. Only retries without
+	// progress are limited, because a long replay may need many listings to catch up with the cluster.
 	for retries := 0; ; retries++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
@@ -226,8 +226,8 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 		if err == nil {
 			err = checkGap(runs, after)
 		}
-		outdated := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrGap)
-		if stopped != nil || !outdated || retries == maxRelistings {
+		stale := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrGap) && retries == 0
+		if stopped != nil || !stale || retries == maxRelistings {
 			return err
 		}
 	}

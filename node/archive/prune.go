@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"time"
-
-	"github.com/kissvdb/kissvdb/internal/durable"
 )
+
+// chunkFile matches the names of chunks, and of the temporary files that an interrupted backup leaves beside them.
+var chunkFile = regexp.MustCompile(`^` + chunksPrefix + `[0-9a-f]{2}/([0-9a-f-]{64,}|[0-9a-f.-]+\.tmp)$`)
 
 // Retention says which backups Prune keeps. It applies to each cluster separately.
 type Retention struct {
@@ -59,6 +61,17 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 		// Nothing may be removed without knowing which objects the backups refer to.
 		return 0, 0, err
 	}
+	// A log without a backup is removed only if its cluster is named and nothing is to be kept. Otherwise the log
+	// may belong to a running cluster that is still uploading its first backup.
+	if keep.Cluster != "" && keep.Newest == 0 && keep.Since.IsZero() {
+		orphans, err := r.OrphanedLogs(ctx)
+		if err != nil {
+			return 0, 0, err
+		}
+		for _, id := range orphans {
+			clusters = append(clusters, &Cluster{ID: id})
+		}
+	}
 	if n := len(matching(clusters, keep.Cluster)); keep.Cluster != "" && n != 1 {
 		return 0, 0, fmt.Errorf("the ids of %d clusters begin with %q: see kissvdb backup list", n, keep.Cluster)
 	}
@@ -96,25 +109,18 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 			}
 		}
 	}
-	chunkBytes, err := r.removeWhere(ctx, chunksPrefix, func(name string) bool {
-		return isChunk(name) && !needed[name] || strings.HasSuffix(name, durable.Tmp)
-	})
-	if err != nil {
-		return removed, chunkBytes, err
-	}
-	logBytes, err := r.removeWhere(ctx, logPrefix, func(name string) bool {
+	freed, err = r.removeWhere(ctx, func(name string) bool {
 		run, isRun := parseRun(name)
-		return isRun && run.Last <= obsolete[run.Cluster] && strings.HasPrefix(run.Cluster, keep.Cluster)
+		return isRun && run.Last <= obsolete[run.Cluster] && strings.HasPrefix(run.Cluster, keep.Cluster) ||
+			chunkFile.MatchString(name) && !needed[name]
 	})
-	return removed, chunkBytes + logBytes, err
+	return removed, freed, err
 }
 
-// removeWhere removes the objects below prefix for which unneeded returns true, and returns their total size.
-func (r *Repository) removeWhere(
-	ctx context.Context, prefix string, unneeded func(name string) bool,
-) (freed int64, err error) {
+// removeWhere removes the objects for which unneeded returns true, and returns their total size.
+func (r *Repository) removeWhere(ctx context.Context, unneeded func(name string) bool) (freed int64, err error) {
 	var names []string
-	err = r.objects.list(ctx, prefix, func(name string, size int64) error {
+	err = r.objects.list(ctx, "", func(name string, size int64) error {
 		if unneeded(name) {
 			names = append(names, name)
 			freed += size

@@ -152,15 +152,15 @@ func (r *Repository) entryNames(ctx context.Context) (names []string, err error)
 	return names, err
 }
 
-// entryCluster returns the beginning of the cluster id, which is part of the name of a backup.
+// entryCluster returns the cluster id prefix in a backup's name.
 func entryCluster(name string) string {
 	_, cluster, _ := strings.Cut(name, "-")
 	return strings.TrimSuffix(cluster, ".json")
 }
 
 // superseded reports whether names contains a later backup of the same cluster as the named backup. A reader can
-// skip a superseded backup that has been pruned. If any other backup has been pruned, the reader must list the
-// backups again to find its successor.
+// skip a superseded backup that has been pruned. If a cluster's newest backup has been pruned, the reader must
+// list the backups again to find its successor.
 func superseded(name string, names []string) bool {
 	return slices.ContainsFunc(names, func(other string) bool {
 		return other > name && entryCluster(other) == entryCluster(name)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -132,8 +133,11 @@ func (f directory) batch() (put putFunc, end func() error) {
 	return b.put, func() error { return commit(b.files) }
 }
 
-// list implements store. It follows symbolic links. A file that is removed meanwhile may be listed, with
-// a size of 0.
+// objectDir matches the subdirectories that hold chunks or the log of a cluster. A listing follows a symbolic link
+// with such a name, and treats other links as files.
+var objectDir = regexp.MustCompile(`^(` + chunksPrefix + `[0-9a-f]{2}|` + logPrefix + `[0-9a-f]+)$`)
+
+// list implements store. A file that is removed meanwhile may be listed, with a size of 0.
 func (f directory) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -147,14 +151,14 @@ func (f directory) list(ctx context.Context, prefix string, fn func(name string,
 	}
 	for _, base := range names {
 		name := prefix + base
-		info, err := os.Stat(f.path(name))
+		info, err := os.Lstat(f.path(name))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			if err = checkLinks(f.path(name)); err == nil {
-				err = fn(name, 0)
-			}
+			err = fn(name, 0)
 		case err != nil:
 			return err
+		case info.Mode().Type() == fs.ModeSymlink && objectDir.MatchString(name):
+			err = f.list(ctx, name+"/", fn)
 		case !info.IsDir():
 			err = fn(name, info.Size())
 		case base != "lost+found": // Only root may read lost+found.

@@ -55,14 +55,17 @@ func TestFolderWithShortName(t *testing.T) {
 }
 
 // TestPruneWithLinkedChunks checks that a prune keeps the chunks behind a symbolic link, and leaves unrelated
-// files in the linked directory alone.
+// files and links alone.
 func TestPruneWithLinkedChunks(t *testing.T) {
 	t.Parallel()
 	to, content := Target{Name: t.TempDir()}, noise(1000)
 	add(t, to, backup(1, content))
 	link := filepath.Dir(filepath.Join(to.Name, chunkName(sumOf(content), "")))
 	moved := filepath.Join(t.TempDir(), "moved")
-	unrelated := filepath.Join(moved, "notes")
+	unrelated := filepath.Join(moved, filepath.Base(link)+"-notes.tmp")
+	if err := os.Symlink("absent", filepath.Join(to.Name, backupsPrefix, "latest")); err != nil {
+		t.Fatal(err)
+	}
 	if err := errors.Join(os.Rename(link, moved), os.Symlink(moved, link), os.WriteFile(unrelated, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}

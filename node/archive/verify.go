@@ -71,15 +71,23 @@ func (r *Repository) verify(ctx context.Context) (*verification, error) {
 	})
 }
 
-// report records a problem of the named backup, unless that backup has been pruned since it was listed. If the
-// pruned backup was the newest of its cluster, report returns fs.ErrNotExist, which makes verify start over.
-func (v *verification) report(ctx context.Context, backup string, finding error) error {
-	_, err := v.objects.get(ctx, backup, nil)
+// listedEntry is the description of a backup and the name of the object that it was read from.
+type listedEntry struct {
+	*Entry // nil if the object is unreadable
+	object string
+}
+
+// report records a problem of a backup, unless that backup has been pruned or replaced since it was listed. If such
+// a backup was the newest of its cluster, report returns fs.ErrNotExist, which makes verify start over.
+func (v *verification) report(ctx context.Context, e listedEntry, finding error) error {
+	current, err := v.entry(ctx, e.object)
+	pruned := errors.Is(err, fs.ErrNotExist)
+	replaced := err == nil && e.Entry != nil && !slices.Equal(current.Chunks, e.Chunks)
 	switch {
-	case !errors.Is(err, fs.ErrNotExist):
+	case !pruned && !replaced:
 		v.findings = append(v.findings, finding)
-	case !superseded(backup, v.names):
-		return fmt.Errorf("a backup was removed during the verification: %w", err)
+	case !superseded(e.object, v.names):
+		return fmt.Errorf("%s was removed during the verification: %w", e.object, fs.ErrNotExist)
 	}
 	return nil
 }
@@ -98,7 +106,7 @@ func (v *verification) run(ctx context.Context) error {
 	if err := v.chunks(ctx, entries); err != nil {
 		return err
 	}
-	newest := map[string]*Entry{}
+	newest := map[string]listedEntry{}
 	for _, e := range entries {
 		newest[e.Cluster] = e
 	}
@@ -112,26 +120,27 @@ func (v *verification) run(ctx context.Context) error {
 		return err
 	}
 	for _, cluster := range orphans {
-		v.findings = append(v.findings, fmt.Errorf("%s cannot be restored, because its cluster has no full backup: "+
-			"remove this log if the cluster no longer exists", logDir(cluster)))
+		finding := fmt.Errorf("%s cannot be restored until its cluster has completed a full backup; if that cluster "+
+			"no longer exists, prune with --cluster %s --keep 0 --keep-days 0", logDir(cluster), cluster)
+		v.findings = append(v.findings, finding)
 	}
 	return ctx.Err()
 }
 
 // entries returns the readable descriptions of all backups, in the order of their offsets.
-func (v *verification) entries(ctx context.Context) (entries []*Entry, err error) {
+func (v *verification) entries(ctx context.Context) (entries []listedEntry, err error) {
 	if v.names, err = v.entryNames(ctx); err != nil {
 		return nil, err
 	}
 	for _, name := range v.names {
-		var e *Entry
+		e := listedEntry{object: name}
 		finding := v.check(func() (err error) {
-			e, err = v.entry(ctx, name)
+			e.Entry, err = v.entry(ctx, name)
 			return err
 		})
 		if finding == nil {
 			entries = append(entries, e)
-		} else if err := v.report(ctx, name, finding); err != nil {
+		} else if err := v.report(ctx, e, finding); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +148,7 @@ func (v *verification) entries(ctx context.Context) (entries []*Entry, err error
 }
 
 // chunks reads each chunk of the given backups once.
-func (v *verification) chunks(ctx context.Context, entries []*Entry) error {
+func (v *verification) chunks(ctx context.Context, entries []listedEntry) error {
 	// A backup stores its chunks before its description, so this inventory includes the chunks of all entries.
 	have, err := v.inventory(ctx)
 	if err != nil {
@@ -159,7 +168,7 @@ func (v *verification) chunks(ctx context.Context, entries []*Entry) error {
 		}
 		if first != nil {
 			finding := fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first)
-			if err := v.report(ctx, e.name(), finding); err != nil {
+			if err := v.report(ctx, e, finding); err != nil {
 				return err
 			}
 		}
@@ -169,7 +178,7 @@ func (v *verification) chunks(ctx context.Context, entries []*Entry) error {
 
 // log reads the whole archived Raft log of a cluster, and checks that the log has no gap after the cluster's
 // newest backup. Earlier gaps are tolerated, because they result from times when the target was unreachable.
-func (v *verification) log(ctx context.Context, newest *Entry) error {
+func (v *verification) log(ctx context.Context, newest listedEntry) error {
 	runs, err := v.runs(ctx, newest.Cluster)
 	if err != nil {
 		return err
@@ -188,7 +197,7 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 			v.findings = append(v.findings, err)
 		}
 	}
-	// Read what a running cluster has written since the listing, in the same way as a restore does.
+	// Read what a running cluster has written since the listing, and check for a gap, as a restore does.
 	err = v.check(func() error {
 		return v.ReadLog(ctx, newest.Cluster, chainEnd(found, newest.Index), func(*Run) error { return nil })
 	})
@@ -197,7 +206,7 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 			"the latest changes cannot be restored until there is another backup", err, newest.Offset)
 	}
 	if err != nil {
-		return v.report(ctx, newest.name(), err)
+		return v.report(ctx, newest, err)
 	}
 	return nil
 }

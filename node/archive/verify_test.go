@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -135,7 +136,7 @@ func TestDamagedChunkIsStoredAgain(t *testing.T) {
 	}
 }
 
-// TestLogWithoutBackup checks that Verify reports a log that no backup leads up to.
+// TestLogWithoutBackup checks that Verify reports a log whose cluster has no backup, until it is pruned by name.
 func TestLogWithoutBackup(t *testing.T) {
 	t.Parallel()
 	inEach(t, func(t *testing.T, to Target) {
@@ -146,10 +147,17 @@ func TestLogWithoutBackup(t *testing.T) {
 		if err := r.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), logDir(testCluster)) {
 			t.Errorf("Verify returned %v, want an error about the log", err)
 		}
+		if _, freed, err := Prune(t.Context(), to, Retention{}); err != nil || freed != 0 {
+			t.Errorf("a prune of all clusters freed %d bytes and returned %v", freed, err)
+		}
+		_, _, err := Prune(t.Context(), to, Retention{Cluster: testCluster})
+		if err = errors.Join(err, r.Verify(t.Context())); err != nil {
+			t.Error(err)
+		}
 	})
 }
 
-// TestVerifyDuringChange makes a change after each of the listings of Verify in turn.
+// TestVerifyDuringChange makes a change after Verify has listed the backups, the chunks, or the log.
 func TestVerifyDuringChange(t *testing.T) {
 	t.Parallel()
 	verify := func(dir string, listings int, prepare, change func(*Repository)) error {
@@ -190,9 +198,32 @@ func TestVerifyDuringChange(t *testing.T) {
 			b := backup(2, content)
 			b.Index = 6
 			add(t, to, b)
+			if _, _, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil {
+				t.Error(err)
+			}
 		}
-		if err := verify(to.Name, listings, save, save); err != nil {
+		saveTwice := func(r *Repository) {
+			save(r)
+			save(r)
+		}
+		if err := verify(to.Name, listings, saveTwice, save); err != nil {
 			t.Errorf("a backup that is replaced after listing %d: %v", listings, err)
 		}
+	}
+}
+
+// TestVerifyRenamedBackup checks that a damaged backup is not taken for a pruned backup because of its name.
+func TestVerifyRenamedBackup(t *testing.T) {
+	t.Parallel()
+	to, content := Target{Name: t.TempDir()}, noise(100)
+	add(t, to, backup(1, content))
+	add(t, to, backup(3, noise(100)))
+	path := func(offset uint64) string { return directory(to.Name).path((&Entry{Info: backup(offset).Info}).name()) }
+	r := create(t, to)
+	if err := errors.Join(os.Rename(path(1), path(2)), r.objects.remove(t.Context(), chunkName(sumOf(content), ""))); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), "offset 1 cannot be restored") {
+		t.Errorf("Verify returned %v", err)
 	}
 }

@@ -25,7 +25,9 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil {
 		return err
 	}
-	r.warnOfOrphans(repository)
+	if r.to.Cluster == "" && !r.probing {
+		r.warnOfOrphans(repository)
+	}
 	base, err := r.replayFrom(p, repository, e)
 	gap := errors.Is(err, archive.ErrGap)
 	if err != nil && !gap {
@@ -79,7 +81,8 @@ func (r *restore) replayFrom(
 	return base, r.endLog(p, err)
 }
 
-// warnOfOrphans warns about clusters that could not be chosen for the restore, although they may have later changes.
+// warnOfOrphans warns about clusters that have a log but no full backup. Their changes cannot be restored, and may
+// be later than the restored changes.
 func (r *restore) warnOfOrphans(repository *archive.Repository) {
 	orphans, err := repository.OrphanedLogs(r.ctx)
 	if err != nil {
