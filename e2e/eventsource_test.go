@@ -41,7 +41,7 @@ func TestStreamsOverAnOutage(t *testing.T) {
 	}
 	browseStreams(t, saw, pages)
 	startPrinter(t, saw, "requests", "python3", "../docs/examples/stream.py", pages[0])
-	startPrinter(t, saw, "urllib", "python3", "testdata/streams/urllib.py", pages[0])
+	startPrinter(t, saw, "urllib", "python3", "testdata/streams/with_urllib.py", pages[0])
 	startPrinter(t, saw, "r3labs/sse", buildStreams(t), pages[0])
 
 	var want []string
