@@ -277,7 +277,7 @@ var mutations = []mutation{
 		file:   "fsm/idempotency/table.go",
 		old:    "	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
 		new:    "	if rec != nil {\n		return apply()\n	}\n	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
-		by:     chaos("kill,pause"), says: twice,
+		by:     test("api", "TestEveryWriteIsReplayed"), says: "again: replayed",
 	},
 	{
 		name:   "no-undo",
