@@ -27,18 +27,17 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 // Index is the index of all documents.
 type Index struct {
 	// collections holds all collections that have documents. Each map key is the collection's name followed
 	// by a colon, so that collections sort in the same order as the keys of their documents.
-	collections *btree.Map[string, *collection]
+	collections tree.Map[*collection]
 	live        int
 	cache       *cache.Cache
 	store       *state.Store
@@ -52,7 +51,7 @@ type Index struct {
 // If c is nil, their memory is unlimited.
 func New(s *state.Store, c *cache.Cache) *Index {
 	x := &Index{
-		collections: &btree.Map[string, *collection]{}, cache: c, store: s,
+		collections: tree.NewMap[*collection](), cache: c, store: s,
 		minSorted: minSortedDocuments, minFiltered: minFilteredDocuments,
 	}
 	if c != nil {

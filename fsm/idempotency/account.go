@@ -3,7 +3,7 @@ package idempotency
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 const (
@@ -103,14 +103,13 @@ func (a *account) older() *queue {
 
 // ledger orders the accounts that have rows, and sums their sizes.
 type ledger struct {
-	byAge  *btree.BTreeG[*account] // the accounts ordered by their oldest row, oldest first
-	bySize *btree.BTreeG[*account] // the accounts ordered by size, largest first
+	byAge  tree.Set[*account] // the accounts ordered by their oldest row, oldest first
+	bySize tree.Set[*account] // the accounts ordered by size, largest first
 	bytes  int
 }
 
 func newLedger() ledger {
-	options := btree.Options{NoLocks: true}
-	return ledger{byAge: btree.NewBTreeGOptions(isOlder, options), bySize: btree.NewBTreeGOptions(isLarger, options)}
+	return ledger{byAge: tree.NewSet(isOlder), bySize: tree.NewSet(isLarger)}
 }
 
 func isOlder(a, b *account) bool {

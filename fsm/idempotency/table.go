@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/tidwall/btree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -67,7 +67,7 @@ type Table struct {
 	index  index
 	ledger ledger
 
-	accounts btree.Map[string, *account] // the non-empty accounts, keyed by principal
+	accounts tree.Map[*account] // the non-empty accounts, keyed by principal
 	// shared holds the rows that were stored before the first record.Bounds, when rows were not yet
 	// assigned to principals.
 	//
@@ -83,7 +83,7 @@ type Table struct {
 func New() *Table { return newTable(defaultLimits()) }
 
 func newTable(l limits) *Table {
-	return &Table{limits: l, ledger: newLedger(), shared: &account{shared: true}}
+	return &Table{limits: l, ledger: newLedger(), accounts: tree.NewMap[*account](), shared: &account{shared: true}}
 }
 
 // Stats describes a Table.

@@ -1,8 +1,8 @@
 package spill
 
-import "github.com/tidwall/btree"
+import "github.com/kissvdb/kissvdb/fsm/tree"
 
-// A Codec converts the elements of a Set to bytes and back.
+// A Codec converts the elements of a set to bytes and back.
 type Codec[T any] struct {
 	// AppendKey appends the key of element to dst. The byte order of the keys must match the order of the
 	// elements.
@@ -14,13 +14,16 @@ type Codec[T any] struct {
 	Decode func(key, value []byte) (element T, ok bool)
 }
 
-// A Set is an ordered set, stored in memory or in a File. If it is in a File, the embedded B-tree stays
-// empty, so only the methods that Set itself declares see the elements.
-type Set[T any] struct {
-	*btree.BTreeG[T]
-	stored *storedSet[T] // nil if the set is in memory
+// NewSet returns an empty set that is stored in f, or in memory if f is nil. A set in a File cannot be
+// copied: its Copy method returns the set itself.
+func NewSet[T any](f *File, less func(a, b T) bool, codec Codec[T]) tree.Set[T] {
+	if f == nil {
+		return tree.NewSet(less)
+	}
+	return &storedSet[T]{part: f.newPart(), Codec: codec}
 }
 
+// storedSet is a tree.Set whose elements are in a File.
 type storedSet[T any] struct {
 	part
 	Codec[T]
@@ -29,7 +32,7 @@ type storedSet[T any] struct {
 
 func (s *storedSet[T]) key(element T) []byte { return s.AppendKey(s.prefix(), element) }
 
-func (s *storedSet[T]) find(element T) (found T, ok bool) {
+func (s *storedSet[T]) Get(element T) (found T, ok bool) {
 	key := s.key(element)
 	switch value, ok := s.get(key); {
 	case !ok:
@@ -56,93 +59,41 @@ func (s *storedSet[T]) scan(from []byte, yield func(T) bool) {
 	})
 }
 
-// NewSet returns an empty Set that is stored in f, or in memory if f is nil.
-func NewSet[T any](f *File, less func(a, b T) bool, codec Codec[T]) Set[T] {
-	s := Set[T]{BTreeG: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
-	if f != nil {
-		s.stored = &storedSet[T]{part: f.newPart(), Codec: codec}
+func (s *storedSet[T]) Len() int { return s.len }
+
+func (s *storedSet[T]) Min() (first T, ok bool) {
+	for element := range s.Scan {
+		return element, true
 	}
-	return s
+	return first, false
 }
 
-// Copy returns a copy of s in constant time. A Set in a File is not really copied: the result shares its
-// content with s.
-func (s Set[T]) Copy() Set[T] { return Set[T]{s.BTreeG.Copy(), s.stored} }
+func (s *storedSet[T]) Scan(yield func(T) bool) { s.scan(s.prefix(), yield) }
 
-// Len returns the number of elements.
-func (s Set[T]) Len() int {
-	if s.stored == nil {
-		return s.BTreeG.Len()
-	}
-	return s.stored.len
-}
+func (s *storedSet[T]) Ascend(from T, yield func(T) bool) { s.scan(s.key(from), yield) }
 
-// Get returns the stored element that compares equal to the given element.
-func (s Set[T]) Get(element T) (found T, ok bool) {
-	if s.stored == nil {
-		return s.BTreeG.Get(element)
+func (s *storedSet[T]) Set(element T) (old T, replaced bool) {
+	if old, replaced = s.Get(element); !replaced {
+		s.len++
 	}
-	return s.stored.find(element)
-}
-
-// Set adds element. If an equal element was present, Set replaces and returns it.
-func (s Set[T]) Set(element T) (old T, replaced bool) {
-	if s.stored == nil {
-		return s.BTreeG.Set(element)
-	}
-	if old, replaced = s.stored.find(element); !replaced {
-		s.stored.len++
-	}
-	s.stored.store(element)
+	s.store(element)
 	return old, replaced
 }
 
-// Load adds element, which must not be in the Set yet. It is fastest if elements are added in ascending
-// order.
-func (s Set[T]) Load(element T) {
-	if s.stored == nil {
-		s.BTreeG.Load(element)
-		return
-	}
-	s.stored.len++
-	s.stored.store(element)
+func (s *storedSet[T]) Load(element T) {
+	s.len++
+	s.store(element)
 }
 
-// Delete removes and returns the stored element that compares equal to the given element.
-func (s Set[T]) Delete(element T) (old T, deleted bool) {
-	if s.stored == nil {
-		return s.BTreeG.Delete(element)
-	}
-	if old, deleted = s.stored.find(element); deleted {
-		s.stored.len--
-		s.stored.delete(s.stored.key(element))
+func (s *storedSet[T]) Delete(element T) (old T, deleted bool) {
+	if old, deleted = s.Get(element); deleted {
+		s.len--
+		s.delete(s.key(element))
 	}
 	return old, deleted
 }
 
-// Ascend yields the elements that are not less than from.
-func (s Set[T]) Ascend(from T, yield func(T) bool) {
-	if s.stored == nil {
-		s.BTreeG.Ascend(from, yield)
-		return
-	}
-	s.stored.scan(s.stored.key(from), yield)
-}
+func (s *storedSet[T]) Copy() tree.Set[T] { return s }
 
-// Scan yields all elements.
-func (s Set[T]) Scan(yield func(T) bool) {
-	if s.stored == nil {
-		s.BTreeG.Scan(yield)
-		return
-	}
-	s.stored.scan(s.stored.prefix(), yield)
-}
-
-// Min returns the first element.
-func (s Set[T]) Min() (first T, ok bool) {
-	s.Scan(func(element T) bool {
-		first, ok = element, true
-		return false
-	})
-	return first, ok
-}
+// Unshare does nothing, because the set has no nodes in memory.
+func (s *storedSet[T]) Unshare(int) bool { return false }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 func create(t *testing.T) *File {
@@ -20,7 +22,7 @@ func create(t *testing.T) *File {
 // text is a key and a value.
 type text [2]string
 
-func newTexts(f *File) Set[text] {
+func newTexts(f *File) tree.Set[text] {
 	return NewSet(f, func(a, b text) bool { return a[0] < b[0] }, Codec[text]{
 		AppendKey: func(dst []byte, t text) []byte { return append(dst, t[0]...) },
 		Value:     func(t text) []byte { return []byte(t[1]) },
@@ -38,14 +40,14 @@ func TestFileEqualsMemory(t *testing.T) {
 		}
 		return s
 	}
-	list := func(m Set[text], from string) (all []text) {
+	list := func(m tree.Set[text], from string) (all []text) {
 		m.Ascend(text{from}, func(t text) bool {
 			all = append(all, t)
 			return true
 		})
 		return all
 	}
-	pairs := [][2]Set[text]{{newTexts(f), newTexts(nil)}, {newTexts(f), newTexts(nil)}}
+	pairs := [][2]tree.Set[text]{{newTexts(f), newTexts(nil)}, {newTexts(f), newTexts(nil)}}
 	for range 2000 {
 		pair, key, value, from, remove := pairs[rng.IntN(2)], random(), random(), random(), rng.IntN(3) == 0
 		var old [2]text

@@ -260,7 +260,7 @@ func (s *Store) live(c *record.Change, key string) *Item {
 // unstaged returns the committed items, without the items that the current entry has removed with a delete
 // by filter. The staged changes apply on top of this set.
 func (s *Store) unstaged() itemSet {
-	if s.pruned.items.BTreeG != nil {
+	if s.pruned.items != nil {
 		return s.pruned.items
 	}
 	return s.items
@@ -277,7 +277,7 @@ func (s *Store) prune(item *Item) {
 		s.remove(item)
 		return
 	}
-	if s.pruned.items.BTreeG == nil {
+	if s.pruned.items == nil {
 		s.pruned.items = s.copyItems()
 	}
 	s.pruned.items.Delete(item)

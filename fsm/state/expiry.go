@@ -1,11 +1,11 @@
 package state
 
-import "github.com/kissvdb/kissvdb/fsm/spill"
+import "github.com/kissvdb/kissvdb/fsm/tree"
 
 // expiryIndex holds the items that expire, sorted by deadline and then by key, so that every node deletes
 // them in the same order.
 type expiryIndex struct {
-	byDeadline spill.Set[*Item]
+	byDeadline tree.Set[*Item]
 }
 
 func expiresBefore(a, b *Item) bool {

@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/spill"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 // indexEntryBytes is the memory use of an index entry without its key. It assumes half-full B-tree nodes,
@@ -30,11 +30,11 @@ type index struct {
 	dropped atomic.Bool
 
 	built   chan struct{} // closed when the build has ended, even if the index was dropped
-	entries entrySet      // the zero value until the index is built
+	entries entrySet      // nil until the index is built
 	backlog []replacement // the changes that the running build has yet to apply
 }
 
-type entrySet = spill.Set[indexEntry]
+type entrySet = tree.Set[indexEntry]
 
 type indexEntry struct {
 	key  string // the order key, which encodes the document's sort fields
@@ -83,7 +83,7 @@ func (in *index) build(documents iter.Seq[*Item], entries entrySet, mu *sync.Mut
 	}
 }
 
-func (in *index) isBuilt() bool { return in.entries.BTreeG != nil }
+func (in *index) isBuilt() bool { return in.entries != nil }
 
 func (in *index) isLocal() bool { return in.lease != nil }
 

@@ -41,11 +41,10 @@ func (r *Repacker) Step() {
 	items, expiry := r.store.items, r.store.expiry.byDeadline
 	end := min(r.next+repackNodes*minNodeItems, items.Len())
 	for ; r.next < end; r.next += minNodeItems {
-		items.GetAtMut(r.next)
-		expiry.GetAtMut(r.next)
+		items.Unshare(r.next)
+		expiry.Unshare(r.next)
 		r.indexes = slices.DeleteFunc(r.indexes, func(in *index) bool {
-			_, more := in.entries.GetAtMut(r.next)
-			return !more
+			return !in.entries.Unshare(r.next)
 		})
 	}
 	if r.passing = r.next < items.Len(); !r.passing {
@@ -60,7 +59,7 @@ func (r *Repacker) begin() bool {
 		return false
 	}
 	r.released, r.passing, r.next = s.size.Released(), true, 0
-	// The copies are discarded. Taking them marks the trees as copy-on-write, so that GetAtMut copies each
+	// The copies are discarded. Taking them marks the trees as copy-on-write, so that Unshare copies each
 	// node that it visits.
 	s.Copy()
 	s.expiry.byDeadline.Copy()

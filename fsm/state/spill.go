@@ -7,10 +7,11 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/spill"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 // itemSet holds items in the order of their keys.
-type itemSet = spill.Set[*Item]
+type itemSet = tree.Set[*Item]
 
 // NewSpilled returns an empty Store that keeps its items, tombstones and indexes in file, or in memory if
 // file is nil. A Store in a file may be used only by the writer, and can be neither copied nor frozen.

@@ -59,13 +59,13 @@ func (j *journal) reset() {
 // a copy of the B-tree, which Commit then installs. This way Commit need not look up each item again, and the
 // removals need not be stored as staged changes. Staged changes apply on top of the copy.
 type pruning struct {
-	items   itemSet // the copy of the B-tree, or the zero value if nothing was removed
+	items   itemSet // the copy of the B-tree, or nil if nothing was removed
 	removed []*Item
 }
 
 // copy returns a copy, in O(1).
 func (p pruning) copy() pruning {
-	if p.items.BTreeG != nil {
+	if p.items != nil {
 		p.items = p.items.Copy()
 	}
 	return p

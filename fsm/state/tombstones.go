@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/spill"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 const (
@@ -23,11 +24,11 @@ const (
 // To limit memory, the oldest tombstones are evicted. floor is the highest revision of any evicted
 // tombstone, and a new key without a tombstone starts above floor.
 type tombstones struct {
-	byKey spill.Set[tombstone]
-	order spill.Set[tombstone] // the tombstones in the order of deletion, oldest first
-	tail  uint64               // the position (sequence number) of the most recently added tombstone
-	bytes int                  // the size of all keys, plus tombstoneOverhead for each
-	limit int                  // the memory limit in bytes
+	byKey tree.Set[tombstone]
+	order tree.Set[tombstone] // the tombstones in the order of deletion, oldest first
+	tail  uint64              // the position (sequence number) of the most recently added tombstone
+	bytes int                 // the size of all keys, plus tombstoneOverhead for each
+	limit int                 // the memory limit in bytes
 	floor uint64
 
 	evicted uint64 // the position of the newest evicted tombstone

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,7 @@ func TestTombstoneSavepoints(t *testing.T) {
 		}
 	}
 	state := func() []any {
-		return []any{r.byKey.Items(), r.order.Items(), r.tail, r.bytes, r.floor, r.evicted}
+		return []any{slices.Collect(r.byKey.Scan), slices.Collect(r.order.Scan), r.tail, r.bytes, r.floor, r.evicted}
 	}
 	recreate(0, 10)
 	outer, undoOuter := state(), r.savepoint()

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 // collection holds the immutable properties of a collection and its current data.
@@ -29,7 +28,7 @@ type collection struct {
 	stats stats
 	data  atomic.Pointer[data]
 	// deadlines holds the expiry times of the committed points.
-	deadlines *btree.BTreeG[deadline]
+	deadlines tree.Set[deadline]
 	// earliest is the earliest time in deadlines, or zero if no point expires.
 	earliest    uint64
 	maintenance maintenance

@@ -3,9 +3,8 @@ package vector
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 )
 
 // deadline is when a point expires.
@@ -16,17 +15,17 @@ type deadline struct {
 
 // newDeadlines returns an empty list of deadlines. They are ordered by time, and by id
 // for equal times, so that every node deletes the points in the same order.
-func newDeadlines() *btree.BTreeG[deadline] {
-	return btree.NewBTreeGOptions(func(a, b deadline) bool {
+func newDeadlines() tree.Set[deadline] {
+	return tree.NewSet(func(a, b deadline) bool {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id)) < 0
-	}, btree.Options{NoLocks: true})
+	})
 }
 
 // newExpiring returns an empty list of collections, ordered by their earliest deadlines.
-func newExpiring() *btree.BTreeG[*collection] {
-	return btree.NewBTreeGOptions(func(a, b *collection) bool {
+func newExpiring() tree.Set[*collection] {
+	return tree.NewSet(func(a, b *collection) bool {
 		return cmp.Or(cmp.Compare(a.earliest, b.earliest), cmp.Compare(a.incarnation, b.incarnation)) < 0
-	}, btree.Options{NoLocks: true})
+	})
 }
 
 // replaceDeadlines replaces the deadlines of the points that the current entry has

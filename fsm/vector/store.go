@@ -12,9 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/fsm/tree"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -90,7 +89,7 @@ type Store struct {
 
 	// expiring holds the committed collections that have points with an expiry time. Only the writer uses
 	// it.
-	expiring *btree.BTreeG[*collection]
+	expiring tree.Set[*collection]
 	// saved is the current savepoint, or nil if there is none.
 	saved *savepoint
 }
