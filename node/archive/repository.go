@@ -24,7 +24,8 @@ const (
 	writersPrefix   = "writers/"
 )
 
-// ErrEmpty is wrapped by the error that Open returns for a target that holds no repository yet.
+// ErrEmpty is wrapped by the error that Open returns for a target that holds no repository yet, and by the error
+// that Verify returns for a repository that holds nothing to restore.
 var ErrEmpty = errors.New("no backups")
 
 // Repository holds many backups. Each backup is described by an object backups/OFFSET-CLUSTER.json, which lists

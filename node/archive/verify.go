@@ -25,6 +25,9 @@ func (r *Repository) Verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(v.names) == 0 && len(v.findings) == 0 {
+		v.findings = append(v.findings, fmt.Errorf("the target has %w", ErrEmpty))
+	}
 	if len(v.damaged) > 0 {
 		v.findings = append(v.findings, errors.New("kissvdb backup verify --repair removes what is damaged"))
 	}

@@ -151,10 +151,26 @@ func TestLogWithoutBackup(t *testing.T) {
 			t.Errorf("a prune of all clusters freed %d bytes and returned %v", freed, err)
 		}
 		_, _, err := Prune(t.Context(), to, Retention{Cluster: testCluster})
-		if err = errors.Join(err, r.Verify(t.Context())); err != nil {
-			t.Error(err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Verify(t.Context()); !errors.Is(err, ErrEmpty) {
+			t.Errorf("Verify returned %v after the log was pruned, want ErrEmpty", err)
 		}
 	})
+}
+
+// TestVerifyWithoutBackups checks that Verify fails if only chunks are left, as after an interrupted first backup.
+func TestVerifyWithoutBackups(t *testing.T) {
+	t.Parallel()
+	to := Target{Name: t.TempDir()}
+	add(t, to, backup(1, noise(100)))
+	if err := os.RemoveAll(directory(to.Name).path(backupsPrefix)); err != nil {
+		t.Fatal(err)
+	}
+	if err := create(t, to).Verify(t.Context()); !errors.Is(err, ErrEmpty) {
+		t.Errorf("Verify returned %v, want ErrEmpty", err)
+	}
 }
 
 // TestVerifyDuringChange makes a change after Verify has listed the backups, the chunks, or the log.
