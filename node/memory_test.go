@@ -109,20 +109,24 @@ func TestCachesBeforeRefusals(t *testing.T) {
 		}
 	}
 	find()
-	var readers []*sqlite.Reader
-	for range 16 {
-		r, err := n.fsm.SQL().Reader(ctx)
-		if err != nil {
-			t.Fatal(err)
+	// A new node replaces its SQL file once, which closes the connections. The pool is then filled again.
+	testenv.WaitFor(t, func() error {
+		var readers []*sqlite.Reader
+		for range 16 {
+			r, err := n.fsm.SQL().Reader(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			readers = append(readers, r)
 		}
-		readers = append(readers, r)
-	}
-	for _, r := range readers {
-		r.Close()
-	}
-	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= 2<<20 {
-		t.Fatalf("the caches are too small for the test: %+v", c)
-	}
+		for _, r := range readers {
+			r.Close()
+		}
+		if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= 2<<20 {
+			return fmt.Errorf("the caches are too small for the test: %+v", c)
+		}
+		return nil
+	})
 	// Fill 69 percent of the memory with data. Unless the cached indexes are evicted, the usage exceeds the 70
 	// percent at which writes are refused.
 	data.Store(limit / 100 * 69)
