@@ -54,10 +54,14 @@ func buildDir() string {
 // absolute path of a binary, build uses that binary instead.
 var build = sync.OnceValues(func() (string, error) {
 	bin := filepath.Join(buildDir(), "kissvdb")
-	if program := os.Getenv("KISSVDB_PROGRAM"); program != "" {
-		return bin, errors.Join(os.MkdirAll(buildDir(), 0o700), os.Symlink(program, bin))
+	if err := os.MkdirAll(buildDir(), 0o700); err != nil {
+		return "", err
 	}
-	build := exec.Command("go", "build", "-ldflags=-w", "-o", bin, module+"cmd/kissvdb")
+	if program := os.Getenv("KISSVDB_PROGRAM"); program != "" {
+		return bin, os.Symlink(program, bin)
+	}
+	// Unlike go build, go run caches the linked program. With -exec, it copies the program instead of running it.
+	build := exec.Command("go", "run", "-exec", "cp", module+"cmd/kissvdb", bin)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
 	}

@@ -44,7 +44,8 @@ func startNode() (url string, err error) {
 	}
 	cleanups = append(cleanups, func() { _ = os.RemoveAll(dir) })
 	program := filepath.Join(dir, "kissvdb")
-	build := exec.Command("go", "build", "-ldflags=-w", "-o", program, "../../cmd/kissvdb")
+	// Unlike go build, go run caches the linked program. With -exec, it copies the program instead of running it.
+	build := exec.Command("go", "run", "-exec", "cp", "../../cmd/kissvdb", program)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
 	}
