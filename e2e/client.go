@@ -141,7 +141,9 @@ func (c *Client) Put(ctx context.Context, key string, p Put) (Item, uint64, erro
 
 // Set writes a value that is a JSON string.
 func (c *Client) Set(ctx context.Context, key, value string) (Item, uint64, error) {
-	return c.Put(ctx, key, Put{Value: json.RawMessage(strconv.Quote(value))})
+	var item Item
+	offset, err := c.Do(ctx, http.MethodPut, statePath(key), map[string]string{"value": value}, &item)
+	return item, offset, err
 }
 
 // Get reads a key. The query is a URL query string, such as "min_offset=3" or "consistency=linearizable".

@@ -8,12 +8,27 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // Compare checks, through their APIs alone, that nodes have the same state at one index of the
 // log and the same stream up to it, byte for byte. It waits for lagging nodes until ctx ends,
 // and returns the longest stream.
 func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err error) {
+	return compareAs(ctx, nodes, eventText)
+}
+
+// An eventForm returns the form in which an event is kept until the streams are compared.
+type eventForm func(Event) string
+
+func eventText(e Event) string { return e.Raw }
+
+// eventDigest saves the memory for the text, which can amount to hundreds of megabytes per node.
+func eventDigest(e Event) string { return fmt.Sprintf("%016x", xxhash.Sum64String(e.Raw)) }
+
+// compareAs is like Compare, but compares and returns the events in the given form.
+func compareAs(ctx context.Context, nodes map[string]*Client, form eventForm) (stream string, err error) {
 	var asked Checksum
 	err = poll(ctx, func() error {
 		for _, c := range nodes {
@@ -35,7 +50,7 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 		var floor uint64
 		// Retry, because a node that finds damaged data closes the stream and is then rebuilt.
 		err := poll(ctx, func() (err error) {
-			events, floor, err = readStream(ctx, c, asked.Offset)
+			events, floor, err = readStream(ctx, c, asked.Offset, form)
 			return err
 		})
 		if err != nil {
@@ -77,7 +92,7 @@ func poll(ctx context.Context, check func() error) error {
 // compareNodes fails t unless all nodes have the same data.
 func compareNodes(t testing.TB, nodes map[string]*Client) {
 	t.Helper()
-	if _, err := Compare(requestContext(t), nodes); err != nil {
+	if _, err := compareAs(requestContext(t), nodes, eventDigest); err != nil {
 		t.Error(err)
 	}
 }
@@ -105,9 +120,9 @@ func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
 	return errNotYet
 }
 
-// readStream returns the text of all events that the node retains up to offset, and the offset of the first
-// retained event.
-func readStream(ctx context.Context, c *Client, offset uint64) (events string, floor uint64, err error) {
+// readStream returns all events that the node retains up to offset in the given form, and the offset of the
+// first retained event.
+func readStream(ctx context.Context, c *Client, offset uint64, form eventForm) (events string, floor uint64, err error) {
 	if offset == 0 {
 		return "", 1, nil
 	}
@@ -131,7 +146,7 @@ func readStream(ctx context.Context, c *Client, offset uint64) (events string, f
 		if e.ID != next {
 			return "", 0, fmt.Errorf("%w: the next event has offset %d, want %d", errDiffer, e.ID, next)
 		}
-		b.WriteString(e.Raw)
+		b.WriteString(form(e))
 		next++
 	}
 	return b.String(), floor, nil

@@ -318,7 +318,7 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 		return nil
 	})
 	flipBit(t, segments[0], "\x28\xb5\x2f\xfd") // the magic number of a zstd frame
-	_, _, err := readStream(c.ctx(), n.Client, 1)
+	_, _, err := readStream(c.ctx(), n.Client, 1, eventText)
 	select {
 	case err := <-n.Node.Fatal():
 		if !errors.Is(err, integrity.ErrDamaged) {

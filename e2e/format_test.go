@@ -38,7 +38,7 @@ func TestOlderMember(t *testing.T) {
 	// Writes that do not need the new record format succeed while a member is old. But the event of an SQL
 	// statement does not list the changed rows yet.
 	count := func(text string) (n int) {
-		events, _, err := readStream(c.ctx(), c.Leader().Client, c.Leader().Node.Offset())
+		events, _, err := readStream(c.ctx(), c.Leader().Client, c.Leader().Node.Offset(), eventText)
 		c.must(err)
 		return strings.Count(events, text)
 	}

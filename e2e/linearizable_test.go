@@ -18,10 +18,13 @@ import (
 // opTimeout is how long a client waits for an answer.
 const opTimeout = 700 * time.Millisecond
 
+// thinkTime keeps clients that run during an election from using all the CPU time that other tests leave.
+const thinkTime = 2 * time.Millisecond
+
 // traffic runs clients against nodes until ctx is done, and records their reads, unconditional writes and
 // compare-and-sets in h. A client that has lost a response continues under a new client id, as the
-// linearizability model requires.
-func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int) *sync.WaitGroup {
+// linearizability model requires. Each client pauses for think after a request, and backs off after an error.
+func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int, think time.Duration) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	for id := range clients {
 		wg.Go(func() {
@@ -41,12 +44,13 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 					revisions[k], err = h.Get(once, id, c, key)
 				}
 				cancel()
-				// Back off after an error.
+				pause := think
 				if err != nil {
-					select {
-					case <-ctx.Done():
-					case <-time.After(20 * time.Millisecond):
-					}
+					pause = 20 * time.Millisecond
+				}
+				select {
+				case <-ctx.Done():
+				case <-time.After(pause):
 				}
 			}
 		})
@@ -67,14 +71,14 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	wg := traffic(ctx, h, clients, 6, 3)
+	wg := traffic(ctx, h, clients, 6, 3, thinkTime)
 	for range 2 {
 		leader := c.Leader()
 		h.waitMore(t, 100)
 		leader.Signal(syscall.SIGSTOP)
 		others := slices.DeleteFunc(slices.Clone(clients), func(c *Client) bool { return c == leader.Client })
 		more, enough := context.WithCancel(ctx)
-		alone := traffic(more, h, others, 4, 3)
+		alone := traffic(more, h, others, 4, 3, thinkTime)
 		waitOtherLeader(t, others[0], leader.ID)
 		since := time.Now()
 		for _, c := range others {
@@ -105,7 +109,7 @@ func TestWokenLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		busy, stop := context.WithCancel(context.Background())
-		writers := traffic(busy, NewHistory(), []*Client{old.Client}, 8, 3)
+		writers := traffic(busy, NewHistory(), []*Client{old.Client}, 8, 3, 0)
 		waitWrite(t, old.Client)
 		old.Signal(syscall.SIGSTOP)
 		stop()
@@ -144,7 +148,7 @@ func TestLinearizableOverPartition(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	wg := traffic(ctx, h, clients, 6, 3)
+	wg := traffic(ctx, h, clients, 6, 3, thinkTime)
 	for range 2 {
 		old := c.Leader()
 		h.waitMore(t, 100)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
@@ -155,13 +157,33 @@ func (m *mirror) kill() {
 
 // query runs sql on the mirror's file and returns the first row. It retries until the tables exist.
 func (m *mirror) query(sql string) (row string) {
-	const script = `import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchone() or ())`
-	clienttest.WaitFor(m.t, sql, func() error {
-		out, err := exec.Command("python3", "-c", script, m.file, sql).Output()
-		row = strings.TrimSpace(string(out))
+	clienttest.WaitFor(m.t, sql, func() (err error) {
+		row, err = firstRow(m.file, sql)
 		return err
 	})
 	return row
+}
+
+// firstRow runs sql on an SQLite file and returns the columns of the first row, separated by spaces.
+func firstRow(file, sql string) (string, error) {
+	db, err := sqlite3.OpenFlags(file, sqlite3.OPEN_READWRITE)
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	statement, _, err := db.Prepare(sql)
+	if err != nil {
+		return "", err
+	}
+	defer statement.Close()
+	if !statement.Step() {
+		return "", statement.Err()
+	}
+	columns := make([]string, statement.ColumnCount())
+	for i := range columns {
+		columns[i] = statement.ColumnText(i)
+	}
+	return strings.Join(columns, " "), nil
 }
 
 // sales returns the number of sales in the mirror's file. It fails the test if the file contains a partial

@@ -68,7 +68,7 @@ func TestSnapshotInstall(t *testing.T) {
 		return nil
 	})
 	c.expectShared(away, "vectors", "large", "vectors.bin")
-	events, floor, err := readStream(c.ctx(), away.Client, offset)
+	events, floor, err := readStream(c.ctx(), away.Client, offset, eventText)
 	if err != nil || floor != 1 {
 		t.Fatalf("stream of the node that was away: from %d, %d bytes, %v", floor, len(events), err)
 	}

@@ -136,7 +136,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 
 	text := r.text.String()
 	for _, p := range c.nodes {
-		same, floor, err := readStream(requestContext(t), p.Client, w.high)
+		same, floor, err := readStream(requestContext(t), p.Client, w.high, eventText)
 		if err != nil || floor != 1 {
 			t.Fatalf("%s: from %d: %v", p.ID, floor, err)
 		}
