@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
 // putLarge writes keys with values of 512 KiB that compress well, and returns the last offset.
@@ -17,10 +19,14 @@ func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
 	p.t.Helper()
 	value := `"` + strings.Repeat("x", 512<<10) + `"`
 	for i := range 2 * mebibytes {
-		var err error
-		if _, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value); err != nil {
-			p.t.Fatal(err)
-		}
+		// A nearly full node refuses writes for as long as its backlog of entries takes up memory.
+		clienttest.WaitFor(p.t, "memory for a write", func() (err error) {
+			_, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value)
+			if err != nil && checkInsufficientStorage(err, "") != nil {
+				p.t.Fatal(err)
+			}
+			return err
+		})
 	}
 	return offset
 }
