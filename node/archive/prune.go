@@ -117,16 +117,22 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 	return removed, freed, err
 }
 
-// removeWhere removes the objects for which unneeded returns true, and returns their total size.
+// removeWhere removes the chunks and the pieces of the log for which unneeded returns true, and returns their
+// total size.
 func (r *Repository) removeWhere(ctx context.Context, unneeded func(name string) bool) (freed int64, err error) {
 	var names []string
-	err = r.objects.list(ctx, "", func(name string, size int64) error {
+	collect := func(name string, size int64) error {
 		if unneeded(name) {
 			names = append(names, name)
 			freed += size
 		}
 		return nil
-	})
+	}
+	for _, prefix := range []string{chunksPrefix, logPrefix} {
+		if err := r.objects.list(ctx, prefix, collect); err != nil {
+			return 0, err
+		}
+	}
 	for _, name := range names {
 		if err == nil {
 			err = r.objects.remove(ctx, name)

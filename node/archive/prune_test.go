@@ -2,6 +2,9 @@ package archive
 
 import (
 	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -144,5 +147,24 @@ func TestReadDuringLongPrune(t *testing.T) {
 	}
 	if err := r.Verify(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestPruneOnAnotherVolume checks that Prune frees space if the directories of the chunks and the log are links.
+func TestPruneOnAnotherVolume(t *testing.T) {
+	t.Parallel()
+	to, volume := Target{Name: t.TempDir()}, t.TempDir()
+	repositoryWithLog(t, to.Name)
+	for _, prefix := range []string{chunksPrefix, logPrefix} {
+		link, moved := filepath.Join(to.Name, prefix), filepath.Join(volume, prefix)
+		if err := errors.Join(os.Rename(link, moved), os.Symlink(moved, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := Prune(t.Context(), to, Retention{Cluster: testCluster}); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := filepath.Glob(filepath.Join(volume, "*", "*", "*")); err != nil || len(left) > 0 {
+		t.Errorf("these files are left: %v, %v", left, err)
 	}
 }
