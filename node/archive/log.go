@@ -210,6 +210,7 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 	// While the cluster is running, a listing can be stale. A listed run may have been replaced, and a run that was
 	// added during the listing may be absent, which looks like a gap. Both cases are retried. Only retries without
 	// progress are limited, because a long replay may need many listings to catch up with the cluster.
+	sawGap := false // whether a listing has shown a gap since the last progress
 	for retries := 0; ; retries++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
@@ -220,13 +221,15 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 			if stopped = fn(run); stopped != nil {
 				return stopped
 			}
-			after, retries = run.Last, 0
+			after, retries, sawGap = run.Last, 0, false
 			return nil
 		})
 		if err == nil {
 			err = checkGap(runs, after)
 		}
-		stale := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrGap) && retries == 0
+		gap := errors.Is(err, ErrGap)
+		stale := errors.Is(err, fs.ErrNotExist) || gap && !sawGap
+		sawGap = sawGap || gap
 		if stopped != nil || !stale || retries == maxRelistings {
 			return err
 		}

@@ -184,3 +184,30 @@ func testLog(t *testing.T, to Target) {
 		t.Error("a damaged run is not found")
 	}
 }
+
+// TestGapAfterReplacedRun checks that ReadLog confirms a gap even if the listing before it was stale too.
+func TestGapAfterReplacedRun(t *testing.T) {
+	t.Parallel()
+	r, ctx := repositoryWithLog(t, t.TempDir()), t.Context()
+	listings := 0
+	r.objects = &replacing{r.objects, func() {
+		var err error
+		switch listings++; listings {
+		case 1:
+			err = errors.Join(r.objects.remove(ctx, indexRun(5, 6).name()), r.AddRun(ctx, indexRun(8, 9), nil))
+		case 2:
+			err = r.AddRun(ctx, indexRun(5, 7), nil)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}}
+	var end uint64
+	err := r.ReadLog(ctx, testCluster, 4, func(run *Run) error {
+		end = run.Last
+		return nil
+	})
+	if err != nil || end != 9 {
+		t.Errorf("ReadLog ended at index %d with %v, want index 9", end, err)
+	}
+}
