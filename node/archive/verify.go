@@ -201,9 +201,16 @@ func (v *verification) log(ctx context.Context, newest listedEntry) error {
 		}
 	}
 	// Read what a running cluster has written since the listing, and check for a gap, as a restore does.
+	end := chainEnd(found, newest.Index)
 	err = v.check(func() error {
-		return v.ReadLog(ctx, newest.Cluster, chainEnd(found, newest.Index), func(*Run) error { return nil })
+		return v.ReadLog(ctx, newest.Cluster, end, func(run *Run) error {
+			end = run.Last
+			return nil
+		})
 	})
+	if err == nil && newest.Empty() && end == 0 {
+		err = ErrGap // All data of an empty backup is in the log.
+	}
 	if errors.Is(err, ErrGap) {
 		err = fmt.Errorf("%w after the backup of offset %d: "+
 			"the latest changes cannot be restored until there is another backup", err, newest.Offset)

@@ -243,3 +243,19 @@ func TestVerifyRenamedBackup(t *testing.T) {
 		t.Errorf("Verify returned %v", err)
 	}
 }
+
+// TestVerifyEmptyBackup checks that the backup of a new cluster, which has no content, needs the log.
+func TestVerifyEmptyBackup(t *testing.T) {
+	t.Parallel()
+	to := Target{Name: t.TempDir()}
+	empty := backup(0)
+	empty.Index = 0
+	add(t, to, empty)
+	r := create(t, to)
+	if err := r.Verify(t.Context()); !errors.Is(err, ErrGap) {
+		t.Errorf("Verify returned %v without a log, want ErrGap", err)
+	}
+	if err := errors.Join(r.AddRun(t.Context(), indexRun(1, 2), nil), r.Verify(t.Context())); err != nil {
+		t.Error(err)
+	}
+}
