@@ -58,13 +58,23 @@ func (t *Table) Trim(now int64) (more bool) {
 }
 
 // victim returns the largest account that has an evictable row at the given time, and the queue of that
-// row. It returns nil if nothing should be evicted.
+// row. It returns nil if nothing should be evicted. The table must exceed its limit.
 //
 // A larger account is skipped if its rows are too recent to evict, and the third result counts the skipped
 // accounts. A small account should not lose rows just because a skipped account fills the table. So when
 // victim decides whether the table is too large, it counts each skipped account as no larger than the
 // account under consideration.
 func (t *Table) victim(now int64) (a *account, q *queue, spared int) {
+	// The largest account is usually the victim, and unlike a scan, Min allocates no memory.
+	if largest, ok := t.ledger.bySize.Min(); ok {
+		if q := t.expendable(largest, now); q != nil {
+			return largest, q, 0
+		}
+	}
+	return t.scanForVictim(now)
+}
+
+func (t *Table) scanForVictim(now int64) (a *account, q *queue, spared int) {
 	rest := t.ledger.bytes // the size of the table without the accounts skipped so far
 	t.ledger.bySize.Scan(func(candidate *account) bool {
 		if rest+spared*candidate.bytes <= t.bounds.keys {
