@@ -22,7 +22,7 @@ func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
 		// A nearly full node refuses writes for as long as its backlog of entries takes up memory.
 		clienttest.WaitFor(p.t, "memory for a write", func() (err error) {
 			_, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value)
-			if err != nil && checkInsufficientStorage(err, "") != nil {
+			if err != nil && checkInsufficientStorage(err, "memory") != nil {
 				p.t.Fatal(err)
 			}
 			return err
