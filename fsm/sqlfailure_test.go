@@ -131,7 +131,7 @@ var harmfulScripts = []struct{ name, schema, script, code string }{
 		"INSERT INTO f(f) VALUES('rebuild')", "SQLITE_ERROR",
 	},
 	{
-		"foreign key to a shadow table",
+		shadowKeyCase,
 		"CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE c(x REFERENCES f_idx(pgno) DEFERRABLE INITIALLY DEFERRED)",
 		"INSERT INTO f VALUES('a'); INSERT INTO f(f) VALUES('optimize'); DROP TABLE c", "SQLITE_CORRUPT_VTAB",
 	},
@@ -145,6 +145,9 @@ var harmfulScripts = []struct{ name, schema, script, code string }{
 	{"no row numbers", "CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT)",
 		"INSERT INTO a VALUES(9223372036854775807); INSERT INTO a VALUES(NULL)", "SQLITE_FULL"},
 }
+
+// shadowKeyCase names the harmful script whose result code changes with record.FormatFirstUse.
+const shadowKeyCase = "foreign key to a shadow table"
 
 // TestHarmfulSQLIsAResult checks that no harmful script stops the node, however it is sent. A node that
 // replays the whole log, with or without its database file, must keep running too.
@@ -163,8 +166,12 @@ func TestHarmfulSQLIsAResult(t *testing.T) {
 						if code := asScript(l, format, "CREATE TABLE t(a);"+c.schema); code != "" {
 							t.Fatalf("the schema is refused with %s", code)
 						}
-						if code := send(l, format, c.script); code != c.code {
-							t.Errorf("format %d: got %q, want %q", format, code, c.code)
+						want := c.code
+						if c.name == shadowKeyCase && format >= record.FormatFirstUse {
+							want = "SQLITE_ERROR"
+						}
+						if code := send(l, format, c.script); code != want {
+							t.Errorf("format %d: got %q, want %q", format, code, want)
 						}
 					})
 				}

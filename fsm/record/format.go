@@ -203,11 +203,15 @@ const (
 	FormatGroups = 10
 )
 
-// Format 11 (release 0.5.0) lets SQL run under a timeout instead of fixed limits.
+// Format 11 (release 0.5.0) lets SQL run under a timeout instead of fixed limits, and corrects virtual tables.
 const (
 	// FormatSQLLimits is the format that adds Versioned.SQLLimits. From this format on, an SQLAbort can also end a
 	// client's transaction.
 	FormatSQLLimits = 11
+
+	// FormatFirstUse is the format from which a virtual table behaves the same regardless of the foreign keys and
+	// the statistics that were in effect when the connection first used the table.
+	FormatFirstUse = 11
 )
 
 // Format 12 (release 0.5.0) adds KindVectorPutAll.

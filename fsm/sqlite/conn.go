@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/ext/rtree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/sqlmath"
@@ -117,7 +116,7 @@ func (c *conn) configure() error {
 	}
 	err := errors.Join(
 		c.host.enlargeStack(), c.host.functions(c.db, total), c.registerCatalog(),
-		sqlmath.Register(c.db), c.registerFullText(), rtree.Register(c.db),
+		sqlmath.Register(c.db), c.registerModules(),
 	)
 	if err != nil {
 		return err

@@ -1,9 +1,6 @@
 package sqlite
 
-import (
-	"github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/ext/fts5"
-)
+import "github.com/ncruces/go-sqlite3"
 
 // fullText holds the cached settings of a full-text table.
 type fullText struct {
@@ -75,14 +72,6 @@ const (
 
 	planSpecial = 3 // FTS5_PLAN_SPECIAL
 )
-
-// registerFullText adds FTS5 to the connection. It uses a fixed random seed, because FTS5 draws a random
-// prefix for the values of fts5_locale(), and that prefix has to be the same in all connections.
-func (c *conn) registerFullText() error {
-	c.host.reseed(0)
-	defer c.host.unseed()
-	return fts5.Register(c.db)
-}
 
 // hidingCounters wraps the FTS5 methods that expose per-connection counters, which differ between nodes. It
 // returns nil for other functions. There are two such counters: the hidden column that is named after the

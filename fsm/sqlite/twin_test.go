@@ -111,8 +111,8 @@ func (w *twin) must(err error) {
 	}
 }
 
-// exec runs a record. It adds the result to the transcript, along with the step count that decides whether
-// the record is slow.
+// exec runs a record and adds the result to the transcript. The cost of the record is left out. It may depend on
+// the caches, because only one node measures it.
 func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	if w.forgets {
 		w.w.c.clearCache()
@@ -127,9 +127,6 @@ func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	}
 	res, err := w.runner.Exec(&w.change, index, record.Encode(x))
 	w.must(err)
-	if quick {
-		fmt.Fprint(&w.answered, min(w.runner.quota.used, quickSteps+1))
-	}
 	fmt.Fprintf(&w.answered, " %v %x\n", res.Fault, record.Chain(0, res.Append(nil)))
 	_, err = record.DecodeResult(res.Append(nil))
 	w.must(err)
@@ -196,7 +193,7 @@ func (w *twin) digest() {
 // each entry, and clears its caches before each record. It is also in memory, where the replay log is
 // pruned, so its page numbers differ. No entry may fail, or give different results on the two stores.
 func FuzzTwinWithoutCaches(f *testing.F) {
-	for _, seed := range []uint64{0, 3, 62, 168} {
+	for _, seed := range []uint64{0, 3, 7, 62, 168} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
@@ -215,6 +212,13 @@ func FuzzTwinWithoutCaches(f *testing.F) {
 func TestTwinAfterRestart(t *testing.T) {
 	t.Parallel()
 	const fails = "; SELECT abs(-9223372036854775808)"
+	// These foreign keys make the internal statements of a virtual table fail to compile.
+	const (
+		textChild  = "CREATE TABLE d(x REFERENCES f_data ON DELETE CASCADE, y REFERENCES absent)"
+		boxChild   = "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE, y REFERENCES absent)"
+		boxes      = "CREATE VIRTUAL TABLE r USING rtree(id, x, y); CREATE TABLE n(x)"
+		countBoxes = "INSERT INTO n SELECT count(*) FROM r"
+	)
 	for _, history := range [][]string{
 		{"DELETE FROM f_data"},
 		{"INSERT INTO f(f, rank) VALUES('pgsz', 64)", "INSERT INTO f(f) VALUES('rebuild')"},
@@ -227,6 +231,16 @@ func TestTwinAfterRestart(t *testing.T) {
 		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1)", "INSERT INTO g VALUES(NULL)" + fails, "INSERT INTO g VALUES('a')"},
 		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1); CREATE TABLE h(x); CREATE TRIGGER t AFTER INSERT ON h BEGIN INSERT INTO g VALUES(NULL); END",
 			"INSERT INTO h VALUES(1)", "INSERT INTO g VALUES('a')"},
+		{textChild, "PRAGMA foreign_keys=OFF; INSERT INTO f VALUES('a')", "INSERT INTO f VALUES('a')"},
+		{"INSERT INTO f VALUES('a')", textChild + "; INSERT INTO f VALUES('a')"},
+		{boxes, boxChild, "PRAGMA foreign_keys=OFF; " + countBoxes + "; PRAGMA foreign_keys=ON; " + countBoxes, countBoxes},
+		{boxes, boxChild, "PRAGMA foreign_keys=OFF; " + countBoxes, countBoxes},
+		{boxes + "; INSERT INTO r VALUES(1, 2, 2), (2, 1, 1); INSERT INTO n SELECT value FROM generate_series(1, 2000)", countBoxes,
+			"ANALYZE; CREATE TABLE pairs AS SELECT id FROM r, n WHERE n.rowid = r.x AND r.id = 3 - n.x; EXPLAIN QUERY PLAN SELECT * FROM r"},
+		{boxes, countBoxes, boxChild + "; " + countBoxes},
+		{"CREATE TABLE c(x); INSERT INTO c VALUES('a'); CREATE VIRTUAL TABLE g USING fts5(x, content=c); INSERT INTO g(g) VALUES('rebuild')",
+			"SELECT x FROM g('a'); SELECT x FROM g", "DROP TABLE c; SELECT x FROM g('a')", "SELECT x FROM g", "DROP TABLE c; SELECT x FROM g",
+			"DELETE FROM g WHERE rowid = 1", "DROP TABLE c; DELETE FROM g WHERE rowid = 1"},
 	} {
 		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
 		history = append([]string{"CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('a'), ('b'), ('c')"}, history...)
@@ -234,8 +248,10 @@ func TestTwinAfterRestart(t *testing.T) {
 			for i, script := range history {
 				statements, err := syntax.Split(script)
 				w.must(err)
+				x := &record.SQLExec{Script: true, Statements: statements}
+				w.must(syntax.Plan(x, true))
 				w.begin(uint64(i + 1))
-				w.exec(uint64(i+1), &record.SQLExec{Script: true, Statements: statements}, false)
+				w.exec(uint64(i+1), x, false)
 				w.end(uint64(i + 1))
 			}
 			w.digest()

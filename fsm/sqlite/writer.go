@@ -297,7 +297,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary
 	a.quota, c.host.hidesCounters = op.quota, op.format >= record.FormatFullTextCounters
-	defer func() { a.quota, c.host.hidesCounters = nil, false }()
+	c.host.hidesFirstUse = op.format >= record.FormatFirstUse
+	defer func() { a.quota, c.host.hidesCounters, c.host.hidesFirstUse = nil, false, false }()
 	c.catalog.off = op.format < record.FormatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < record.FormatDeepStack {

@@ -1,0 +1,87 @@
+package sqlite
+
+import (
+	"errors"
+
+	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3-wasm/v6/fts5"
+	"github.com/ncruces/go-sqlite3-wasm/v6/rtree"
+)
+
+// A virtual table compiles its internal statements and reads its statistics when a connection first needs them,
+// and keeps them afterwards. That moment differs between nodes, for example after a restart. This file keeps the
+// results of records independent of it.
+
+// Offsets and constants of the engine and of the R*Tree module.
+const (
+	programExpired   = 152     // Vdbe.expired, in the lowest two bits
+	rtreeRows        = 56      // Rtree.nRowEst
+	rtreeDefaultRows = 1 << 20 // RTREE_DEFAULT_ROWEST
+)
+
+// registerModules adds FTS5 and the R*Tree to the connection. It uses a fixed random seed, because FTS5 draws a
+// random prefix for the values of fts5_locale(), and that prefix has to be the same in all connections.
+func (c *conn) registerModules() error {
+	c.host.reseed(0)
+	defer c.host.unseed()
+	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, host: &c.host}) }
+	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, host: &c.host}) }
+	//nolint:staticcheck // The replacement of ExtensionInit needs generic methods.
+	return errors.Join(
+		sqlite3.ExtensionInit(c.db, newFullText, fts5.DylinkInfo),
+		sqlite3.ExtensionInit(c.db, newRTree, rtree.DylinkInfo),
+	)
+}
+
+// moduleEnv provides the functions of the engine that a module calls.
+type moduleEnv struct {
+	*sqlite3.ExtEnv
+	fullTextCallbacks // always nil
+	host              *host
+}
+
+// fullTextCallbacks are the functions through which FTS5 calls tokenizers and auxiliary functions that are written
+// in Go. The store registers neither, so FTS5 never calls them.
+type fullTextCallbacks interface {
+	Xgo_fts5_create(_, _, _, _ int32) int32
+	Xgo_fts5_function(_, _, _, _, _ int32)
+	Xgo_fts5_token(_, _, _, _, _, _ int32) int32
+	Xgo_fts5_tokenize(_, _, _, _, _, _, _, _ int32) int32
+}
+
+// Xsqlite3_prepare_v3 compiles an internal statement of a virtual table, and stores its address at out.
+//
+// An invalid foreign key that refers to a shadow table makes the compilation fail. A connection that has compiled
+// the statement earlier notices this only if it runs the statement. To get the same behavior, the statement is
+// compiled without foreign keys and marked as expired, so that SQLite compiles it again before running it.
+func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32) int32 {
+	h := e.host
+	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
+	if code != resultError || !h.hidesFirstUse {
+		return code
+	}
+	defer h.suspend(flagForeignKeys)()
+	code = e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
+	if program := h.get32(uint32(out)); program != 0 {
+		h.put32(program+programExpired, h.get32(program+programExpired)|1)
+	}
+	return code
+}
+
+// hidingStatistics wraps the method that tells the query planner the cost of searching an R*Tree, so that the
+// method ignores the results of ANALYZE. It returns nil for other functions. The cost decides the order of a join,
+// and thereby the order of its rows.
+func (h *host) hidingStatistics(name string, entry any) any {
+	call, ok := entry.(func(int32, int32) int32)
+	if !ok || name != "_rtreeBestIndex" {
+		return nil
+	}
+	return func(table, plan int32) int32 {
+		if h.hidesFirstUse {
+			estimate := h.get64(table + rtreeRows)
+			h.put64(table+rtreeRows, rtreeDefaultRows)
+			defer h.put64(table+rtreeRows, estimate)
+		}
+		return call(table, plan)
+	}
+}
