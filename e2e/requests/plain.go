@@ -38,7 +38,7 @@ var (
 	// ownRefusals matches the errors with which a node can refuse SQL that plain SQLite accepts: exceeded
 	// limits, and statements that were sent to the wrong route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
-		`nested too deep|only reads|there is no statement|there is more behind|parameters`)
+		`pattern too complex|nested too deep|only reads|there is no statement|there is more behind|parameters`)
 )
 
 // sqlOracle expects SQL to have the same outcome as in plain SQLite, on a copy of the database.
