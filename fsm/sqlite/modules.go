@@ -51,18 +51,18 @@ type fullTextCallbacks interface {
 
 // Xsqlite3_prepare_v3 compiles an internal statement of a virtual table, and stores its address at out.
 //
-// An invalid foreign key that refers to a shadow table makes the compilation fail. A connection that has compiled
-// the statement earlier notices this only if it runs the statement. To get the same behavior, the statement is
-// compiled without foreign keys and marked as expired, so that SQLite compiles it again before running it.
+// A foreign key that refers to a shadow table pulls other tables into the statement. The compilation can then fail,
+// and the authorizer attributes those tables to the client's statement. Neither happens on a connection that has
+// compiled the statement earlier. The statement is therefore compiled without foreign keys. If it writes, it is
+// marked as expired, so that SQLite compiles it again, with foreign keys, before running it.
 func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32) int32 {
 	h := e.host
-	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
-	if code != resultError || !h.hidesFirstUse {
-		return code
+	if !h.hidesFirstUse {
+		return e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
 	}
 	defer h.suspend(flagForeignKeys)()
-	code = e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
-	if program := h.get32(uint32(out)); program != 0 {
+	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
+	if program := h.get32(uint32(out)); program != 0 && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
 		h.put32(program+programExpired, h.get32(program+programExpired)|1)
 	}
 	return code

@@ -237,6 +237,8 @@ func TestTwinAfterRestart(t *testing.T) {
 		{boxes, boxChild, "PRAGMA foreign_keys=OFF; " + countBoxes, countBoxes},
 		{boxes + "; INSERT INTO r VALUES(1, 2, 2), (2, 1, 1); INSERT INTO n SELECT value FROM generate_series(1, 2000)", countBoxes,
 			"ANALYZE; CREATE TABLE pairs AS SELECT id FROM r, n WHERE n.rowid = r.x AND r.id = 3 - n.x; EXPLAIN QUERY PLAN SELECT * FROM r"},
+		{boxes, "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE); INSERT INTO d VALUES(1)", countBoxes, "INSERT INTO r VALUES(1, 1, 1)"},
+		{boxes, countBoxes, "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE, y REFERENCES _kissvdb); " + countBoxes},
 		{boxes, countBoxes, boxChild + "; " + countBoxes},
 		{"CREATE TABLE c(x); INSERT INTO c VALUES('a'); CREATE VIRTUAL TABLE g USING fts5(x, content=c); INSERT INTO g(g) VALUES('rebuild')",
 			"SELECT x FROM g('a'); SELECT x FROM g", "DROP TABLE c; SELECT x FROM g('a')", "SELECT x FROM g", "DROP TABLE c; SELECT x FROM g",
