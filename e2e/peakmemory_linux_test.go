@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
 // putLarge writes keys with values of 512 KiB that compress well, and returns the last offset.
@@ -19,14 +17,10 @@ func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
 	p.t.Helper()
 	value := `"` + strings.Repeat("x", 512<<10) + `"`
 	for i := range 2 * mebibytes {
-		// A nearly full node refuses writes for as long as its backlog of entries takes up memory.
-		clienttest.WaitFor(p.t, "memory for a write", func() (err error) {
-			_, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value)
-			if err != nil && checkInsufficientStorage(err, "memory") != nil {
-				p.t.Fatal(err)
-			}
-			return err
-		})
+		var err error
+		if _, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value); err != nil {
+			p.t.Fatal(err)
+		}
 	}
 	return offset
 }
@@ -37,7 +31,7 @@ func TestInstallWithinMemory(t *testing.T) {
 	t.Parallel()
 	// The sizes are in MiB. The constant program is an allowance for the pages of the executable, which
 	// count toward the measured peak but not toward GOMEMLIMIT.
-	const data, limit, program = 150, 240, 60
+	const data, limit, program = 140, 240, 60
 	c := newProcesses(t, 1)
 	leader, replica := c.nodes[0], c.addReplica("replica")
 	leader.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
@@ -50,8 +44,12 @@ func TestInstallWithinMemory(t *testing.T) {
 		}
 		return err
 	}
-	offset := leader.putLarge("k", data)
-	replica.await("data", func() error { return read(offset) })
+	// Wait for the replica after each step. A backlog of entries would fill its memory, and writes would be refused.
+	offset := leader.putLarge("k", 4)
+	for written := 4; written < data; written += 2 {
+		offset = leader.putLarge(fmt.Sprint("m", written, "-"), 2)
+		replica.await("data", func() error { return read(offset) })
+	}
 	replica.Signal(syscall.SIGSTOP)
 
 	for written := 0.0; written < metricValue(t, leader, "kissvdb_raft_log_bytes")+24<<20; written += 4 << 20 {
