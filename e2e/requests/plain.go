@@ -35,6 +35,9 @@ var (
 	departures = regexp.MustCompile(`(?i)random|'now'|CURRENT_|localtime|changes\(|exp\(|pow\(|` + lastRowid + `|` +
 		`SELECT rowid,f,|PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
 		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
+	// shadowMismatch matches the error for an invalid foreign key to a shadow table of an R*Tree. Plain SQLite
+	// reports it when it opens the R*Tree, and a node only when it writes to that shadow table.
+	shadowMismatch = regexp.MustCompile(`(?i)foreign key mismatch .* referencing ".*_(node|rowid|parent)"`)
 	// ownRefusals matches the errors with which a node can refuse SQL that plain SQLite accepts: exceeded
 	// limits, and statements that were sent to the wrong route.
 	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
@@ -70,7 +73,7 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 			return nil
 		}
 		err := execPlain(plain, sql, refused)
-		if errors.Is(err, errTooDeep) {
+		if errors.Is(err, errTooDeep) || err != nil && shadowMismatch.MatchString(err.Error()) {
 			return nil
 		}
 		if refused != (err != nil) {
