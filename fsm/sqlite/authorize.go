@@ -64,6 +64,14 @@ func (a *authorizer) begin(sql string) {
 
 func (a *authorizer) end() { a.client, a.sql = false, "" }
 
+// suspendClient treats statements as internal until resume is called. A virtual table compiles its own statements
+// in the middle of the first client statement that uses the table, and they must not count as part of it.
+func (a *authorizer) suspendClient() (resume func()) {
+	client := a.client
+	a.client = false
+	return func() { a.client = client }
+}
+
 // sets reports whether the statement assigns a value to the given pragma. The driver passes an empty value
 // both when nothing is assigned and when an empty string is assigned, so the SQL text is inspected too.
 // That inspection is skipped for records in the log, because they were validated earlier and their

@@ -24,8 +24,9 @@ const (
 func (c *conn) registerModules() error {
 	c.host.reseed(0)
 	defer c.host.unseed()
-	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, host: &c.host}) }
-	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, host: &c.host}) }
+	c.host.modulePrograms = map[uint32]struct{}{}
+	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, c: c}) }
+	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, c: c}) }
 	//nolint:staticcheck // The replacement of ExtensionInit needs generic methods.
 	return errors.Join(
 		sqlite3.ExtensionInit(c.db, newFullText, fts5.DylinkInfo),
@@ -37,7 +38,7 @@ func (c *conn) registerModules() error {
 type moduleEnv struct {
 	*sqlite3.ExtEnv
 	fullTextCallbacks // always nil
-	host              *host
+	c                 *conn
 }
 
 // fullTextCallbacks are the functions through which FTS5 calls tokenizers and auxiliary functions that are written
@@ -49,23 +50,57 @@ type fullTextCallbacks interface {
 	Xgo_fts5_tokenize(_, _, _, _, _, _, _, _ int32) int32
 }
 
-// Xsqlite3_prepare_v3 compiles an internal statement of a virtual table, and stores its address at out.
+// Xsqlite3_prepare_v2 compiles an internal statement that a virtual table uses once, for example to read its
+// settings.
+func (e *moduleEnv) Xsqlite3_prepare_v2(db, sql, length, out, tail int32) int32 {
+	if e.c.host.hidesFirstUse {
+		defer e.c.authorizer.suspendClient()()
+	}
+	return e.ExtEnv.Xsqlite3_prepare_v2(db, sql, length, out, tail)
+}
+
+// Xsqlite3_prepare_v3 compiles an internal statement that a virtual table keeps, and stores its address at out.
 //
 // A foreign key that refers to a shadow table pulls other tables into the statement. The compilation can then fail,
-// and the authorizer attributes those tables to the client's statement. Neither happens on a connection that has
-// compiled the statement earlier. The statement is therefore compiled without foreign keys. If it writes, it is
-// marked as expired, so that SQLite compiles it again, with foreign keys, before running it.
+// which does not happen on a connection that has compiled the statement earlier. The statement is therefore compiled
+// without foreign keys. If it writes, it is marked as expired, so that SQLite compiles it again, with foreign keys,
+// before running it.
 func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32) int32 {
-	h := e.host
-	if !h.hidesFirstUse {
-		return e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
+	h := &e.c.host
+	if h.hidesFirstUse {
+		defer e.c.authorizer.suspendClient()()
+		defer h.suspend(flagForeignKeys)()
 	}
-	defer h.suspend(flagForeignKeys)()
 	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
-	if program := h.get32(uint32(out)); program != 0 && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
-		h.put32(program+programExpired, h.get32(program+programExpired)|1)
+	program := h.get32(uint32(out))
+	if program == 0 {
+		return code
+	}
+	h.modulePrograms[program] = struct{}{}
+	if h.hidesFirstUse && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
+		h.expire(program)
 	}
 	return code
+}
+
+// Xsqlite3_finalize frees an internal statement of a virtual table.
+func (e *moduleEnv) Xsqlite3_finalize(program int32) int32 {
+	delete(e.c.host.modulePrograms, uint32(program))
+	return e.ExtEnv.Xsqlite3_finalize(program)
+}
+
+// expire makes SQLite compile the statement at the given address again before its next run.
+func (h *host) expire(program uint32) {
+	h.put32(program+programExpired, h.get32(program+programExpired)|1)
+}
+
+// expireModulePrograms expires the statements that virtual tables keep. It must be called when the rules for
+// compiling statements change, so that a record never runs a statement that was compiled for a query or for
+// another record format. No statement may be running.
+func (h *host) expireModulePrograms() {
+	for program := range h.modulePrograms {
+		h.expire(program)
+	}
 }
 
 // hidingStatistics wraps the method that tells the query planner the cost of searching an R*Tree, so that the

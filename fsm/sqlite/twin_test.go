@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -65,12 +66,14 @@ PRAGMA foreign_keys=OFF
 PRAGMA foreign_keys=ON
 PRAGMA defer_foreign_keys=ON`, "\n")
 
+var twinTables = []string{"a", "b", `""`, "f", "r", "A", "c", `"d_data"`, "d"}
+
 func randomRecord(rng *rand.Rand) *record.SQLExec {
-	tables := []string{"a", "b", `""`, "f", "r", "A", "c", `"d_data"`, "d"}
+	table := func() string { return twinTables[rng.IntN(len(twinTables))] }
 	x := &record.SQLExec{Script: true}
 	for range 1 + rng.IntN(3)*rng.IntN(2) {
 		sql := strings.NewReplacer(
-			"$T", tables[rng.IntN(len(tables))], "$U", tables[rng.IntN(len(tables))], "$N", fmt.Sprint(1+rng.IntN(4)),
+			"$T", table(), "$U", table(), "$N", fmt.Sprint(1+rng.IntN(4)),
 		).Replace(twinStatements[rng.IntN(len(twinStatements))])
 		s := record.SQLStatement{SQL: []byte(sql)}
 		if strings.Contains(sql, "?") {
@@ -132,6 +135,26 @@ func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	w.must(err)
 }
 
+// script runs the statements in sql as one record.
+func (w *twin) script(index uint64, sql string) {
+	statements, err := syntax.Split(sql)
+	w.must(err)
+	x := &record.SQLExec{Script: true, Statements: statements}
+	w.must(syntax.Plan(x, true))
+	w.exec(index, x, false)
+}
+
+// query runs a query on the writing connection, as the leader does within a client's transaction. The twin that
+// clears its caches stands for a follower, and skips the query.
+func (w *twin) query(sql string) error {
+	if w.forgets {
+		return nil
+	}
+	s := session{w: w.w}
+	_, err := s.query(w.t.Context(), w.readers, &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}}, w.must)
+	return err
+}
+
 func (w *twin) begin(index uint64) {
 	w.runner = w.Runner()
 	w.change.Reset(int64(index), w.change.Offset)
@@ -171,6 +194,7 @@ func (w *twin) apply(index uint64, rng *rand.Rand) string {
 			w.answered.WriteString("undo\n")
 			w.must(w.runner.Undo())
 		}
+		_ = w.query("SELECT * FROM " + twinTables[index%uint64(len(twinTables))] + " LIMIT 2") // The table may not exist.
 	}
 	w.end(index)
 	if index%10 == 0 {
@@ -189,22 +213,31 @@ func (w *twin) digest() {
 	w.must(z.Release())
 }
 
-// FuzzTwinWithoutCaches applies random entries to two stores. The second store gets a new connection for
+var twinSeeds = flag.Uint64("twin-seeds", 0, "number of additional histories in TestTwinWithoutCaches")
+
+// TestTwinWithoutCaches applies random entries to two stores. The second store gets a new connection for
 // each entry, and clears its caches before each record. It is also in memory, where the replay log is
 // pruned, so its page numbers differ. No entry may fail, or give different results on the two stores.
-func FuzzTwinWithoutCaches(f *testing.F) {
-	for _, seed := range []uint64{0, 3, 7, 62, 168} {
-		f.Add(seed)
+//
+// The test is not a fuzz target, because a history can take longer than the ten seconds that Go allows an input.
+func TestTwinWithoutCaches(t *testing.T) {
+	t.Parallel()
+	seeds := []uint64{0, 3, 7, 62, 168}
+	for seed := range *twinSeeds {
+		seeds = append(seeds, 200+seed)
 	}
-	f.Fuzz(func(t *testing.T, seed uint64) {
-		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
-		for index := uint64(1); index <= 60; index++ {
-			want := steady.apply(index, rand.New(rand.NewPCG(seed, index)))
-			if got := forgetful.apply(index, rand.New(rand.NewPCG(seed, index))); got != want {
-				t.Fatalf("entry %d with caches:\n%s\nwithout:\n%s", index, want, got)
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
+			for index := uint64(1); index <= 60; index++ {
+				want := steady.apply(index, rand.New(rand.NewPCG(seed, index)))
+				if got := forgetful.apply(index, rand.New(rand.NewPCG(seed, index))); got != want {
+					t.Fatalf("entry %d with caches:\n%s\nwithout:\n%s", index, want, got)
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 // TestTwinAfterRestart checks that records have the same results on a new connection as on the connection
@@ -248,12 +281,8 @@ func TestTwinAfterRestart(t *testing.T) {
 		history = append([]string{"CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('a'), ('b'), ('c')"}, history...)
 		for _, w := range []*twin{steady, forgetful} {
 			for i, script := range history {
-				statements, err := syntax.Split(script)
-				w.must(err)
-				x := &record.SQLExec{Script: true, Statements: statements}
-				w.must(syntax.Plan(x, true))
 				w.begin(uint64(i + 1))
-				w.exec(uint64(i+1), x, false)
+				w.script(uint64(i+1), script)
 				w.end(uint64(i + 1))
 			}
 			w.digest()
@@ -261,5 +290,60 @@ func TestTwinAfterRestart(t *testing.T) {
 		if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
 			t.Errorf("%q with caches:\n%s\nwithout:\n%s", history[1:], want, got)
 		}
+	}
+}
+
+// TestTwinAfterOtherRules checks that a record does not depend on the statements that a virtual table has compiled
+// for a query, or for a record of an earlier format.
+func TestTwinAfterOtherRules(t *testing.T) {
+	t.Parallel()
+	const (
+		boxes = "CREATE VIRTUAL TABLE r USING rtree(id, x, y); INSERT INTO r VALUES(1, 2, 2), (2, 1, 1); "
+		// The content of g depends on the order of a join.
+		join = boxes + `CREATE TABLE n(x); INSERT INTO n SELECT value FROM generate_series(1, 2000);
+			CREATE VIEW v AS SELECT 1 AS k, group_concat(id) AS a FROM r, n WHERE n.rowid = r.x AND r.id = 3 - n.x;
+			CREATE VIRTUAL TABLE g USING fts5(a, content=v, content_rowid=k); ANALYZE`
+		cascade = boxes + `CREATE TABLE l(x); INSERT INTO l VALUES(1);
+			CREATE TABLE d(id REFERENCES r_rowid ON DELETE CASCADE); INSERT INTO d VALUES(1);
+			CREATE TRIGGER td AFTER DELETE ON d BEGIN DELETE FROM l; END;
+			CREATE TRIGGER tl AFTER UPDATE ON l BEGIN DELETE FROM r WHERE id = 1; END`
+		read  = "SELECT * FROM g"
+		store = "INSERT INTO o " + read
+	)
+	for name, c := range map[string]struct{ schema, oldRecord, query, write string }{
+		"statistics":     {schema: join, query: read, write: store},
+		"earlier format": {schema: join, oldRecord: store, write: store},
+		"page numbers":   {schema: "CREATE VIRTUAL TABLE g USING fts5(rootpage, content=sqlite_master)", query: read, write: store},
+		"row changes":    {schema: cascade, query: "SELECT * FROM r", write: "UPDATE l SET x = 2"},
+		"rtree name":     {schema: "CREATE VIRTUAL TABLE pragma USING rtree(id, x, y)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES(1, 1, 1)"},
+		"fts5 name":      {schema: "CREATE VIRTUAL TABLE pragma USING fts5(x)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES('a')"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
+			for _, w := range []*twin{steady, forgetful} {
+				w.begin(1)
+				w.script(1, "CREATE TABLE o(x); "+c.schema)
+				w.end(1)
+
+				w.begin(2)
+				if c.oldRecord != "" {
+					w.change.Format = record.FormatFirstUse - 1
+					w.script(2, c.oldRecord)
+				}
+				w.end(2)
+
+				w.begin(3)
+				w.script(3, "INSERT INTO o VALUES(0)")
+				if c.query != "" {
+					w.must(w.query(c.query))
+				}
+				w.script(3, c.write)
+				w.end(3)
+				w.digest()
+			}
+			if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
+				t.Errorf("with caches:\n%s\nwithout:\n%s", want, got)
+			}
+		})
 	}
 }

@@ -380,6 +380,7 @@ func (w *writer) setFormat(op operation) {
 		w.format = op.format
 		w.log.invalidate()
 		w.c.clearCache()
+		w.c.host.expireModulePrograms()
 	}
 	if w.captures() {
 		w.log.begin(op)
