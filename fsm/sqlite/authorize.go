@@ -67,9 +67,9 @@ func (a *authorizer) end() { a.client, a.sql = false, "" }
 // suspendClient treats statements as internal until resume is called. A virtual table compiles its own statements
 // in the middle of the first client statement that uses the table, and they must not count as part of it.
 func (a *authorizer) suspendClient() (resume func()) {
-	client := a.client
-	a.client = false
-	return func() { a.client = client }
+	client, onSelect := a.client, a.onSelect
+	a.client, a.onSelect = false, nil
+	return func() { a.client, a.onSelect = client, onSelect }
 }
 
 // sets reports whether the statement assigns a value to the given pragma. The driver passes an empty value

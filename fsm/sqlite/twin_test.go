@@ -251,6 +251,8 @@ func TestTwinAfterRestart(t *testing.T) {
 		boxChild   = "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE, y REFERENCES absent)"
 		boxes      = "CREATE VIRTUAL TABLE r USING rtree(id, x, y); CREATE TABLE n(x)"
 		countBoxes = "INSERT INTO n SELECT count(*) FROM r"
+		external   = "CREATE TABLE c(x); INSERT INTO c VALUES('a'); CREATE VIRTUAL TABLE g USING fts5(x, content=c)"
+		rebuild    = "INSERT INTO g(g) VALUES('rebuild')"
 	)
 	for _, history := range [][]string{
 		{"DELETE FROM f_data"},
@@ -273,7 +275,14 @@ func TestTwinAfterRestart(t *testing.T) {
 		{boxes, "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE); INSERT INTO d VALUES(1)", countBoxes, "INSERT INTO r VALUES(1, 1, 1)"},
 		{boxes, countBoxes, "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE, y REFERENCES _kissvdb); " + countBoxes},
 		{boxes, countBoxes, boxChild + "; " + countBoxes},
-		{"CREATE TABLE c(x); INSERT INTO c VALUES('a'); CREATE VIRTUAL TABLE g USING fts5(x, content=c); INSERT INTO g(g) VALUES('rebuild')",
+		{boxes, countBoxes, "CREATE TABLE t AS SELECT m.name FROM r RIGHT JOIN sqlite_master m"},
+		{external, rebuild, "DROP TABLE c; " + rebuild},
+		{"SELECT * FROM f", "CREATE TABLE t AS SELECT m.name FROM f, sqlite_master m"},
+		{external, rebuild + fails, "DROP TABLE c; " + rebuild},
+		{external, rebuild, "DROP TABLE c; INSERT INTO g(g, rank) VALUES('integrity-check', 1)"},
+		{external, rebuild, "SELECT highlight(g, 0, '', '') FROM g('a')", "DROP TABLE c; SELECT highlight(g, 0, '', '') FROM g('a')"},
+		{external, rebuild, "UPDATE g SET x = 'a'", "DROP TABLE c; REPLACE INTO g(rowid, x) VALUES(1, 'b')"},
+		{external + "; " + rebuild,
 			"SELECT x FROM g('a'); SELECT x FROM g", "DROP TABLE c; SELECT x FROM g('a')", "SELECT x FROM g", "DROP TABLE c; SELECT x FROM g",
 			"DELETE FROM g WHERE rowid = 1", "DROP TABLE c; DELETE FROM g WHERE rowid = 1"},
 	} {
