@@ -148,7 +148,12 @@ func (c *conn) close() error {
 		_ = s.Close() // Close only repeats the error of the statement's last Step.
 	}
 	clear(c.own)
-	return c.db.Close()
+	err := c.db.Close()
+	if errors.Is(err, sqlite3.BUSY) && len(c.host.modulePrograms) > 0 {
+		// SQLite never releases virtual tables whose statements refer to each other's table.
+		return c.abandon()
+	}
+	return err
 }
 
 // abandon closes the files of a connection without calling the engine, which may have

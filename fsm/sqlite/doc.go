@@ -10,7 +10,7 @@
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
 //	runner.go                                    the records of one request
 //	statement.go, fulltext.go, views.go          one statement of a record
-//	modules.go                                   virtual tables that behave alike on old and new connections
+//	modules.go, recursion.go                     virtual tables that behave alike on old and new connections
 //	failure.go, filehooks.go                     which errors are refusals, and which stop the node
 //	rollback.go                                  undoing a record, and repeating the earlier records
 //	rehearsal.go, quick.go, hiddenwork.go        which requests are too slow for apply
@@ -61,8 +61,8 @@
 //     and a count of rows, but nothing else that it stores (writer.reloadSchema, fulltext.go;
 //     TestTwinAfterRestart). Its counters of cursors and reads are at fixed offsets, and it draws random bytes only
 //     when it is registered (TestFullTextRevealsNothingOfItsConnection). The modules compile the statements that
-//     they keep with sqlite3_prepare_v3. A statement's expiry flag and an R*Tree's row estimate are at fixed
-//     offsets (modules.go; TestTwinAfterRestart).
+//     they keep with sqlite3_prepare_v3. A statement's expiry flag, an R*Tree's row estimate and an FTS5 table's
+//     lock are at fixed offsets (modules.go, recursion.go; TestTwinAfterRestart).
 //  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
 //     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
 //  8. Compiling a DROP clears the cached columns of all views in its schema (views.go;

@@ -32,8 +32,10 @@ type host struct {
 	shrinking     bool  // true if the connection writes to an auto-vacuum file
 	hidesCounters bool  // true while FTS5's counters are hidden; see hidingCounters
 	hidesFirstUse bool  // true while a record of at least record.FormatFirstUse runs; see modules.go
-	// modulePrograms holds the addresses of the compiled statements that virtual tables keep.
-	modulePrograms map[uint32]struct{}
+	fullTextPlans int   // how often SQLite has planned a search of an FTS5 table
+	// modulePrograms holds the addresses of the compiled statements that virtual tables keep. The value is true if
+	// the statement may search an FTS5 table; see recursion.go.
+	modulePrograms map[uint32]bool
 	// updated is called with the arguments of every xUpdate of a virtual table.
 	updated func(n, args int32)
 	// written is called for every page that is written to the WAL. It may occasionally be called for a page

@@ -11,10 +11,10 @@ import (
 const resultInterrupt = 9
 
 // wrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
-// host can count their work, observe their writes, and hide their counters and statistics.
+// host can count their work, observe their writes, and hide what differs between connections.
 func (h *host) wrapFunctions() {
 	wrappers := []func(name string, entry any) any{
-		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics,
+		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
 	}
 	h.stopMeter()
 	table := *h.env.X__indirect_function_table()

@@ -24,7 +24,7 @@ const (
 func (c *conn) registerModules() error {
 	c.host.reseed(0)
 	defer c.host.unseed()
-	c.host.modulePrograms = map[uint32]struct{}{}
+	c.host.modulePrograms = map[uint32]bool{}
 	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, c: c}) }
 	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, c: c}) }
 	//nolint:staticcheck // The replacement of ExtensionInit needs generic methods.
@@ -71,12 +71,13 @@ func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32)
 		defer e.c.authorizer.suspendClient()()
 		defer h.suspend(flagForeignKeys)()
 	}
+	plans := h.fullTextPlans
 	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
 	program := h.get32(uint32(out))
 	if program == 0 {
 		return code
 	}
-	h.modulePrograms[program] = struct{}{}
+	h.modulePrograms[program] = h.fullTextPlans != plans
 	if h.hidesFirstUse && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
 		h.expire(program)
 	}

@@ -252,6 +252,7 @@ func TestTwinAfterRestart(t *testing.T) {
 		boxes      = "CREATE VIRTUAL TABLE r USING rtree(id, x, y); CREATE TABLE n(x)"
 		countBoxes = "INSERT INTO n SELECT count(*) FROM r"
 		external   = "CREATE TABLE c(x); INSERT INTO c VALUES('a'); CREATE VIRTUAL TABLE g USING fts5(x, content=c)"
+		selfView   = "CREATE VIEW c AS SELECT rowid, 'a' AS x FROM g('a')"
 		rebuild    = "INSERT INTO g(g) VALUES('rebuild')"
 	)
 	for _, history := range [][]string{
@@ -278,6 +279,9 @@ func TestTwinAfterRestart(t *testing.T) {
 		{boxes, countBoxes, "CREATE TABLE t AS SELECT m.name FROM r RIGHT JOIN sqlite_master m"},
 		{external, rebuild, "DROP TABLE c; " + rebuild},
 		{"SELECT * FROM f", "CREATE TABLE t AS SELECT m.name FROM f, sqlite_master m"},
+		{external, rebuild, "SELECT x FROM g('a')", "DROP TABLE c; " + selfView + "; DELETE FROM g WHERE g MATCH 'a'"},
+		{external, rebuild, "DROP TABLE c; CREATE VIEW c AS SELECT rowid, x FROM h; CREATE VIEW w AS SELECT rowid, 'a' AS x FROM g('a'); " +
+			"CREATE VIRTUAL TABLE h USING fts5(x, content=w)", "SELECT x FROM h", "SELECT x FROM g"},
 		{external, rebuild + fails, "DROP TABLE c; " + rebuild},
 		{external, rebuild, "DROP TABLE c; INSERT INTO g(g, rank) VALUES('integrity-check', 1)"},
 		{external, rebuild, "SELECT highlight(g, 0, '', '') FROM g('a')", "DROP TABLE c; SELECT highlight(g, 0, '', '') FROM g('a')"},
