@@ -269,7 +269,7 @@ var mutations = []mutation{
 		file:   "replication/session/table.go",
 		old:    "	i, ok := s.search(t.Session)\n	if !ok {",
 		new:    "	i, ok := s.search(t.Session)\n	if ok || !ok {",
-		by:     simulation, says: twice + "|a counter is the sum",
+		by:     test("replication/machine", "TestMachineAppliesNoBatchTwice"), says: "entry of [3 2]",
 	},
 	{
 		name:   "no-keys",
