@@ -215,8 +215,7 @@ func TestVectorLimits(t *testing.T) {
 			return err
 		}
 	}
-	before := n.Progress().LastIndex
-	for i, c := range []struct {
+	cases := []struct {
 		call func() error
 		code fault.Code
 	}{
@@ -262,14 +261,20 @@ func TestVectorLimits(t *testing.T) {
 			_, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1}, K: 1}, Read{})
 			return err
 		}, fault.DimMismatch},
-	} {
-		if err := c.call(); !fault.Is(err, c.code) {
-			t.Errorf("case %d: %v, want %v", i, err, c.code)
+	}
+	// The node occasionally writes an entry of its own. A refused call that reached the log would do so in every round.
+	testenv.WaitFor(t, func() error {
+		before := n.Progress().LastIndex
+		for i, c := range cases {
+			if err := c.call(); !fault.Is(err, c.code) {
+				t.Fatalf("case %d: %v, want %v", i, err, c.code)
+			}
 		}
-	}
-	if now := n.Progress().LastIndex; now != before {
-		t.Errorf("%d entries were written", now-before)
-	}
+		if now := n.Progress().LastIndex; now != before {
+			return fmt.Errorf("%d entries were written", now-before)
+		}
+		return nil
+	})
 	// Values at the limits are accepted.
 	name, id := []byte(strings.Repeat("x", record.MaxCollectionLen)), strings.Repeat("x", record.MaxIDLen)
 	for _, call := range []func() error{
