@@ -209,8 +209,8 @@ const (
 	// client's transaction.
 	FormatSQLLimits = 11
 
-	// FormatFirstUse is the format from which a virtual table behaves the same regardless of the foreign keys and
-	// the statistics that were in effect when the connection first used the table.
+	// FormatFirstUse is the format from which a virtual table behaves the same regardless of when the connection
+	// first used the table, and of the foreign keys and statistics that were in effect then.
 	FormatFirstUse = 11
 )
 
