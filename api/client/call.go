@@ -200,7 +200,7 @@ func (c *Client) canFailOver() bool {
 
 // attempt sends the request to e once. An unsuccessful response is returned as an *Error.
 func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
-	watched, stop := k.watchdog(ctx, requestCheckInterval, e)
+	watched, stop := k.watchdog(ctx, k.request.kind.checkInterval(), e)
 	defer stop()
 	if fresh := k.core.credential(); !k.unknown || sameBearer(fresh, k.credential) {
 		k.credential = fresh

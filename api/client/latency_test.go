@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -26,6 +27,7 @@ type regions struct {
 	latency  map[string]time.Duration
 	work     map[string]time.Duration // how long a node takes for a call
 	refusals map[string]Code
+	unready  string         // the node that fails its probes
 	calls    map[string]int // the number of calls that each node has received
 	pings    int
 }
@@ -61,6 +63,9 @@ func (r *regions) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	case "/readyz":
 		delay = 2*delay + distant // A probe opens a connection, and the node consults a quorum.
+		if node == r.unready {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
 	case "/v1/cluster":
 		fmt.Fprint(w, `{"cluster":"c","leader":"n3","members":[{"id":"n2","url":"http://n2"},{"id":"n3","url":"http://n3"}]}`)
 	default:
@@ -142,6 +147,20 @@ func TestSlowWriteStaysOnADistantLeader(t *testing.T) {
 			return err
 		}, map[string]int{"n3": 3})
 	})
+}
+
+// TestMoveLeaderWaitsForAnUnreadyNode checks that the client awaits the response of a node that is unready because
+// of the requested election, but still gives up on a node that never responds.
+func TestMoveLeaderWaitsForAnUnreadyNode(t *testing.T) {
+	for work, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: ErrUnknownOutcome} {
+		inRegions(t, func(r *regions) {
+			r.work = map[string]time.Duration{"n3": work}
+			r.change(func() { r.unready = "n3" })
+			if err := r.c.MoveLeader(r.t.Context(), "n1"); !errors.Is(err, want) {
+				r.t.Errorf("with a response after %v: %v, want %v", work, err, want)
+			}
+		})
+	}
 }
 
 func TestTransactionStaysOnOneNearNode(t *testing.T) {

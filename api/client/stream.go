@@ -204,7 +204,7 @@ func (s *stream) request() (*request, error) {
 
 // follow yields the events of a node until the connection ends, and returns the reason.
 func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
-	ctx, stop := s.watchdog(ctx, streamCheckInterval, e)
+	ctx, stop := s.watchdog(ctx, longCheckInterval, e)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -10,14 +10,23 @@ import (
 const (
 	// requestCheckInterval is how often the client checks a node's health while it waits for a response.
 	requestCheckInterval = 500 * time.Millisecond
-	// streamCheckInterval is how often the node of an open stream is probed.
-	streamCheckInterval = 5 * time.Second
+	// longCheckInterval is how often the node of an open stream or of a management request is probed. A
+	// management request cannot be retried, so abandoning it early would only lose its result.
+	longCheckInterval = 5 * time.Second
 	// hedgeDelay is how long a probe may take, beyond the expected network delay, before the other nodes
 	// are probed too.
 	hedgeDelay = 300 * time.Millisecond
 )
 
 var errNodeFailed = errors.New("the node is unhealthy and another node is ready")
+
+// checkInterval returns how often the node of a pending request of this kind is probed.
+func (k kind) checkInterval() time.Duration {
+	if k == manage {
+		return longCheckInterval
+	}
+	return requestCheckInterval
+}
 
 // watchdog returns a context for a request to e. While the request is pending, watchdog probes e at the given
 // interval. If e is unhealthy and another node is healthy, it cancels the context with errNodeFailed. The
