@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	sqlDisk     = "size=600m"
+	sqlDiskMiB  = 600
 	createBulk  = "CREATE TABLE IF NOT EXISTS bulk(b)"
 	growBulk    = "INSERT INTO bulk SELECT randomblob(100000) FROM generate_series(1, 40)"
 	plainFile   = "0" // These are values of PRAGMA auto_vacuum.
@@ -44,29 +45,74 @@ func (c *Processes) checkSQLFiles(kind string) {
 	}
 }
 
+// diskUsed returns the number of MiB that are used on the node's file system.
+func (p *Process) diskUsed() uint64 {
+	p.t.Helper()
+	var s unix.Statfs_t
+	if err := unix.Statfs(p.Dir, &s); err != nil {
+		p.t.Fatal(err)
+	}
+	return (s.Blocks - s.Bfree) * uint64(s.Bsize) >> 20
+}
+
+// resizeDisk sets the size of the node's file system, in MiB.
+func (p *Process) resizeDisk(size uint64) {
+	p.t.Helper()
+	if err := unix.Mount("", p.Dir, "", unix.MS_REMOUNT, tmpfsSize(size)); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func tmpfsSize(mib uint64) string { return fmt.Sprintf("size=%dm", mib) }
+
 // awaitUsed waits until every node uses at most the given number of MiB on its file system.
 func (c *Processes) awaitUsed(most uint64) {
 	c.t.Helper()
 	for _, p := range c.nodes {
 		clienttest.WaitFor(c.t, "the space of "+p.ID, func() error {
-			var s unix.Statfs_t
-			err := unix.Statfs(p.Dir, &s)
-			if used := (s.Blocks - s.Bfree) * uint64(s.Bsize) >> 20; used > most {
+			if used := p.diskUsed(); used > most {
 				return fmt.Errorf("%d MiB are used", used)
 			}
-			return err
+			return nil
 		})
 	}
 }
 
-// fillAndFree fills the disks with a table, removes its rows with a statement, and waits until writes resume.
-func (c *Processes) fillAndFree(statement string) {
+// grow adds 4 MB to the table bulk.
+func (c *Processes) grow() error {
+	_, err := c.nodes[0].exec(c.t, growBulk)
+	return err
+}
+
+// growEvenly is like grow, and then resizes the disks so that every node has as little free space as the fullest
+// node. A cluster accepts writes while a majority has space, so a node with a larger snapshot could otherwise fill
+// its disk and stop receiving entries.
+func (c *Processes) growEvenly() error {
+	offset, err := c.nodes[0].exec(c.t, growBulk)
+	if err != nil {
+		return err
+	}
+	var used []uint64
+	for _, p := range c.nodes {
+		p.query(c.t, "SELECT 1", offset)
+		used = append(used, p.diskUsed())
+	}
+	const minFree = 160 // With this many MiB free, a node refuses inserts and still accepts deletes.
+	free := sqlDiskMiB - min(slices.Max(used), sqlDiskMiB-minFree)
+	for i, p := range c.nodes {
+		p.resizeDisk(used[i] + free)
+	}
+	return nil
+}
+
+// fillAndFree calls grow until the disks are full, removes the rows with a statement, and waits until writes resume.
+func (c *Processes) fillAndFree(grow func() error, statement string) {
 	c.t.Helper()
 	p := c.nodes[0]
 	c.mustExec(createBulk, "CREATE TABLE IF NOT EXISTS later AS SELECT 1 a")
 	clienttest.WaitFor(c.t, "a refusal that names the table's file", func() (err error) {
 		for err == nil {
-			_, err = p.exec(c.t, growBulk)
+			err = grow()
 		}
 		return checkInsufficientStorage(err, "drop or empty SQL tables")
 	})
@@ -83,9 +129,9 @@ func (c *Processes) fillAndFree(statement string) {
 func TestSQLSpaceReturns(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 2, "--sqlite-enabled")
-	c.onSmallMachines(sqlDisk)
+	c.onSmallMachines(tmpfsSize(sqlDiskMiB))
 	c.start()
-	c.fillAndFree("DROP TABLE bulk")
+	c.fillAndFree(c.grow, "DROP TABLE bulk")
 	c.awaitUsed(60)
 
 	// Write more than the disks can hold, while overlapping readers keep the WAL in use at all times.
@@ -117,7 +163,7 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	c := newProcesses(t, 1, "--sqlite-enabled")
 	c.onSmallMachines(smallDisk)
 	c.start()
-	c.fillAndFree("DELETE FROM bulk")
+	c.fillAndFree(c.grow, "DELETE FROM bulk")
 }
 
 // TestReleaseSQLSpace takes a database of the last release through an upgrade, a rollback, full disks, and
@@ -125,7 +171,7 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 func TestReleaseSQLSpace(t *testing.T) {
 	before, now := buildRelease(t), tree{bin: buildDir()}
 	c := newProcesses(t, 3, "--sqlite-enabled")
-	c.onSmallMachines(sqlDisk)
+	c.onSmallMachines(tmpfsSize(sqlDiskMiB))
 	for _, p := range c.nodes {
 		p.args = p.args[4:] // The program runs without the shell that sets its limits.
 		p.args[0] = before.program()
@@ -155,13 +201,10 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.replace(c.nodes[1], now)
 	c.nodes[2].stop()
 	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
-	upgraded.fillAndFree("DELETE FROM bulk")
+	upgraded.fillAndFree(upgraded.grow, "DELETE FROM bulk")
 	c.replace(c.nodes[1], before)
 	// The new leader refuses writes until it has measured the free disk space itself.
-	clienttest.WaitFor(t, "writes under the next leader", func() error {
-		_, err := c.nodes[0].exec(t, growBulk)
-		return err
-	})
+	clienttest.WaitFor(t, "writes under the next leader", c.grow)
 	upgraded.mustExec("DROP TABLE bulk")
 	upgraded.checkSQLFiles(plainFile)
 
@@ -169,7 +212,11 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.nodes[2].args[0] = now.program()
 	c.nodes[2].Start()
 	c.WaitReady()
-	c.fillAndFree("DROP TABLE bulk")
+	c.checkSQLFiles(plainFile)
+	c.fillAndFree(c.growEvenly, "DROP TABLE bulk")
+	for _, p := range c.nodes {
+		p.resizeDisk(sqlDiskMiB)
+	}
 	c.checkSQLFiles(plainFile)
 	c.checkNeverRebuilt(t)
 
