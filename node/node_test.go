@@ -115,14 +115,13 @@ func TestRefusedBeforeLog(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
-	before := n.replica.Status().LastIndex
 	long := make([]byte, record.MaxKeyLen+1)
 	huge := record.StatePut{Key: []byte("k"), Value: make([]byte, 33<<20)}
 	many := make([]record.StatePut, record.MaxBatch+1)
 	for i := range many {
 		many[i] = put("k", "1")
 	}
-	for name, tt := range map[string]struct {
+	cases := map[string]struct {
 		call func() error
 		want fault.Code
 	}{
@@ -142,14 +141,28 @@ func TestRefusedBeforeLog(t *testing.T) {
 			}
 			return err
 		}, fault.InvalidArgument},
-	} {
-		if err := tt.call(); !fault.Is(err, tt.want) {
-			t.Errorf("%s: %v, want %s", name, err, tt.want)
+	}
+	checkNothingLogged(t, n, func() {
+		for name, tt := range cases {
+			if err := tt.call(); !fault.Is(err, tt.want) {
+				t.Fatalf("%s: %v, want %s", name, err, tt.want)
+			}
 		}
-	}
-	if after := n.replica.Status().LastIndex; after != before {
-		t.Errorf("the log went from %d to %d", before, after)
-	}
+	})
+}
+
+// checkNothingLogged checks that calls appends no entry to the log of n. A node occasionally appends an entry of its
+// own, so calls is repeated until the log has stayed unchanged once.
+func checkNothingLogged(t *testing.T, n *Node, calls func()) {
+	t.Helper()
+	testenv.WaitFor(t, func() error {
+		before := n.Progress().LastIndex
+		calls()
+		if after := n.Progress().LastIndex; after != before {
+			return fmt.Errorf("%d entries were written", after-before)
+		}
+		return nil
+	})
 }
 
 func TestReadLevels(t *testing.T) {

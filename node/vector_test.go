@@ -262,18 +262,12 @@ func TestVectorLimits(t *testing.T) {
 			return err
 		}, fault.DimMismatch},
 	}
-	// The node occasionally writes an entry of its own. A refused call that reached the log would do so in every round.
-	testenv.WaitFor(t, func() error {
-		before := n.Progress().LastIndex
+	checkNothingLogged(t, n, func() {
 		for i, c := range cases {
 			if err := c.call(); !fault.Is(err, c.code) {
 				t.Fatalf("case %d: %v, want %v", i, err, c.code)
 			}
 		}
-		if now := n.Progress().LastIndex; now != before {
-			return fmt.Errorf("%d entries were written", now-before)
-		}
-		return nil
 	})
 	// Values at the limits are accepted.
 	name, id := []byte(strings.Repeat("x", record.MaxCollectionLen)), strings.Repeat("x", record.MaxIDLen)
