@@ -133,6 +133,9 @@ func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*htt
 func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 	for start := time.Now(); ; {
 		e, healthy := k.pick(k.destination())
+		if k.request.kind == manage {
+			e = k.skipFailed(ctx, e)
+		}
 		k.attempts++
 		sent := time.Now()
 		err := attempt(e)

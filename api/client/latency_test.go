@@ -68,6 +68,9 @@ func (r *regions) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	case "/v1/cluster":
 		fmt.Fprint(w, `{"cluster":"c","leader":"n3","members":[{"id":"n2","url":"http://n2"},{"id":"n3","url":"http://n3"}]}`)
+	case "/v1/cluster/leader":
+		r.unready = node
+		fallthrough
 	default:
 		r.calls[node]++
 		delay += r.work[node]
@@ -155,12 +158,18 @@ func TestMoveLeaderWaitsForAnUnreadyNode(t *testing.T) {
 	for work, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: ErrUnknownOutcome} {
 		inRegions(t, func(r *regions) {
 			r.work = map[string]time.Duration{"n3": work}
-			r.change(func() { r.unready = "n3" })
 			if err := r.c.MoveLeader(r.t.Context(), "n1"); !errors.Is(err, want) {
 				r.t.Errorf("with a response after %v: %v, want %v", work, err, want)
 			}
 		})
 	}
+}
+
+func TestManagementAvoidsFrozenNodes(t *testing.T) {
+	inRegions(t, func(r *regions) {
+		r.change(func() { r.latency["n2"], r.latency["n3"] = time.Hour, time.Hour })
+		r.want(1, func() error { return r.c.RemoveMember(r.t.Context(), "n3") }, map[string]int{"n1": 1})
+	})
 }
 
 func TestTransactionStaysOnOneNearNode(t *testing.T) {

@@ -58,6 +58,22 @@ func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoi
 	}
 }
 
+// skipFailed probes e before a management request is sent, because the request cannot move to another node
+// afterwards. It returns e, or another endpoint if e is unhealthy and another node is ready.
+func (k *call) skipFailed(ctx context.Context, e *endpoint) *endpoint {
+	if k.only != nil {
+		return e
+	}
+	for range k.core.nodes.others(e) {
+		if !k.core.shouldFailOver(ctx, e) {
+			break
+		}
+		k.markDown(e, errNodeFailed)
+		e, _ = k.pick(k.destination())
+	}
+	return e
+}
+
 // shouldFailOver reports whether e fails a probe, or is slow to answer it, while another
 // node is ready.
 func (c *core) shouldFailOver(ctx context.Context, e *endpoint) bool {

@@ -943,8 +943,6 @@ function covers(target, key) { return target.isPrefix ? key.startsWith(target.ke
 
 /** How often the node of a pending request is probed. All times are in ms. */
 const CHECK_INTERVAL = 500;
-/** How often the node of a stream, or of a call that cannot be retried, is probed. */
-const LONG_CHECK_INTERVAL = 5_000;
 /** How long a read waits for a lagging node to catch up before it tries another node. */
 const STALE_WAIT = 1_000;
 /** The minimum number of attempts if the client has never reached a node. It does not apply after a connect timeout. */
@@ -1106,8 +1104,7 @@ class Caller {
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
       const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const interval = call.once ? LONG_CHECK_INTERVAL : CHECK_INTERVAL;
-      const connection = this.nodes.connect(interval, patience.deadline, signal, node);
+      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
@@ -2857,6 +2854,8 @@ class Waiters {
 
 // The stream of events, and responses that consist of lines.
 
+/** How often the node of a stream is probed. */
+const STREAM_CHECK_INTERVAL = 5_000;
 /** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
 const IDLE_TIMEOUT = 25_000;
 
@@ -2901,7 +2900,7 @@ async function* streamEvents(caller, options) {
   for (let retry = caller.retryPolicy(); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-    const connection = caller.nodes.connect(LONG_CHECK_INTERVAL, Infinity, caller.options.signal);
+    const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;

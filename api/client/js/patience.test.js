@@ -38,10 +38,3 @@ await rejects(db.with({ retry_ms: HOUR }).abortSQL(), { code: 'unknown_outcome' 
 equal(await db.abortSQL(), true);
 
 for (const ms of [-1, 0.5, '1', 200 * HOUR]) throws(() => db.with({ statement_timeout_ms: ms }), /whole number/);
-
-// Abandoning a call that cannot be retried would lose its result, so its node is probed less often.
-const intervals = [];
-globalThis.setInterval = (_, ms) => { intervals.push(ms); };
-await db.exec('ANALYZE');
-await db.abortSQL();
-deepEqual(intervals, [500, 5_000]);

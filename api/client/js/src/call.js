@@ -19,8 +19,6 @@ import { sleep } from './wait.js';
 
 /** How often the node of a pending request is probed. All times are in ms. */
 export const CHECK_INTERVAL = 500;
-/** How often the node of a stream, or of a call that cannot be retried, is probed. */
-export const LONG_CHECK_INTERVAL = 5_000;
 /** How long a read waits for a lagging node to catch up before it tries another node. */
 const STALE_WAIT = 1_000;
 /** The minimum number of attempts if the client has never reached a node. It does not apply after a connect timeout. */
@@ -182,8 +180,7 @@ export class Caller {
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
       const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const interval = call.once ? LONG_CHECK_INTERVAL : CHECK_INTERVAL;
-      const connection = this.nodes.connect(interval, patience.deadline, signal, node);
+      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {

@@ -1,6 +1,6 @@
 // The stream of events, and responses that consist of lines.
 
-import { CHECK_INTERVAL, LONG_CHECK_INTERVAL } from './call.js';
+import { CHECK_INTERVAL } from './call.js';
 import { checkValues } from './check.js';
 import { KissVDBError } from './error.js';
 import { fetchStream } from './http.js';
@@ -8,6 +8,8 @@ import { fetchStream } from './http.js';
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./filter.js').Filter} Filter */
 
+/** How often the node of a stream is probed. */
+const STREAM_CHECK_INTERVAL = 5_000;
 /** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
 const IDLE_TIMEOUT = 25_000;
 
@@ -52,7 +54,7 @@ export async function* streamEvents(caller, options) {
   for (let retry = caller.retryPolicy(); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-    const connection = caller.nodes.connect(LONG_CHECK_INTERVAL, Infinity, caller.options.signal);
+    const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
