@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -155,15 +154,19 @@ func TestIncrementalBackup(t *testing.T) {
 	d.change(1)
 	backups := filepath.Join(d.dir, "backups")
 	first := d.backup(backups)
-	var next []int64
-	// Take the median of three backups. A backup stores data in chunks, and a change that happens to move
-	// chunk boundaries makes one backup unusually large.
-	for range 3 {
+	// Check the median of five backups, which is decided as soon as three are small or three are large. A backup
+	// stores data in chunks, and a change that happens to move chunk boundaries makes it unusually large.
+	var small, large []int64
+	for len(small) < 3 && len(large) < 3 {
 		d.change(100)
-		next = append(next, d.backup(backups))
+		if stored := d.backup(backups); stored > first/20+1e6 {
+			large = append(large, stored)
+		} else {
+			small = append(small, stored)
+		}
 	}
-	if slices.Sort(next); next[1] > first/20+1e6 {
-		t.Errorf("the next backups store %d of %d bytes", next, first)
+	if len(large) > len(small) {
+		t.Errorf("the next backups store %d and %d of %d bytes", large, small, first)
 	}
 	// The test's cleanup compares the data of all running nodes, which is slow. Kill the node to skip that.
 	node.Kill()
