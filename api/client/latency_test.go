@@ -152,8 +152,8 @@ func TestSlowWriteStaysOnADistantLeader(t *testing.T) {
 	})
 }
 
-// TestMoveLeaderWaitsForAnUnreadyNode checks that the client awaits the response of a node that is unready because
-// of the requested election, but still gives up on a node that never responds.
+// TestMoveLeaderWaitsForAnUnreadyNode checks that the client keeps waiting for its response while the transfer of
+// leadership makes the node unready. The client must still give up if the node never responds.
 func TestMoveLeaderWaitsForAnUnreadyNode(t *testing.T) {
 	for work, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: ErrUnknownOutcome} {
 		inRegions(t, func(r *regions) {
