@@ -20,9 +20,14 @@ import (
 // a write that needs a newer format is refused until all members are upgraded. Once the log contains a
 // record of some format, nodes that do not understand that format cannot join.
 
-// oldestFallbackFormat is the oldest record format that formats.choose falls back to while some members are
-// outdated. If a member is older still, legacyCheck decides whether the write can be sent without a format.
-const oldestFallbackFormat = 7
+// formats.choose falls back to the following range of record formats while some members are outdated.
+const (
+	// newestFallbackFormat is the value that record.FormatVersioned had in the previous release.
+	newestFallbackFormat = 11
+	// If a member lacks even oldestFallbackFormat, legacyCheck decides whether the write can be sent without a
+	// format.
+	oldestFallbackFormat = 7
+)
 
 // formatPollInterval is how often the members are asked for their record format, until all of them support
 // this node's format.
@@ -81,14 +86,14 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if err := f.require(ctx, oldest); err != nil {
 		return 0, err
 	}
-	if oldest > record.FormatVersioned {
+	needed := record.NeedsVersion(p.encoded)
+	if !needed && oldest >= record.FormatVectorPutAll {
 		// Return the required format, so that it is written to the request's header. From the header, the store
 		// learns that the log uses this format, and nodes that cannot decode the format can no longer join.
 		// Without the header, the store would miss the format if a transaction is refused before it reaches the
 		// operation that needs the format.
 		return oldest, nil
 	}
-	needed := record.NeedsVersion(p.encoded)
 	if !needed && f.keepsAsGroup(ctx, p) {
 		return record.FormatGroups, nil
 	}
@@ -105,9 +110,9 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	case <-ctx.Done():
 		return 0, errStarting
 	}
-	for format := uint64(record.FormatVersioned - 1); format >= oldestFallbackFormat; format-- {
+	for format := uint64(newestFallbackFormat); format >= oldestFallbackFormat; format-- {
 		if f.allSupport(ctx, format) {
-			return max(format, f.used()), nil
+			return max(format, oldest, f.used()), nil
 		}
 	}
 	if !needed {

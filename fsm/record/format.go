@@ -15,11 +15,11 @@ package record
 //     wrapped in a Versioned of at least that format.
 
 // Format is the newest record format that this program understands.
-const Format = 12
+const Format = 13
 
 // FormatVersioned is the newest format that changes how existing kinds of records behave. Such changes
 // affect the records for which NeedsVersion is true.
-const FormatVersioned = 11
+const FormatVersioned = 13
 
 // Format 0 (release 0.1.0) consists of the kinds from KindStatePut to KindStateCheck.
 
@@ -214,4 +214,19 @@ const (
 	FormatFirstUse = 11
 )
 
-// Format 12 (release 0.5.0) adds KindVectorPutAll.
+// Format 12 (release 0.5.0) adds batches of vectors to transactions.
+const (
+	// FormatVectorPutAll is the format that adds KindVectorPutAll.
+	FormatVectorPutAll = 12
+)
+
+// Format 13 (release 0.6.0) makes the results of SQL independent of the connection's history and of the processor.
+const (
+	// FormatFreshStatements is the format from which a statement never runs with a plan that was made for other
+	// parameter values, or in an earlier SQLite transaction.
+	FormatFreshStatements = 13
+
+	// FormatCheckedRepeats is the format from which a record that runs again after a rollback must have the same
+	// result as before.
+	FormatCheckedRepeats = 13
+)

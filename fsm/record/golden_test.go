@@ -242,7 +242,7 @@ func TestEveryKindIsGolden(t *testing.T) {
 func TestFormatOfEveryKind(t *testing.T) {
 	// released[f] is the highest kind number in format f. Kinds above the last element belong to the
 	// newest format.
-	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38, 9: 40, 10: 40, 11: 40}
+	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36, 8: 38, 9: 40, 10: 40, 11: 40, 12: 41}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {
 		kind, format := record.KindOf(s.bytes), record.FormatOf(s.bytes)

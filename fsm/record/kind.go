@@ -98,7 +98,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 
 	KindVectorPutBatch:       {name: "VectorPutBatch", format: since(0), result: withBatch, item: KindVectorPut},
 	KindVectorPutTTLs:        {name: "VectorPutTTLs", format: since(4), result: borrowed},
-	KindVectorPutAll:         {name: "VectorPutAll", format: since(12), result: headerOnly, inTx: true},
+	KindVectorPutAll:         {name: "VectorPutAll", format: since(FormatVectorPutAll), result: headerOnly, inTx: true},
 	KindVectorDeleteBatch:    {name: "VectorDeleteBatch", format: since(0), result: withBatch, item: KindVectorDelete, frees: always},
 	KindVectorDeleteMatching: {name: "VectorDeleteMatching", format: formatOfDelete(4), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 

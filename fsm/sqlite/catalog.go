@@ -250,3 +250,6 @@ func (h *host) renameTable(from, to string) {
 // keepPlan prevents SQLite from recompiling a statement when new parameter values are bound. The parameter
 // program is the address of the compiled statement.
 func (h *host) keepPlan(program uint32) { h.put64(int32(program+programMasks), 0) }
+
+// planDependsOnValues reports whether the query planner has examined a parameter of the given statement.
+func (h *host) planDependsOnValues(program uint32) bool { return h.get32(program+programMasks) != 0 }

@@ -14,18 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-const (
-	// maxCached is how many compiled client statements a connection caches, and maxCachedLen
-	// the maximum length of their text.
-	maxCached    = 256
-	maxCachedLen = 16 << 10
-	// maxBound is how many bytes of bound parameters a cached statement may retain.
-	maxBound = 64 << 10
-	// busyTimeout is how long a connection waits for a lock that is held by another program, or by a
-	// connection that is recovering the WAL index. Recovery runs whenever the first connection opens, which
-	// includes a reconnect of the writer while no other connection is open.
-	busyTimeout = 10 * time.Second
-)
+// busyTimeout is how long a connection waits for a lock that is held by another program, or by a
+// connection that is recovering the WAL index. Recovery runs whenever the first connection opens, which
+// includes a reconnect of the writer while no other connection is open.
+const busyTimeout = 10 * time.Second
 
 // conn is a connection to the database. The rest of the package uses the engine only
 // through it. It is used by one goroutine at a time.
@@ -54,6 +46,7 @@ type conn struct {
 // statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
+	program     uint32   // the address of the statement in the engine's memory
 	counts      bool     // the statement sets SQLite's count of changed rows
 	schema      bool     // the statement changes the schema or the planner's statistics
 	readsFrom   []string // tables that are read, including through views and triggers
@@ -123,7 +116,7 @@ func (c *conn) configure() error {
 	}
 	// Registering a module loads the schema, but SQLite recognizes a shadow table only if its module is
 	// registered by then. Reset the schema now that all modules are registered.
-	if err := c.db.Exec("PRAGMA writable_schema=RESET"); err != nil {
+	if err := c.db.Exec(sqlReloadSchema); err != nil {
 		return err
 	}
 	if err := c.host.verify(c.db); err != nil {
@@ -241,25 +234,6 @@ func (c *conn) bind(sql string, args []any) (*sqlite3.Stmt, error) {
 	return s, nil
 }
 
-// prepare returns a compiled statement for a client's text, from the cache if possible.
-func (c *conn) prepare(text []byte) (*statement, error) {
-	if s := c.cached[string(text)]; s != nil {
-		return s, nil
-	}
-	sql := string(text)
-	s, err := c.newStatement(sql)
-	if err != nil {
-		return nil, err
-	}
-	if len(sql) <= maxCachedLen && !s.schema && !s.once {
-		if len(c.cached) == maxCached {
-			c.clearCache()
-		}
-		c.cached[sql] = s
-	}
-	return s, nil
-}
-
 // newStatement compiles a client's text, bypassing the cache.
 func (c *conn) newStatement(sql string) (*statement, error) {
 	stmt, readsCatalog, err := c.compileWithCatalog(sql)
@@ -268,12 +242,12 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 	}
 	a := &c.authorizer
 	s := &statement{
-		Stmt: stmt, params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
+		Stmt: stmt, program: programOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables,
 	}
 	if readsCatalog {
-		c.host.keepPlan(s.program())
+		c.host.keepPlan(s.program)
 	}
 	return s, nil
 }
@@ -314,26 +288,6 @@ func (c *conn) checkTail(tail string) error {
 		tail = rest
 	}
 	return nil
-}
-
-// release must be called after each use of a statement.
-func (c *conn) release(s *statement) {
-	c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	_ = s.Reset() // Reset only repeats the error of the statement's last Step.
-	if c.cached[s.SQL()] != s {
-		_ = s.Close()
-	} else if s.bound > maxBound {
-		_ = s.ClearBindings()
-		s.bound = 0
-	}
-}
-
-// clearCache closes the cached client statements.
-func (c *conn) clearCache() {
-	for _, s := range c.cached {
-		_ = s.Close()
-	}
-	clear(c.cached)
 }
 
 // bindAll binds all parameters of a statement.

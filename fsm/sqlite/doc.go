@@ -21,6 +21,7 @@
 //	pin.go                                       earlier versions, for transactions that only read
 //	temporary.go                                 the temporary objects of a transaction
 //	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
+//	statementcache.go                            which compiled statements a connection may reuse
 //	replaylog.go                                 which entries the file contains, and their results
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed

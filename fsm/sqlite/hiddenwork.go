@@ -54,7 +54,7 @@ func (w *writer) hiddenWorkOf(s *statement) (hiddenWork, error) {
 	if s.schema {
 		return counts, nil
 	}
-	counts.program, counts.pages = s.program(), true
+	counts.program, counts.pages = s.program, true
 	for _, table := range slices.Concat(s.readsFrom, s.writes) {
 		virtual, err := w.log.isVirtual(table)
 		if err != nil {

@@ -28,6 +28,10 @@ type host struct {
 
 	ioErr error // the first I/O error on any file; see hookFiles
 
+	// keepsHistory is true if this is the writing connection, and its last record was older than
+	// record.FormatFreshStatements.
+	keepsHistory bool
+
 	meter         meter // counts the work of SQL functions
 	shrinking     bool  // true if the connection writes to an auto-vacuum file
 	hidesCounters bool  // true while FTS5's counters are hidden; see hidingCounters

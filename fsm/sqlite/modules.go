@@ -95,6 +95,8 @@ func (h *host) expire(program uint32) {
 	h.put32(program+programExpired, h.get32(program+programExpired)|1)
 }
 
+func (h *host) isExpired(program uint32) bool { return h.get32(program+programExpired)&3 != 0 }
+
 // expireModulePrograms expires the statements that virtual tables keep. It must be called when the rules for
 // compiling statements change, so that a record never runs a statement that was compiled for a query or for
 // another record format. No statement may be running.

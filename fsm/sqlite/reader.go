@@ -190,7 +190,7 @@ func (r *Reader) refreshSchema() error {
 	}
 	r.c.schemaChanges = changes
 	r.c.clearCache()
-	return r.c.db.Exec("PRAGMA writable_schema=RESET")
+	return r.c.db.Exec(sqlReloadSchema)
 }
 
 func (r *Reader) begin(now int64) error {

@@ -45,7 +45,12 @@ func (e *moduleEnv) Xsqlite3_step(program int32) int32 {
 func (e *moduleEnv) Xsqlite3_reset(program int32) int32 {
 	h := &e.c.host
 	code := e.ExtEnv.Xsqlite3_reset(program)
-	if h.hidesFirstUse && h.modulePrograms[uint32(program)] {
+	if program == 0 {
+		return code
+	}
+	mayRecurse := h.hidesFirstUse && h.modulePrograms[uint32(program)]
+	specialized := !h.keepsHistory && h.planDependsOnValues(uint32(program)) // See statementcache.go.
+	if mayRecurse || specialized {
 		h.expire(uint32(program))
 	}
 	return code

@@ -73,7 +73,15 @@ func (w *writer) rollbackRecord() error {
 		}
 		return w.redo()
 	}
-	return w.rollBack(sqlUndo, sqlKeep)
+	if err := w.rollBack(sqlUndo, sqlKeep); err != nil {
+		return err
+	}
+	// After a schema change, the rollback makes SQLite load the schema and its statistics again, which can affect
+	// the plans of later statements. Refused records are not repeated, so the reload becomes an operation itself.
+	if w.detached && w.schema && w.format >= record.FormatCheckedRepeats {
+		return w.control(sqlReloadSchema)
+	}
+	return nil
 }
 
 // rollBack returns to a savepoint that was set after the operations in w.done, by running the two given SQL
@@ -118,8 +126,9 @@ func (w *writer) redo() error {
 }
 
 // repeat runs the successful operations of the current entry again. fresh is true if the connection is new.
-// The results are the same as the first time, because records are deterministic.
 func (w *writer) repeat(fresh bool) error {
+	temporary := w.temporary
+	defer func() { w.temporary = temporary }()
 	done := w.done
 	w.done, w.marked = nil, false
 	mark := w.mark
@@ -131,17 +140,33 @@ func (w *writer) repeat(fresh bool) error {
 		if !w.detached {
 			w.repeated += op.cost
 		}
-		if op.control != "" {
-			if err := w.control(op.control); err != nil {
-				return err
-			}
-		} else if _, f, err := w.tryExec(op, fresh); err != nil {
+		if err := w.repeatOperation(op, fresh); err != nil {
 			return err
-		} else if f != nil {
-			return fmt.Errorf("sqlite: a successful record has failed when it was repeated: %w", f)
 		}
 	}
 	w.mark = mark
+	return nil
+}
+
+var errRepeatDiffers = errors.New("sqlite: a successful record has had another result when it was repeated")
+
+// repeatOperation runs a successful operation again, and returns an error unless it has the same effect. Clients and
+// stamps get the result of the first run, so they would not notice a difference. In a Rehearsal, the error makes the
+// request that has caused the rollback run in the background, where no other request has to be repeated for it.
+func (w *writer) repeatOperation(op operation, fresh bool) error {
+	if op.control != "" {
+		return w.control(op.control)
+	}
+	w.temporary = op.temporary
+	results, f, err := w.tryExec(op, fresh)
+	switch {
+	case err != nil:
+		return err
+	case f != nil:
+		return fmt.Errorf("sqlite: a successful record has failed when it was repeated: %w", f)
+	case results.fingerprint(&op) != op.fingerprint:
+		return errRepeatDiffers
+	}
 	return nil
 }
 
@@ -175,7 +200,8 @@ func (w *writer) undo() error {
 	return w.rollBack(sqlToMark, sqlUnmark)
 }
 
-// control runs a savepoint statement (SAVEPOINT, RELEASE or ROLLBACK TO) in a client's transaction.
+// control runs a statement that is not a record, but has to be repeated with the records. An example is a savepoint
+// statement in a client's transaction.
 func (w *writer) control(sql string) error {
 	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+
+	"github.com/ncruces/go-sqlite3"
 )
 
 // A single step of SQLite's virtual machine can call a function that processes megabytes, so
@@ -145,9 +147,9 @@ const (
 	registerSize     = 40 // the size of an sqlite3_value
 )
 
-// program returns the address of the compiled statement, which the driver does not export.
-func (s *statement) program() uint32 {
-	return uint32(reflect.ValueOf(s.Stmt).Elem().FieldByName("handle").Uint())
+// programOf returns the address of the compiled statement, which the driver does not export.
+func programOf(s *sqlite3.Stmt) uint32 {
+	return uint32(reflect.ValueOf(s).Elem().FieldByName("handle").Uint())
 }
 
 // longestRegister returns the size of the longest value in the registers of a running statement.

@@ -92,9 +92,13 @@ type operation struct {
 	// approved is true if some node has already run the record within the cost limits, so that these limits
 	// are not enforced again.
 	approved bool
-	open     bool   // true if the transaction continues, so foreign keys are checked later
-	cost     int    // the number of steps that the record took
-	control  string // a client's savepoint statement; if it is set, all other fields are unused
+	open     bool // true if the transaction continues, so foreign keys are checked later
+	cost     int  // the number of steps that the record took
+	// temporary is the value of writer.temporary before the record, and fingerprint is a hash of what the record
+	// has returned and written. Both are set once the record has succeeded.
+	temporary   bool
+	fingerprint uint64
+	control     string // the statement of writer.control; if it is set, all other fields are unused
 }
 
 const (
@@ -109,6 +113,8 @@ const (
 	sqlMark    = "SAVEPOINT mark"
 	sqlUnmark  = "RELEASE mark"
 	sqlToMark  = "ROLLBACK TO mark"
+
+	sqlReloadSchema = "PRAGMA writable_schema=RESET"
 )
 
 // openWriter opens the database at loc and begins the first transaction. committed is called
@@ -150,8 +156,11 @@ func (w *writer) tryConnect() error {
 	return w.begin()
 }
 
-// begin begins the transaction of an entry.
+// begin begins the transaction of an entry, a rehearsal or a Lane.
 func (w *writer) begin() error {
+	if !w.c.host.keepsHistory {
+		w.c.forgetPrograms()
+	}
 	if err := w.limitFileSize(); err != nil {
 		return err
 	}
@@ -220,6 +229,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	if op.quota != nil {
 		quotaBefore = *op.quota
 	}
+	op.temporary = w.temporary
 	results, err := w.runAtomically(op, left)
 	// A panic or an exceeded quota ends the leader's trial run, and all of its changes are discarded.
 	// Return at once, without restoring the changes of the earlier records.
@@ -238,7 +248,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		}
 		repeated := w.repeated
 		err := w.reconnect()
-		w.repeated = repeated
+		w.repeated, w.temporary = repeated, op.temporary
 		if err != nil {
 			return execResult{}, nil, err
 		}
@@ -254,6 +264,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	op.shared, op.quota = nil, nil // If the record has to be repeated, it gets a fresh budget.
 	op.approved = op.format >= record.FormatScheduled
 	op.cost = before.steps - left.steps
+	op.fingerprint = results.fingerprint(&op)
 	w.done = append(w.done, op)
 	return results, nil, nil
 }
@@ -379,9 +390,9 @@ func (w *writer) setFormat(op operation) {
 	if w.format != op.format {
 		w.format = op.format
 		w.log.invalidate()
-		w.c.clearCache()
-		w.c.host.expireModulePrograms()
+		w.c.forgetPrograms()
 	}
+	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
 	if w.captures() {
 		w.log.begin(op)
 	}
@@ -436,7 +447,7 @@ func (w *writer) reloadSchema() error {
 	w.schema = false
 	w.c.clearCache()
 	w.log.invalidate()
-	return w.c.exec("PRAGMA writable_schema=RESET")
+	return w.c.exec(sqlReloadSchema)
 }
 
 func (w *writer) close() error { return w.c.close() }
