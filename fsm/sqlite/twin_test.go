@@ -96,6 +96,7 @@ type twin struct {
 	forgets  bool // true if the caches are cleared before each record
 	change   record.Change
 	answered strings.Builder
+	refusals []string // the messages of the refused records
 }
 
 func openTwin(t *testing.T, path string, forgets bool) *twin {
@@ -130,6 +131,9 @@ func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	}
 	res, err := w.runner.Exec(&w.change, index, record.Encode(x))
 	w.must(err)
+	if res.Fault != nil {
+		w.refusals = append(w.refusals, res.Fault.Message)
+	}
 	fmt.Fprintf(&w.answered, " %v %x\n", res.Fault, record.Chain(0, res.Append(nil)))
 	_, err = record.DecodeResult(res.Append(nil))
 	w.must(err)
@@ -142,6 +146,30 @@ func (w *twin) script(index uint64, sql string) {
 	x := &record.SQLExec{Script: true, Statements: statements}
 	w.must(syntax.Plan(x, true))
 	w.exec(index, x, false)
+}
+
+// entry applies an entry that consists of one script.
+func (w *twin) entry(index uint64, sql string) {
+	w.begin(index)
+	w.script(index, sql)
+	w.end(index)
+}
+
+// compareTwins runs a history on a store that keeps its connection and on a store that does not. Both must have the
+// same results and data. Equal refusals prove little, so the caller states how many records are refused.
+func compareTwins(t *testing.T, refusals int, history func(*twin)) {
+	t.Helper()
+	steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
+	for _, w := range []*twin{steady, forgetful} {
+		history(w)
+		w.digest()
+	}
+	if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
+		t.Errorf("with caches:\n%s\nwithout:\n%s", want, got)
+	}
+	if len(steady.refusals) != refusals {
+		t.Errorf("the refusals are %q, want %d", steady.refusals, refusals)
+	}
 }
 
 // query runs a query on the writing connection, as the leader does within a client's transaction. The twin that
@@ -183,6 +211,9 @@ func (w *twin) apply(index uint64, rng *rand.Rand) string {
 	w.begin(index)
 	for i := 0; index == 1 && i < len(twinSchema); i++ {
 		w.exec(index, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(twinSchema[i])}}}, false)
+	}
+	if index == 1 && len(w.refusals) > 0 {
+		w.t.Fatalf("the schema is refused: %q", w.refusals)
 	}
 	for range 1 + rng.IntN(6) {
 		undone := rng.IntN(8) == 0
@@ -244,7 +275,10 @@ func TestTwinWithoutCaches(t *testing.T) {
 // that has run the earlier records.
 func TestTwinAfterRestart(t *testing.T) {
 	t.Parallel()
-	const fails = "; SELECT abs(-9223372036854775808)"
+	const (
+		refused = " -- refused" // marks the scripts that must be refused; all other scripts must succeed
+		fails   = "; SELECT abs(-9223372036854775808)" + refused
+	)
 	// These foreign keys make the internal statements of a virtual table fail to compile.
 	const (
 		textChild  = "CREATE TABLE d(x REFERENCES f_data ON DELETE CASCADE, y REFERENCES absent)"
@@ -256,7 +290,7 @@ func TestTwinAfterRestart(t *testing.T) {
 		rebuild    = "INSERT INTO g(g) VALUES('rebuild')"
 	)
 	for _, history := range [][]string{
-		{"DELETE FROM f_data"},
+		{"DELETE FROM f_data" + refused},
 		{"INSERT INTO f(f, rank) VALUES('pgsz', 64)", "INSERT INTO f(f) VALUES('rebuild')"},
 		{"INSERT INTO f(f, rank) VALUES('secure-delete', 1)" + fails, "DELETE FROM f WHERE rowid = 1"},
 		{"INSERT INTO f(f, rank) VALUES('rank', 'bm25(9)')" + fails, "SELECT rank FROM f('a')"},
@@ -267,8 +301,8 @@ func TestTwinAfterRestart(t *testing.T) {
 		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1)", "INSERT INTO g VALUES(NULL)" + fails, "INSERT INTO g VALUES('a')"},
 		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1); CREATE TABLE h(x); CREATE TRIGGER t AFTER INSERT ON h BEGIN INSERT INTO g VALUES(NULL); END",
 			"INSERT INTO h VALUES(1)", "INSERT INTO g VALUES('a')"},
-		{textChild, "PRAGMA foreign_keys=OFF; INSERT INTO f VALUES('a')", "INSERT INTO f VALUES('a')"},
-		{"INSERT INTO f VALUES('a')", textChild + "; INSERT INTO f VALUES('a')"},
+		{textChild, "PRAGMA foreign_keys=OFF; INSERT INTO f VALUES('a')", "INSERT INTO f VALUES('a')" + refused},
+		{"INSERT INTO f VALUES('a')", textChild + "; INSERT INTO f VALUES('a')" + refused},
 		{boxes, boxChild, "PRAGMA foreign_keys=OFF; " + countBoxes + "; PRAGMA foreign_keys=ON; " + countBoxes, countBoxes},
 		{boxes, boxChild, "PRAGMA foreign_keys=OFF; " + countBoxes, countBoxes},
 		{boxes + "; INSERT INTO r VALUES(1, 2, 2), (2, 1, 1); INSERT INTO n SELECT value FROM generate_series(1, 2000)", countBoxes,
@@ -277,32 +311,29 @@ func TestTwinAfterRestart(t *testing.T) {
 		{boxes, countBoxes, "CREATE TABLE d(x REFERENCES r_node ON DELETE CASCADE, y REFERENCES _kissvdb); " + countBoxes},
 		{boxes, countBoxes, boxChild + "; " + countBoxes},
 		{boxes, countBoxes, "CREATE TABLE t AS SELECT m.name FROM r RIGHT JOIN sqlite_master m"},
-		{external, rebuild, "DROP TABLE c; " + rebuild},
+		{external, rebuild, "DROP TABLE c; " + rebuild + refused},
 		{"SELECT * FROM f", "CREATE TABLE t AS SELECT m.name FROM f, sqlite_master m"},
-		{external, rebuild, "SELECT x FROM g('a')", "DROP TABLE c; " + selfView + "; DELETE FROM g WHERE g MATCH 'a'"},
+		{external, rebuild, "SELECT x FROM g('a')", "DROP TABLE c; " + selfView + "; DELETE FROM g WHERE g MATCH 'a'" + refused},
 		{external, rebuild, "DROP TABLE c; CREATE VIEW c AS SELECT rowid, x FROM h; CREATE VIEW w AS SELECT rowid, 'a' AS x FROM g('a'); " +
-			"CREATE VIRTUAL TABLE h USING fts5(x, content=w)", "SELECT x FROM h", "SELECT x FROM g"},
-		{external, rebuild + fails, "DROP TABLE c; " + rebuild},
-		{external, rebuild, "DROP TABLE c; INSERT INTO g(g, rank) VALUES('integrity-check', 1)"},
-		{external, rebuild, "SELECT highlight(g, 0, '', '') FROM g('a')", "DROP TABLE c; SELECT highlight(g, 0, '', '') FROM g('a')"},
+			"CREATE VIRTUAL TABLE h USING fts5(x, content=w)", "SELECT x FROM h", "SELECT x FROM g" + refused},
+		{external, rebuild + fails, "DROP TABLE c; " + rebuild + refused},
+		{external, rebuild, "DROP TABLE c; INSERT INTO g(g, rank) VALUES('integrity-check', 1)" + refused},
+		{external, rebuild, "SELECT highlight(g, 0, '', '') FROM g('a')", "DROP TABLE c; SELECT highlight(g, 0, '', '') FROM g('a')" + refused},
 		{external, rebuild, "UPDATE g SET x = 'a'", "DROP TABLE c; REPLACE INTO g(rowid, x) VALUES(1, 'b')"},
 		{external + "; " + rebuild,
-			"SELECT x FROM g('a'); SELECT x FROM g", "DROP TABLE c; SELECT x FROM g('a')", "SELECT x FROM g", "DROP TABLE c; SELECT x FROM g",
-			"DELETE FROM g WHERE rowid = 1", "DROP TABLE c; DELETE FROM g WHERE rowid = 1"},
+			"SELECT x FROM g('a'); SELECT x FROM g", "DROP TABLE c; SELECT x FROM g('a')" + refused, "SELECT x FROM g", "DROP TABLE c; SELECT x FROM g" + refused,
+			"DELETE FROM g WHERE rowid = 1", "DROP TABLE c; DELETE FROM g WHERE rowid = 1" + refused},
 	} {
-		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
 		history = append([]string{"CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('a'), ('b'), ('c')"}, history...)
-		for _, w := range []*twin{steady, forgetful} {
+		compareTwins(t, strings.Count(strings.Join(history, ""), refused), func(w *twin) {
 			for i, script := range history {
-				w.begin(uint64(i + 1))
-				w.script(uint64(i+1), script)
-				w.end(uint64(i + 1))
+				before := len(w.refusals)
+				w.entry(uint64(i+1), script)
+				if got := w.refusals[before:]; len(got) != strings.Count(script, refused) {
+					t.Errorf("the refusals of script %d of %q are %q", i, history[1:], got)
+				}
 			}
-			w.digest()
-		}
-		if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
-			t.Errorf("%q with caches:\n%s\nwithout:\n%s", history[1:], want, got)
-		}
+		})
 	}
 }
 
@@ -332,11 +363,8 @@ func TestTwinAfterOtherRules(t *testing.T) {
 		"fts5 name":      {schema: "CREATE VIRTUAL TABLE pragma USING fts5(x)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES('a')"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
-			for _, w := range []*twin{steady, forgetful} {
-				w.begin(1)
-				w.script(1, "CREATE TABLE o(x); "+c.schema)
-				w.end(1)
+			compareTwins(t, 0, func(w *twin) {
+				w.entry(1, "CREATE TABLE o(x); "+c.schema)
 
 				w.begin(2)
 				if c.oldRecord != "" {
@@ -352,11 +380,7 @@ func TestTwinAfterOtherRules(t *testing.T) {
 				}
 				w.script(3, c.write)
 				w.end(3)
-				w.digest()
-			}
-			if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
-				t.Errorf("with caches:\n%s\nwithout:\n%s", want, got)
-			}
+			})
 		})
 	}
 }
