@@ -229,4 +229,8 @@ const (
 	// FormatCheckedRepeats is the format from which a record that runs again after a rollback must have the same
 	// result as before.
 	FormatCheckedRepeats = 13
+
+	// FormatSeparateRandomness is the format from which the row ids and column names that SQLite picks at random do
+	// not depend on which other random numbers the connection has drawn.
+	FormatSeparateRandomness = 13
 )

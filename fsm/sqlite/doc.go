@@ -26,7 +26,7 @@
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go                results of a script; foreign keys
-//	host.go, scratch.go                          deterministic time, randomness and temporary files
+//	host.go, random.go, scratch.go               deterministic time, randomness and temporary files
 //	limits.go, work.go, meter.go                 the accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
@@ -51,7 +51,9 @@
 //
 //  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses (host.go;
 //     TestDeterminism, and host.verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
-//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction.
+//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction. Only two callers of
+//     sqlite3_randomness affect results, and two of their local variables are at fixed offsets (random.go;
+//     TestColumnNamesNeverChange, TestRowIDsIgnoreTheWAL).
 //  2. No other SQL function reads from the machine (host.functions; TestReviewed).
 //  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
 //     (host.go; host.verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
@@ -75,7 +77,8 @@
 //     TestChangesOfCachedStatements, TestRootPageIsHidden). It sees the column that an UPDATE sets just before
 //     the columns of its condition (TestDropMovesRootPages).
 //  11. The schema's list of tables, its flags, and the masks by which a statement is compiled again are at fixed
-//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites).
+//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites). A statement that SQLite has not
+//     compiled again has a plan for all parameter values (statementcache.go; TestWriteIsPlannedForItsValues).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
 //     (filehooks.go; TestFileHooks).
 //  13. The WAL, its index and the page checksums have their documented layouts (image.go; TestSnapshotDuringWrites,

@@ -62,7 +62,6 @@ const (
 
 	zoneReplaced = 161672 // sqlite3Config.bLocaltimeFault
 	zoneFunction = 161676 // sqlite3Config.xAltLocaltime
-	randomSeed   = 161688 // sqlite3Config.iPrngSeed; zero means a seed from the OS
 
 	dbFlags       = 32  // sqlite3.flags
 	lastChanges   = 104 // sqlite3.nChange
@@ -144,16 +143,6 @@ func (h *host) suspend(flag uint32) (resume func()) {
 	return func() { h.put32(at, h.get32(at)|before) }
 }
 
-// engineRandom returns a random number from the engine.
-func (h *host) engineRandom(seed uint64) uint32 {
-	out := h.env.Xsqlite3_malloc(4)
-	defer h.env.Xsqlite3_free(out)
-	h.reseed(seed)
-	defer h.unseed()
-	h.env.Xsqlite3_randomness(4, out)
-	return h.get32(uint32(out))
-}
-
 // Xsqlite3_extension_init is called by the engine to load an extension.
 func (h *host) Xsqlite3_extension_init(db, _, _ int32) int32 {
 	vfs := h.pointer(db, fcntlVFSPointer)
@@ -168,7 +157,7 @@ func (h *host) Xsqlite3_extension_init(db, _, _ int32) int32 {
 	})
 	h.put32(zoneReplaced, 1)
 	h.db = db
-	if !h.hookFiles(vfs) {
+	if !h.hookFiles(vfs) || !h.hookRandomness(vfs) {
 		return resultError
 	}
 	return 0
@@ -188,38 +177,6 @@ func (h *host) replace(at uint32, fn any) {
 	table := h.env.X__indirect_function_table()
 	*table = append(*table, fn)
 	h.put32(at, uint32(len(*table)-1))
-}
-
-// reseed seeds the random numbers of statements and of the engine.
-func (h *host) reseed(seed uint64) {
-	h.seed = seed
-	h.put32(randomSeed, uint32(seed)|1)
-	h.env.Xsqlite3_randomness(0, 0)
-}
-
-// unseed makes the engine seed itself from the operating system again, because its file handling needs real
-// randomness.
-func (h *host) unseed() {
-	h.put32(randomSeed, 0)
-	h.env.Xsqlite3_randomness(0, 0)
-}
-
-// random returns a random number (SplitMix64).
-func (h *host) random() uint64 {
-	h.draws++
-	h.seed += 0x9e3779b97f4a7c15
-	z := h.seed
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
-}
-
-func (h *host) fill(b []byte) {
-	var word [8]byte
-	for len(b) > 0 {
-		binary.LittleEndian.PutUint64(word[:], h.random())
-		b = b[copy(b, word[:]):]
-	}
 }
 
 // putTime writes t as a C struct tm.

@@ -36,7 +36,12 @@ func functionName(entry any) string {
 	if entry == nil || reflect.TypeOf(entry).Kind() != reflect.Func {
 		return ""
 	}
-	name := runtime.FuncForPC(reflect.ValueOf(entry).Pointer()).Name()
+	return functionAt(reflect.ValueOf(entry).Pointer())
+}
+
+// functionAt is like functionName, but takes the address of an instruction in the function.
+func functionAt(pc uintptr) string {
+	name := runtime.FuncForPC(pc).Name()
 	return strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm")
 }
 

@@ -22,8 +22,7 @@ const (
 // registerModules adds FTS5 and the R*Tree to the connection. It uses a fixed random seed, because FTS5 draws a
 // random prefix for the values of fts5_locale(), and that prefix has to be the same in all connections.
 func (c *conn) registerModules() error {
-	c.host.reseed(0)
-	defer c.host.unseed()
+	defer c.host.shareGenerator(0)()
 	c.host.modulePrograms = map[uint32]bool{}
 	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, c: c}) }
 	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, c: c}) }

@@ -151,7 +151,6 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 		}
 		return res, err
 	}
-	c.host.unseed()
 	c.host.expireModulePrograms()
 	return res, err
 }

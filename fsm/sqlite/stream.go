@@ -137,7 +137,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	}
 	c.scratch.unlimited = left.lifted && c.scratch.path != ""
 	defer func() { c.scratch.unlimited = false }()
-	c.host.reseed(rand.Uint64())
+	c.host.seed = rand.Uint64()
 	// Keep the authorizer active, because table-valued pragma functions are compiled only when they run.
 	c.authorizer.begin("")
 	defer c.authorizer.end()

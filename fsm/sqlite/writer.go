@@ -293,11 +293,14 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 // run runs the statements of a record.
 func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
-	c.host.now = op.now
-	c.host.reseed(op.seed)
-	defer c.host.unseed()
+	c.host.now, c.host.seed = op.now, op.seed
+	if op.format < record.FormatSeparateRandomness {
+		defer c.host.shareGenerator(op.seed)()
+	}
 	c.setCounters(op.counters)
-	w.setFormat(op)
+	if err := w.setFormat(op); err != nil {
+		return execResult{}, err
+	}
 	defer w.log.end()
 	if op.format >= record.FormatSQLLimits {
 		if err := w.limitFileSize(); err != nil {
@@ -386,16 +389,23 @@ func (w *writer) endRecord(op operation, err error) error {
 
 // setFormat switches the writer to the record format of op, and starts capturing changes. A change of
 // format clears the caches, because the format affects how statements are compiled.
-func (w *writer) setFormat(op operation) {
+func (w *writer) setFormat(op operation) error {
 	if w.format != op.format {
 		w.format = op.format
 		w.log.invalidate()
 		w.c.forgetPrograms()
 	}
+	if w.c.host.keepsHistory && op.format >= record.FormatSeparateRandomness {
+		// An older record may have given random names to the columns of a view.
+		if err := w.forgetViewColumns(); err != nil {
+			return err
+		}
+	}
 	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
 	if w.captures() {
 		w.log.begin(op)
 	}
+	return nil
 }
 
 // captures reports whether the row changes of the current record are captured.

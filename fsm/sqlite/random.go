@@ -1,0 +1,98 @@
+package sqlite
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"runtime"
+)
+
+// SQLite has one random number generator for three purposes, which must not share any state:
+//
+//   - The row ids of a table that contains the largest row id must be the same on all nodes. They are derived
+//     from the record's seed, like the results of random().
+//   - If more than five columns of a view or subquery have the same name, the later columns get a random suffix. A
+//     connection caches the columns of a view, so the suffix is derived only from the position of the column.
+//   - The salts of the WAL and of journals are drawn at different moments on each node, and come from the
+//     operating system.
+//
+// The host therefore makes the generator ask for a new key for each number, and chooses the key by the purpose.
+
+// Addresses and offsets of the engine.
+const (
+	randomSeed    = 161688 // sqlite3Config.iPrngSeed; zero makes the generator ask the VFS for its key
+	vfsRandomness = 56     // sqlite3_vfs.xRandomness
+	generatorKey  = 16     // the key in sqlite3PrngType, whose first word is zero until the generator has a key
+
+	// These local variables of sqlite3ColumnsFromExprList are relative to the stack pointer of sqlite3_randomness.
+	localColumns = 64 + 32 // ht.count, the number of columns that have been named
+	localSuffix  = 64 + 44 // cnt, the suffix that was tried last
+)
+
+// hookRandomness replaces the source of the generator's keys. It returns false if that source has an unexpected type.
+func (h *host) hookRandomness(vfs uint32) bool {
+	type randomnessFunc = func(vfs, n, out int32) int32
+	h.resetGenerator(0)
+	return wrap(h, vfs+vfsRandomness, func(randomnessFunc) randomnessFunc {
+		return func(_, n, out int32) int32 {
+			var caller [1]uintptr
+			runtime.Callers(3, caller[:]) // Skip Callers, this function and sqlite3_randomness.
+			h.fillKey(h.env.Buf[uint32(out):][:n], functionAt(caller[0]-1))
+			h.put32(uint32(out)-generatorKey, 0)
+			return n
+		}
+	})
+}
+
+// fillKey computes the key of the random number that the named function of the engine is drawing.
+func (h *host) fillKey(key []byte, caller string) {
+	switch caller {
+	case "_sqlite3VdbeExec":
+		h.fill(key)
+	case "_sqlite3ColumnsFromExprList":
+		frame := uint32(*h.env.X__stack_pointer())
+		clear(key)
+		binary.LittleEndian.PutUint32(key, h.get32(frame+localColumns))
+		binary.LittleEndian.PutUint32(key[4:], h.get32(frame+localSuffix))
+	default:
+		rand.Read(key)
+	}
+}
+
+// shareGenerator makes the engine draw the numbers for all purposes from one sequence with the given seed, until
+// restore is called. Records before record.FormatSeparateRandomness run that way.
+func (h *host) shareGenerator(seed uint64) (restore func()) {
+	h.resetGenerator(uint32(seed) | 1)
+	return func() { h.resetGenerator(0) }
+}
+
+func (h *host) resetGenerator(seed uint32) {
+	h.put32(randomSeed, seed)
+	h.env.Xsqlite3_randomness(0, 0)
+}
+
+// engineRandom returns the first number of the engine's sequence for the given seed.
+func (h *host) engineRandom(seed uint64) uint32 {
+	out := h.env.Xsqlite3_malloc(4)
+	defer h.env.Xsqlite3_free(out)
+	defer h.shareGenerator(seed)()
+	h.env.Xsqlite3_randomness(4, out)
+	return h.get32(uint32(out))
+}
+
+// random returns a random number (SplitMix64).
+func (h *host) random() uint64 {
+	h.draws++
+	h.seed += 0x9e3779b97f4a7c15
+	z := h.seed
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return z ^ z>>31
+}
+
+func (h *host) fill(b []byte) {
+	var word [8]byte
+	for len(b) > 0 {
+		binary.LittleEndian.PutUint64(word[:], h.random())
+		b = b[copy(b, word[:]):]
+	}
+}
