@@ -233,4 +233,8 @@ const (
 	// FormatSeparateRandomness is the format from which the row ids and column names that SQLite picks at random do
 	// not depend on which other random numbers the connection has drawn.
 	FormatSeparateRandomness = 13
+
+	// FormatPortableModules is the format from which full-text scores and computed polygons are the same on all
+	// types of processors.
+	FormatPortableModules = 13
 )

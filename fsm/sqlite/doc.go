@@ -27,6 +27,7 @@
 //	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go                results of a script; foreign keys
 //	host.go, random.go, scratch.go               deterministic time, randomness and temporary files
+//	portable.go                                  scores and polygons that are equal on all processors
 //	limits.go, work.go, meter.go                 the accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
@@ -54,7 +55,8 @@
 //     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction. Only two callers of
 //     sqlite3_randomness affect results, and two of their local variables are at fixed offsets (random.go;
 //     TestColumnNamesNeverChange, TestRowIDsIgnoreTheWAL).
-//  2. No other SQL function reads from the machine (host.functions; TestReviewed).
+//  2. No other SQL function reads from the machine (host.functions; TestReviewed). Of the modules' functions, only
+//     bm25 calls the C library's mathematics, and its weights are at a fixed offset (portable.go; TestModulesPortable).
 //  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
 //     (host.go; host.verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
 //  4. A savepoint makes virtual tables write what they have buffered, so that the commit cannot fail

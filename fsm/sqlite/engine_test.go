@@ -53,7 +53,7 @@ func engineFunctions(t *testing.T) map[string]string {
 func TestEngineNames(t *testing.T) {
 	t.Parallel()
 	types := engineFunctions(t)
-	for _, file := range []string{"meter.go", "work.go", "hiddenwork.go", "fulltext.go", "modules.go", "recursion.go", "rowdigest.go"} {
+	for _, file := range []string{"meter.go", "work.go", "hiddenwork.go", "fulltext.go", "modules.go", "recursion.go", "rowdigest.go", "portable.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)

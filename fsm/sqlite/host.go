@@ -31,6 +31,9 @@ type host struct {
 	// keepsHistory is true if this is the writing connection, and its last record was older than
 	// record.FormatFreshStatements.
 	keepsHistory bool
+	// nativeFloats is like keepsHistory, but for record.FormatPortableModules.
+	nativeFloats bool
+	phraseCounts phraseCounts // see portableScores
 
 	meter         meter // counts the work of SQL functions
 	shrinking     bool  // true if the connection writes to an auto-vacuum file

@@ -15,6 +15,7 @@ const resultInterrupt = 9
 func (h *host) wrapFunctions() {
 	wrappers := []func(name string, entry any) any{
 		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
+		h.portableScores, h.portablePolygons,
 	}
 	h.stopMeter()
 	table := *h.env.X__indirect_function_table()

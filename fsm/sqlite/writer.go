@@ -402,6 +402,7 @@ func (w *writer) setFormat(op operation) error {
 		}
 	}
 	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
+	w.c.host.nativeFloats = op.format < record.FormatPortableModules
 	if w.captures() {
 		w.log.begin(op)
 	}

@@ -155,6 +155,9 @@ func atan2(y, x float64) float64 {
 // and similar functions equal x.
 const tiny = 1e-8
 
+// Ln returns the natural logarithm of x.
+func Ln(x float64) float64 { return double{hi: x}.logTo(one()) }
+
 // logTo returns the logarithm of x to a base whose natural logarithm is given.
 func (x double) logTo(base double) float64 {
 	if !(x.hi > 0) || math.IsInf(x.hi, 1) {
@@ -253,7 +256,7 @@ func complement(x float64) float64 { return sum(1, x).mul(sum(1, -x)).sqrt().hi 
 func mathFunctions() map[string]func(x float64) float64 {
 	return map[string]func(x float64) float64{
 		"exp":   func(x float64) float64 { return exp(double{hi: x}) },
-		"ln":    func(x float64) float64 { return double{hi: x}.logTo(one()) },
+		"ln":    Ln,
 		"log":   func(x float64) float64 { return double{hi: x}.logTo(ln10()) },
 		"log10": func(x float64) float64 { return double{hi: x}.logTo(ln10()) },
 		"log2":  func(x float64) float64 { return double{hi: x}.logTo(ln2()) },
