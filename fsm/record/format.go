@@ -237,4 +237,8 @@ const (
 	// FormatPortableModules is the format from which full-text scores and computed polygons are the same on all
 	// types of processors.
 	FormatPortableModules = 13
+
+	// FormatSchemaStamps is the format from which SQLChanges.Digest covers the definitions that CREATE and ALTER
+	// have written.
+	FormatSchemaStamps = 13
 )

@@ -51,6 +51,7 @@ type authorizer struct {
 	// name is moved to the list a.alters.
 	created string
 	creates string       // the table or virtual table that the statement creates
+	defines string       // the table, index, view or trigger that the statement creates
 	drops   bool         // the statement drops the table alters[0]
 	reason  *fault.Error // the reason why the statement was denied
 }
@@ -58,7 +59,7 @@ type authorizer struct {
 func (a *authorizer) begin(sql string) {
 	a.sql = sql
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
-	a.temporary, a.listsTables = false, false
+	a.temporary, a.listsTables, a.defines = false, false, ""
 	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
@@ -178,8 +179,10 @@ func (a *authorizer) authorize(
 	case sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
 		a.schema = a.schema || strings.HasPrefix(strings.ToLower(name3rd), "sqlite_stat")
 	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TRIGGER,
-		sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_VTABLE,
-		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER,
+		sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_VTABLE:
+		a.defines = cmp.Or(a.defines, name3rd) // The later names belong to SQLite's own tables and indexes.
+		fallthrough
+	case sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER,
 		sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
 		sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_ANALYZE:
 		if schema == tempSchema {

@@ -53,6 +53,7 @@ type statement struct {
 	writes      []string // tables whose rows may change, including through triggers and foreign keys
 	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
 	creates     string   // the table that the statement creates
+	defines     string   // the table, index, view or trigger that the statement creates
 	drops       bool     // the statement drops the table alters[0]
 	temporary   bool     // the statement creates, changes or drops a temporary object
 	once        bool     // the statement must not be cached
@@ -244,7 +245,7 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 	s := &statement{
 		Stmt: stmt, program: programOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
-		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables,
+		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables, defines: a.defines,
 	}
 	if readsCatalog {
 		c.host.keepPlan(s.program)

@@ -4,6 +4,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // An SQL event identifies the changed rows, but omits their values. So that nodes can still compare the
@@ -87,7 +88,23 @@ func (h *host) valueAt(value uint32) record.SQLValue {
 // digestTable adds all rows of table to the digest. It is used after CREATE TABLE AS, whose rows the
 // preupdate hook does not report.
 func (l *changeLog) digestTable(table string) error {
-	return l.c.queryEach("SELECT * FROM main."+sqlite3.QuoteIdentifier(table), func(s *sqlite3.Stmt) error {
+	return l.digestQuery("SELECT * FROM main." + sqlite3.QuoteIdentifier(table))
+}
+
+// digestSchema adds the definitions that s may have written to the digest.
+func (l *changeLog) digestSchema(s *statement) error {
+	const definitions = "SELECT type, name, tbl_name, sql FROM main.sqlite_schema WHERE "
+	switch {
+	case syntax.FirstWord(s.SQL()) == "ALTER": // SQLite also rewrites the objects that refer to the table.
+		return l.digestQuery(definitions + "tbl_name <> " + sqlite3.Quote(replayTable))
+	case s.defines != "":
+		return l.digestQuery(definitions + "name = " + sqlite3.Quote(s.defines))
+	}
+	return nil
+}
+
+func (l *changeLog) digestQuery(sql string) error {
+	return l.c.queryEach(sql, func(s *sqlite3.Stmt) error {
 		row := l.encodedRow[:0]
 		for column := range s.ColumnCount() {
 			row = record.AppendSQLValue(row, borrowValue(s.ColumnValue(column)))

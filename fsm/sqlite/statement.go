@@ -53,6 +53,9 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if err = w.account(s, left, err); err == nil && w.captures() {
 		err = w.log.finish(s)
 	}
+	if err == nil && s.schema && op.format >= record.FormatSchemaStamps {
+		err = w.log.digestSchema(s)
+	}
 	if err == nil && s.schema && op.format >= record.FormatFreshViews {
 		err = w.forgetViewColumns()
 	}
