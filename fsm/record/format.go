@@ -242,3 +242,10 @@ const (
 	// have written.
 	FormatSchemaStamps = 13
 )
+
+// Format 13 also changes the check of foreign keys.
+const (
+	// FormatOrphans is the format from which PRAGMA foreign_keys=UNCHECKED lets a transaction store rows that
+	// violate a foreign key. Later transactions that turn foreign keys off may keep those rows.
+	FormatOrphans = 13
+)

@@ -41,8 +41,8 @@ type SQLStatement struct {
 }
 
 // SQLAction is the effect of a statement in a script. Statements that SQLite ignores or
-// rejects inside a transaction are not run; their text is only kept for counting and for
-// error messages. The numbers must not change.
+// rejects inside a transaction are not run; their text is kept for counting, for error messages
+// and for FormatOrphans. The numbers must not change.
 type SQLAction uint8
 
 // The actions of statements in a script.
@@ -50,7 +50,7 @@ const (
 	SQLRun  SQLAction = 0
 	SQLSkip SQLAction = 1 // does nothing
 	// SQLForeignKeysOff turns off foreign key enforcement for the following statements. The record is
-	// refused if a violation remains at its end.
+	// refused if a violation remains at its end, except as FormatOrphans allows.
 	SQLForeignKeysOff  SQLAction = 2
 	SQLForeignKeysOn   SQLAction = 3
 	SQLDeferForeignKey SQLAction = 4 // defers foreign key checks to the end of the record

@@ -8,7 +8,7 @@
 // file.
 //
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
-//	runner.go                                    the records of one request
+//	runner.go, operation.go                      the records of one request; one record
 //	statement.go, fulltext.go, views.go          one statement of a record
 //	modules.go, recursion.go                     virtual tables that behave alike on old and new connections
 //	failure.go, filehooks.go                     which errors are refusals, and which stop the node
@@ -25,7 +25,7 @@
 //	replaylog.go                                 which entries the file contains, and their results
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed
-//	scriptexec.go, foreignkeys.go                results of a script; foreign keys
+//	scriptexec.go, foreignkeys.go, orphans.go    results of a script; foreign keys
 //	host.go, random.go, scratch.go               deterministic time, randomness and temporary files
 //	portable.go                                  scores and polygons that are equal on all processors
 //	limits.go, work.go, meter.go                 the accounting of a statement's work

@@ -21,25 +21,42 @@ const maxViolations = 5
 // foreignKeys holds the foreign key settings that a client has changed. They last until the end of the
 // record or, for a transaction that spans entries, until the end of that transaction.
 type foreignKeys struct {
-	off      bool
-	wereOff  bool
-	deferred bool
+	off          bool
+	wereOff      bool
+	deferred     bool
+	keepsOrphans bool // true after PRAGMA foreign_keys=UNCHECKED
 }
 
-// perform carries out action, which stands in for a statement that is not passed to SQLite, such as PRAGMA
-// foreign_keys.
-func (w *writer) perform(action record.SQLAction) error {
+// perform carries out the action of x, a statement that is not passed to SQLite, such as PRAGMA foreign_keys.
+func (w *writer) perform(x *record.SQLStatement) error {
 	keys := &w.keys
-	switch action {
-	case record.SQLForeignKeysOff, record.SQLForeignKeysOn:
-		keys.off = action == record.SQLForeignKeysOff
-		keys.wereOff = keys.wereOff || keys.off
-		return w.enforceForeignKeys(!keys.off)
+	switch x.Action {
+	case record.SQLForeignKeysOff:
+		return w.turnForeignKeysOff(string(x.SQL))
+	case record.SQLForeignKeysOn:
+		keys.off = false
+		return w.enforceForeignKeys(true)
 	case record.SQLDeferForeignKey:
 		keys.deferred = true
 		return w.c.db.Exec("PRAGMA defer_foreign_keys=1")
 	}
 	return nil
+}
+
+// turnForeignKeysOff carries out the given PRAGMA foreign_keys.
+func (w *writer) turnForeignKeysOff(pragma string) error {
+	keys := &w.keys
+	switch {
+	case w.format < record.FormatOrphans:
+	case syntax.KeepsOrphans(pragma):
+		keys.keepsOrphans = true
+	case !keys.wereOff:
+		if err := w.noteOrphans(); err != nil {
+			return err
+		}
+	}
+	keys.off, keys.wereOff = true, true
+	return w.enforceForeignKeys(false)
 }
 
 // enforceForeignKeys turns foreign key enforcement on or off. Unlike PRAGMA foreign_keys, it works inside a
@@ -53,7 +70,7 @@ func (w *writer) enforceForeignKeys(on bool) error {
 // resetForeignKeys resets the foreign key settings.
 func (w *writer) resetForeignKeys() (err error) {
 	keys := w.keys
-	w.keys = foreignKeys{}
+	w.keys, w.orphans = foreignKeys{}, nil
 	if keys.off {
 		err = w.enforceForeignKeys(true)
 	}
@@ -80,6 +97,12 @@ func (w *writer) checkForeignKeys(format uint64) error {
 			if err := w.checkReplayLogChildren(); err != nil {
 				return err
 			}
+		}
+		switch {
+		case w.keys.keepsOrphans:
+			return nil
+		case w.orphans != nil:
+			return w.checkOrphans()
 		}
 		return w.checkAllRows()
 	})

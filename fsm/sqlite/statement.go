@@ -22,7 +22,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	if x.Action == record.SQLRun {
 		res, err = w.runStatement(op, index, left)
 	} else {
-		err = w.perform(x.Action)
+		err = w.perform(x)
 	}
 	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
 		err = fault.New(fault.RowsMismatch,

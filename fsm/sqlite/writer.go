@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/durable"
-	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (
@@ -55,8 +53,9 @@ type writer struct {
 	marked    bool        // true once the savepoint at w.mark exists in SQLite, where it is created lazily
 	schema    bool        // the current entry has changed the schema
 	keys      foreignKeys
-	temporary bool   // the current transaction may have temporary objects
-	format    uint64 // the record format of the last record
+	orphans   []tableOrphans // the counts of noteOrphans, or nil if there were no orphans
+	temporary bool           // the current transaction may have temporary objects
+	format    uint64         // the record format of the last record
 
 	temporaryPages int            // the page limit for temporary objects that useTemporary has set
 	approved       bool           // true while liftLimits is in effect
@@ -77,28 +76,6 @@ type writer struct {
 	// large is true if the current entry commits a transaction that has run in the background.
 	// writer.commit resets it to false if fewer than largePages pages were written.
 	large bool
-}
-
-// operation is a record with everything that its result depends on.
-type operation struct {
-	x        *record.SQLExec
-	limits   record.SQLLimits
-	format   uint64   // the record format under which the record runs
-	counters counters // the connection's counters before the first statement
-	now      int64    // the store's time in Unix ms
-	seed     uint64   // the seed for the record's random numbers
-	shared   *budget  // a budget shared with other records, or nil
-	quota    *quota   // the step quota, or nil if there is none
-	// approved is true if some node has already run the record within the cost limits, so that these limits
-	// are not enforced again.
-	approved bool
-	open     bool // true if the transaction continues, so foreign keys are checked later
-	cost     int  // the number of steps that the record took
-	// temporary is the value of writer.temporary before the record, and fingerprint is a hash of what the record
-	// has returned and written. Both are set once the record has succeeded.
-	temporary   bool
-	fingerprint uint64
-	control     string // the statement of writer.control; if it is set, all other fields are unused
 }
 
 const (
@@ -150,7 +127,8 @@ func (w *writer) tryConnect() error {
 		return nil
 	})
 	c.host.written = func(page uint32) { w.uncommitted.Add(page - 1) }
-	w.c, w.maxPages, w.log, w.keys = c, 0, &changeLog{c: c}, foreignKeys{}
+	w.c, w.maxPages, w.log = c, 0, &changeLog{c: c}
+	w.keys, w.orphans = foreignKeys{}, nil
 	c.host.mayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.updated = w.log.digestUpdate
 	return w.begin()
@@ -203,214 +181,6 @@ func (w *writer) setMaxPages(limit int64) error {
 	}
 	return nil
 }
-
-// exec runs a record. If a statement is refused, the record has no effect, and the fault says why. An error
-// means that this machine has failed.
-func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
-	if w.repeated > maxRepeated && op.format < record.FormatScheduled {
-		return execResult{}, errOverloaded(), nil
-	}
-	return w.tryExec(op, false)
-}
-
-// tryExec runs a record. If the engine panics, it retries once on a new connection. The parameter fresh is
-// true if the connection is already new, in which case there is no retry.
-func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
-	left := op.shared
-	if left == nil {
-		left = w.recordBudget(op.format)
-	}
-	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.checkGrowth, op.quota, &w.c.host
-	if op.approved {
-		left.lift()
-	}
-	before := *left
-	var quotaBefore quota
-	if op.quota != nil {
-		quotaBefore = *op.quota
-	}
-	op.temporary = w.temporary
-	results, err := w.runAtomically(op, left)
-	// A panic or an exceeded quota ends the leader's trial run, and all of its changes are discarded.
-	// Return at once, without restoring the changes of the earlier records.
-	if op.quota.rehearses() {
-		if isEnginePanic(err) {
-			return execResult{}, nil, err
-		}
-		if op.quota.exceeded() {
-			return execResult{}, nil, errSlow
-		}
-	}
-	if isEnginePanic(err) && !fresh {
-		// The retry may happen on some nodes only, so the failed attempt must not count against any limit.
-		if *left = before; op.quota != nil {
-			*op.quota = quotaBefore
-		}
-		repeated := w.repeated
-		err := w.reconnect()
-		w.repeated, w.temporary = repeated, op.temporary
-		if err != nil {
-			return execResult{}, nil, err
-		}
-		return w.tryExec(op, true)
-	}
-	if err != nil {
-		f, err := w.refuse(err, op.format)
-		if err == nil && op.approved && exceedsCost(f) {
-			err = errCannotFollow(f)
-		}
-		return execResult{}, f, err
-	}
-	op.shared, op.quota = nil, nil // If the record has to be repeated, it gets a fresh budget.
-	op.approved = op.format >= record.FormatScheduled
-	op.cost = before.steps - left.steps
-	op.fingerprint = results.fingerprint(&op)
-	w.done = append(w.done, op)
-	return results, nil, nil
-}
-
-// runAtomically runs a record within a savepoint, which is left open after an error.
-func (w *writer) runAtomically(op operation, left *budget) (all execResult, err error) {
-	defer guardEngine(&err)()
-	if op.approved {
-		defer w.liftLimits()()
-	}
-	if w.mark >= 0 && !w.marked {
-		if err := w.c.exec(sqlMark); err != nil {
-			return all, err
-		}
-		w.marked = true
-	}
-	if err := w.c.exec(sqlRecord); err != nil {
-		return all, err
-	}
-	if all, err = w.run(op, left); err != nil {
-		return all, err
-	}
-	return all, w.c.exec(sqlKeep)
-}
-
-// run runs the statements of a record.
-func (w *writer) run(op operation, left *budget) (execResult, error) {
-	c := w.c
-	c.host.now, c.host.seed = op.now, op.seed
-	if op.format < record.FormatSeparateRandomness {
-		defer c.host.shareGenerator(op.seed)()
-	}
-	c.setCounters(op.counters)
-	if err := w.setFormat(op); err != nil {
-		return execResult{}, err
-	}
-	defer w.log.end()
-	if op.format >= record.FormatSQLLimits {
-		if err := w.limitFileSize(); err != nil {
-			return execResult{}, err
-		}
-	}
-	a := &c.authorizer
-	a.inRecord, a.format, a.script = true, op.format, op.x.Script
-	a.open = op.open && op.format >= FormatTemporary
-	a.quota, c.host.hidesCounters = op.quota, op.format >= record.FormatFullTextCounters
-	c.host.hidesFirstUse = op.format >= record.FormatFirstUse
-	defer func() { a.quota, c.host.hidesCounters, c.host.hidesFirstUse = nil, false, false }()
-	c.catalog.off = op.format < record.FormatCatalog
-	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
-	if op.format < record.FormatDeepStack {
-		// Load the schema before switching to the small stack, on which a deeply nested schema might not
-		// load.
-		if err := c.loadSchema(); err != nil {
-			return execResult{}, err
-		}
-		defer c.useShallowStack()()
-	}
-	all := newExecResult(op.x)
-	for i := range op.x.Statements {
-		res, err := w.statement(&op, i, left)
-		if err == nil {
-			err = left.addNames(all.add(res))
-		}
-		if err != nil {
-			return all, w.endRecord(op, &statementError{statement: i, exec: op.x, err: err})
-		}
-	}
-	all.counters = c.counters()
-	if w.captures() {
-		all.changes = w.log.changes()
-	}
-	return all, w.endRecord(op, w.settle(op, all.changes))
-}
-
-// settle is called at the end of a record, and checks that the record's changes can be committed. Without
-// these checks, a problem would surface only when the whole entry commits, which is too late to refuse the
-// record.
-func (w *writer) settle(op operation, changes *record.SQLChanges) error {
-	if changes != nil && lengthOfAll(changes.Tables) > maxNameBytes {
-		return errNames
-	}
-	if err := w.prepareCommit(); err != nil || op.open {
-		return err
-	}
-	if err := w.checkForeignKeys(op.format); err != nil {
-		return err
-	}
-	if op.format >= record.FormatExactForeignKeys {
-		w.c.host.clearViolations()
-	}
-	return nil
-}
-
-// prepareCommit performs in advance the parts of a commit that can fail even on a healthy machine. It sets
-// a savepoint, which makes virtual tables flush their buffers.
-func (w *writer) prepareCommit() error {
-	return w.c.bounded(w.newBudget(), func() error {
-		if err := w.c.exec(sqlFlush); err != nil {
-			return err
-		}
-		if w.c.host.isDoomed() {
-			return errVirtualTable
-		}
-		if w.log.rowsCounted { // This rollback undoes nothing, but resets FTS5's pending row count; see fullText.countsRows.
-			if err := w.c.exec(sqlToFlush); err != nil {
-				return err
-			}
-		}
-		return w.c.exec(sqlFlushed)
-	})
-}
-
-// endRecord resets the foreign key settings after op, unless its transaction stays open. It returns err,
-// the record's own error, unless the reset fails.
-func (w *writer) endRecord(op operation, err error) error {
-	if op.open {
-		return err
-	}
-	return cmp.Or(w.resetForeignKeys(), err)
-}
-
-// setFormat switches the writer to the record format of op, and starts capturing changes. A change of
-// format clears the caches, because the format affects how statements are compiled.
-func (w *writer) setFormat(op operation) error {
-	if w.format != op.format {
-		w.format = op.format
-		w.log.invalidate()
-		w.c.forgetPrograms()
-	}
-	if w.c.host.keepsHistory && op.format >= record.FormatSeparateRandomness {
-		// An older record may have given random names to the columns of a view.
-		if err := w.forgetViewColumns(); err != nil {
-			return err
-		}
-	}
-	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
-	w.c.host.nativeFloats = op.format < record.FormatPortableModules
-	if w.captures() {
-		w.log.begin(op)
-	}
-	return nil
-}
-
-// captures reports whether the row changes of the current record are captured.
-func (w *writer) captures() bool { return w.format >= record.FormatCaptureRowChanges }
 
 // commit makes the changes of the entry visible. The caller must call w.next afterwards.
 func (w *writer) commit() error {

@@ -48,6 +48,13 @@ func SetsPragma(sql, name string) bool {
 	return false
 }
 
+// KeepsOrphans reports whether sql is PRAGMA foreign_keys=UNCHECKED, which SQLite itself treats like OFF. Apply
+// depends on the result, which therefore must not change.
+func KeepsOrphans(sql string) bool {
+	name, value := parsePragma(sql)
+	return name == "foreign_keys" && value == "unchecked"
+}
+
 // IsTuningPragma reports whether the named pragma affects only performance or durability. Such settings are
 // local to each node.
 func IsTuningPragma(name string) bool {
