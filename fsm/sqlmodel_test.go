@@ -112,7 +112,11 @@ func (m *sqlModel) step(clients []*sqlClient) {
 	m.apply(slices.Insert(records, m.random.IntN(len(records)), interface{ Append([]byte) []byte }(m.advance()))...)
 	answered := slices.DeleteFunc(slices.Clone(clients), func(c *sqlClient) bool { return c.call == nil || c.call.done() == nil })
 	order := func(c *sqlClient) uint64 {
-		if step, err := record.DecodeSQLStep(c.call.Record[3:]); err == nil && step.Op == record.StepRead {
+		request, err := record.DecodeVersioned(c.call.Record)
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		if step, err := record.DecodeSQLStep(request.Record); err == nil && step.Op == record.StepRead {
 			return math.MaxUint64 // Sort queries last, because a query sees the effects of the whole entry.
 		}
 		return c.call.result.Offset
@@ -134,7 +138,8 @@ func (m *sqlModel) step(clients []*sqlClient) {
 func TestSQLTransactionsModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
-		format := record.FormatVersioned - seed%2 // Odd seeds start in an older record format, and upgrade halfway.
+		// Odd seeds start in an older record format, and upgrade halfway.
+		format := []uint64{record.FormatVersioned, record.FormatSQLLimits, record.FormatVersioned, record.FormatGroups}[seed]
 		m := &sqlModel{sqlLog: newSQLLogOf(t, format, onDisk(t.TempDir())), random: rand.New(rand.NewPCG(seed, 0)), committed: map[uint64][]int{}}
 		clients := []*sqlClient{{}, {}, {}, {}}
 		dir := t.TempDir()
