@@ -2488,10 +2488,10 @@ paths:
     post:
       tags: [cluster]
       operationId: rebuildMember
-      summary: Replace the data of a member that has halted
+      summary: Replace the data of a member that has halted or is stuck
       description: |
-        The member moves its data to `DATA_DIR/halted-TIME`, and copies the data from the other members in the background. The status is 400
-        if the member has not halted, or if the voters that are running and have not halted do not form a majority.
+        The member moves its data to `DATA_DIR/halted-TIME`, and copies a current snapshot from the leader in the background. The status is 400
+        if the member is the leader or is up to date, or if the other voters that are up to date do not form a majority.
       parameters:
         - name: id
           in: path

@@ -153,16 +153,77 @@ func TestDifferingFollowerHalts(t *testing.T) {
 			later := leader.insert("later")
 			leader.command(true, fmt.Sprint("has halted at offset ", offset), "status")
 			leader.command(false, "it has halted", "verify")
-			leader.command(true, "copying", "cluster", "rebuild", m.ID)
-			<-m.Node.Fatal()
-			m.Stop()
-			m.Restart()
-			m.removed = false
+			m.rebuildThrough(leader)
 			c.WaitApplied(later)
 			if kept := m.glob("halted-*", "raft", "snapshots", "*"); len(kept) == 0 {
 				t.Error("the old data is gone")
 			}
 		})
+	}
+}
+
+// rebuildThrough requests the rebuild of m from another member, and restarts m as the program would.
+func (m *Member) rebuildThrough(other *Member) {
+	m.cluster.t.Helper()
+	other.command(true, "copying", "cluster", "rebuild", m.ID)
+	<-m.Node.Fatal()
+	m.Stop()
+	m.Restart()
+	m.removed = false
+}
+
+// TestNewcomerSkipsTheLog rebuilds and adds nodes that would halt if they replayed the leader's log. The write that
+// they cannot reproduce is newer than the leader's last snapshot.
+func TestNewcomerSkipsTheLog(t *testing.T) {
+	t.Parallel()
+	c, faulty := startFaulty(t, 3)
+	leader, followers := c.Roles()
+	m := followers[0]
+	faulty.Store(m.ID)
+	m.expectHalt(leader.insert("good"))
+	leader.command(true, "offset", "backup", filepath.Join(t.TempDir(), "node.backup"))
+	leader.insert("good")
+	m.rebuildThrough(leader)
+	c.WaitApplied(leader.insert("later"))
+
+	faulty.Store("n4")
+	c.WaitApplied(leader.insert("good"))
+	c.Join("n4")
+	c.WaitApplied(leader.insert("last"))
+}
+
+// TestStuckFollowerIsRebuilt rebuilds a follower that refuses entries, but only while the other voters are a majority.
+func TestStuckFollowerIsRebuilt(t *testing.T) {
+	t.Parallel()
+	var full atomic.Value
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		h.FreeSpace = func(string) (uint64, error) {
+			if full.Load() == id {
+				return 1 << 20, nil
+			}
+			return 1 << 40, nil
+		}
+	}})
+	leader, followers := c.Roles()
+	m, other := followers[0], followers[1]
+	leader.command(false, "is the leader", "cluster", "rebuild", leader.ID)
+	full.Store(m.ID)
+	c.wait("the follower to fall behind", func() error {
+		leader.set("k", "v")
+		if ready, text := m.Ready(c.ctx()); ready || !strings.Contains(text, "has not applied") {
+			return errNotYet
+		}
+		return nil
+	})
+	other.Stop()
+	leader.command(false, "keeps its data", "cluster", "rebuild", m.ID)
+	other.Restart()
+	offset := other.set("k", "last")
+	m.rebuildThrough(leader)
+	full.Store("")
+	c.WaitApplied(offset)
+	if len(m.glob("halted-*", "raft")) != 1 {
+		t.Error("the old data is gone")
 	}
 }
 

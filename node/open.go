@@ -221,14 +221,13 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 	}
 }
 
-// rebuild is called when an operator asks this node to replace its data with a copy from the other members,
-// after the node has halted because its data diverged.
+// rebuild is called when an operator asks this node to replace its data with a copy from the other members.
 func (b *builder) rebuild(ctx context.Context) error {
 	n := b.node.Load()
 	if n == nil {
 		return fault.New(fault.NoLeader, "this node is starting")
 	}
-	return n.Integrity.RebuildHalted(ctx)
+	return n.Integrity.RebuildOnRequest(ctx)
 }
 
 // admit is called on the leader before each entry is appended to the log. If admit returns an error, the entry

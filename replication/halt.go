@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,7 +26,7 @@ type Divergence struct {
 	// After a restart, the state machine's own files may already include entries that the replay of the log has not
 	// reached. Accept returns the index of the last such entry, or 0 if there is none.
 	Accept func() (index uint64)
-	// Rebuild is called when an operator has decided to replace the data of this node, which has halted.
+	// Rebuild is called when an operator has decided to replace the data of this node.
 	Rebuild func(ctx context.Context) error
 }
 
@@ -215,59 +214,6 @@ func (h *Halter) backup() error {
 		return fault.New(fault.NoLeader, "node %s has halted, and cannot write its final snapshot: %v", h.r.cfg.ID, err)
 	}
 	return nil
-}
-
-// Rebuild asks the member with the given id, which must have halted, to replace its data with a copy from
-// the other members. The error is a *fault.Error.
-func (h *Halter) Rebuild(ctx context.Context, id string) error {
-	if id == h.r.cfg.ID {
-		_, err := h.serveRebuild(ctx, id, struct{}{})
-		return err
-	}
-	roster := h.r.raft.Roster
-	s, ok := roster.Lookup(id)
-	if !ok {
-		return fault.New(fault.NotFound, "there is no member %q", id)
-	}
-	_, err := peer.CallJSON[struct{}](ctx, h.r.port, roster.Member(s), peer.MethodRebuild, struct{}{})
-	if _, refused := errors.AsType[*fault.Error](err); err == nil || refused {
-		return err
-	}
-	return fault.New(fault.Timeout, "%s does not answer, and must run to be rebuilt: %v", id, err)
-}
-
-// serveRebuild serves peer.MethodRebuild.
-func (h *Halter) serveRebuild(ctx context.Context, _ string, _ struct{}) (struct{}, error) {
-	if h.Err() == nil {
-		return struct{}{}, fault.New(fault.InvalidArgument, "%s has not halted, so it needs no rebuild", h.r.cfg.ID)
-	}
-	if !h.othersHaveQuorum(ctx) {
-		return struct{}{}, fault.New(fault.InvalidArgument, "%s keeps its data, because the other nodes have no majority "+
-			"that could rebuild it: start them, or restore the cluster from the backup of one node", h.r.cfg.ID)
-	}
-	return struct{}{}, fault.From(h.r.cfg.Divergence.Rebuild(ctx))
-}
-
-// othersHaveQuorum reports whether the rest of the cluster has a leader with a quorum. It asks the known members to
-// confirm the quorum instead of counting how many of them are reachable, because the membership may have changed
-// since this node halted.
-func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
-	return slices.ContainsFunc(h.others(), func(m Member) bool {
-		ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
-		defer cancel()
-		_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
-		// A member that runs version 0.4 lacks MethodQuorum. Ask it for a read index, which succeeds only
-		// if it is the leader.
-		if fault.Is(err, fault.NotEnabled) {
-			_, err = h.r.port.Call(ctx, m.Address, m.ID, peer.Control, peer.MethodReadIndex, nil)
-		}
-		return err == nil
-	})
-}
-
-// serveQuorum serves peer.MethodQuorum.
-func (h *Halter) serveQuorum(ctx context.Context, _ string, _ struct{}) (struct{}, error) {
-	return struct{}{}, h.r.ReadIndex(ctx)
 }
 
 // others returns the other members.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,7 +23,19 @@ import (
 // voter. When it returns, n1 is stopped and wiped, and the last log entry holds a record.
 func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNode) {
 	t.Helper()
-	c = newCluster(t, 3, tune)
+	// Later snapshots fail, so that the leader cannot take a current snapshot for n1.
+	var snapshots atomic.Int32
+	c = newCluster(t, 3, func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.BeforePersist && snapshots.Add(1) > 1 {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		if tune != nil {
+			tune(cfg)
+		}
+	})
 	n1 = c.start("n1", func(cfg *Config) { cfg.Cluster.Peers, cfg.Retention.TrailingLogs = nil, 1 })
 	propose(t, n1, "1")
 	propose(t, n1, "2")

@@ -2,7 +2,8 @@
 // not interpret the data; a StateMachine does.
 //
 // A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go), and halts if
-// its data has diverged from the leader's data (halt.go). Each package uses only the packages in the rows below it.
+// its data has diverged from the leader's data (halt.go, rebuild.go). Each package uses only the packages in the
+// rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log
 //	write, read, failover, membership  group commit; the read index; replacing a leader; managing members

@@ -125,7 +125,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.manage(ctx, http.MethodDelete, route, nil, nil)
 }
 
-// RebuildMember makes the halted node with the given id set its data aside and copy the data from the other
+// RebuildMember makes the halted or stuck node with the given id set its data aside and copy the data from the other
 // nodes. It returns when the rebuild has begun.
 func (c *Client) RebuildMember(ctx context.Context, id string) error {
 	route, err := path("cluster", "members", id, "rebuild")

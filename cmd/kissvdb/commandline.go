@@ -91,7 +91,7 @@ type queueCommands struct {
 type clusterCommands struct {
 	Add     clientCommand[commands.AddMember]     `cmd:"" help:"Add a node."`
 	Remove  clientCommand[commands.RemoveMember]  `cmd:"" help:"Remove a node for good."`
-	Rebuild clientCommand[commands.RebuildMember] `cmd:"" help:"Replace the data of a node that has halted."`
+	Rebuild clientCommand[commands.RebuildMember] `cmd:"" help:"Replace the data of a node that has halted or is stuck."`
 	Lead    clientCommand[commands.MoveLeader]    `cmd:"" help:"Make another node the leader."`
 }
 

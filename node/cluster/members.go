@@ -186,7 +186,7 @@ func (ms *Members) Remove(ctx context.Context, id string) error {
 }
 
 // Rebuild asks the member with the given id to move its data to another directory and copy the data of the other
-// members. That member must have halted because its data diverged.
+// members. That member must have halted, or be a follower that cannot catch up.
 func (ms *Members) Rebuild(ctx context.Context, id string) error {
 	return ms.replica.Halter.Rebuild(ctx, id)
 }

@@ -154,12 +154,12 @@ func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
 	return in.cfg.Rebuilder.Schedule(others, staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter), reason)
 }
 
-// replyTime is how long a node continues to run after RebuildHalted, so that the operator gets the response.
+// replyTime is how long a node continues to run after RebuildOnRequest, so that the operator gets the response.
 const replyTime = 200 * time.Millisecond
 
-// RebuildHalted schedules the rebuild of this node, which has halted, and stops it.
-func (in *Monitor) RebuildHalted(ctx context.Context) error {
-	err := in.ScheduleRebuild(ctx, errors.New("the node had halted, and an operator has requested the rebuild"))
+// RebuildOnRequest schedules the rebuild that an operator has requested, and stops this node.
+func (in *Monitor) RebuildOnRequest(ctx context.Context) error {
+	err := in.ScheduleRebuild(ctx, errRequested)
 	if !errors.Is(err, ErrDamaged) {
 		return err
 	}

@@ -29,15 +29,17 @@ import (
 const (
 	rebuildFile = "REBUILD"
 	asidePrefix = "damaged-"
-	// haltedPrefix names the directory for the old data of a halted node. That data may contain
+	// haltedPrefix names the directory for the old data of a halted or stuck node. That data may contain
 	// acknowledged writes, so only an operator removes it.
 	haltedPrefix = "halted-"
 )
 
+var errRequested = errors.New("an operator has requested the rebuild")
+
 // asideName returns the name of a directory for the data that is replaced.
-func asideName(dir string) string {
+func asideName(dir string, reason error) string {
 	prefix := asidePrefix
-	if replication.HasHalted(filepath.Join(dir, "raft")) {
+	if errors.Is(reason, errRequested) || replication.HasHalted(filepath.Join(dir, "raft")) {
 		prefix = haltedPrefix
 	}
 	return prefix + time.Now().UTC().Format("20060102T150405.000")
@@ -103,7 +105,7 @@ func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) err
 		return fmt.Errorf("no other voter has a copy, so nothing was changed: "+
 			"restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
 	}
-	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(r.dir)}
+	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(r.dir, reason)}
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}

@@ -9,6 +9,7 @@
 //	commit.go      propagating the commit index sooner than raft would
 //	transport.go   filtering and adjusting raft's messages
 //	install.go     receiving snapshots
+//	newcomer.go    sending a current snapshot to a member without data
 //	sendahead.go   sending an entry while the leader is still writing it
 //	followers.go   the replication progress of each follower
 //	catchup.go     the size of the messages to a member that is behind
@@ -56,4 +57,6 @@
 //     fails (voteGate; TestUnconfirmedSoleVoterIsNotElected).
 //  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
+//  15. A leader that has a snapshot reads the first entry only in order to send it, and sends the snapshot if the
+//     entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
 package consensus

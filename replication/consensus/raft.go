@@ -109,7 +109,7 @@ func New(cfg Config) *Raft {
 		consumer: make(chan raft.RPC), stall: installStall, followers: newFollowers(cfg.Logger),
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
-		endCandidacy: r.endCandidacy, read: r.readEntry,
+		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
@@ -136,7 +136,8 @@ func (r *Raft) Start() (err error) {
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
+	log := raftLog{store.Log, r.sendAhead, r.canSendSnapshot}
+	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
 		cause := cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())

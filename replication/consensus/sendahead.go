@@ -19,7 +19,8 @@ import (
 // raftLog wraps the log store for raft, and calls beforeStore before entries are written.
 type raftLog struct {
 	*storage.Log
-	beforeStore func([]*raft.Log)
+	beforeStore     func([]*raft.Log)
+	canSendSnapshot func() bool // see newcomer.go
 }
 
 // StoreLogs implements raft.LogStore.

@@ -57,7 +57,8 @@ type transport struct {
 	expect    func(*raft.InstallSnapshotRequest) // called before raft stores another node's snapshot
 	// endCandidacy turns a candidate back into a follower. It is called before a TimeoutNow message is passed to
 	// raft, because a candidate would ignore that message.
-	endCandidacy func()
+	endCandidacy    func()
+	prepareSnapshot func(raft.ServerID) // see Raft.prepareSnapshot
 }
 
 // EncodePeer implements raft.Transport. Raft stores the result to remember which candidate it voted for.
@@ -208,6 +209,9 @@ func (t *transport) AppendEntries(
 		t.followers.answered(id, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex, newest)
 	case err == nil:
 		t.followers.answered(id, args.Term, 0, 0, newest)
+		if resp.LastLog == 0 && resp.Term == args.Term {
+			t.prepareSnapshot(id)
+		}
 	case t.ctx.Err() == nil:
 		t.followers.failed(id, args.Term, err)
 	}

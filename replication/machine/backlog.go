@@ -20,8 +20,8 @@ type Backlog struct {
 
 // Growth measures a range of log entries by size, count and replay time.
 type Growth struct {
-	Bytes, Entries uint64
-	Replay         time.Duration // the time that it took to apply the entries
+	Bytes, Entries, Records uint64
+	Replay                  time.Duration // the time that it took to apply the entries
 }
 
 // Reaches reports whether g has reached limit in either Bytes or Replay.
@@ -33,13 +33,14 @@ const entryOverhead = 64
 // cooldownFactor is the pause after a snapshot, as a multiple of the time that the snapshot took.
 const cooldownFactor = 3
 
-// add adds an applied entry to the backlog. data is the size of the entry's data in bytes, and took is the time
-// that applying the entry took.
-func (b *Backlog) add(data int, took time.Duration) {
+// add adds an applied entry to the backlog. data is the size of the entry's data in bytes, records is the number
+// of its records, and took is the time that applying the entry took.
+func (b *Backlog) add(data, records int, took time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.size.Bytes += uint64(data) + entryOverhead
 	b.size.Entries++
+	b.size.Records += uint64(records)
 	b.size.Replay += took
 	b.notify()
 }
@@ -70,6 +71,13 @@ func (b *Backlog) Size() Growth {
 	return b.size
 }
 
+// HasRecords reports whether any record was applied after the last complete snapshot.
+func (b *Backlog) HasRecords() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.size.Records > 0 || b.saving != nil && b.saving.Records > 0
+}
+
 // ReplayTime estimates how long a restart would take to replay the entries after the last complete
 // snapshot.
 func (b *Backlog) ReplayTime() time.Duration {
@@ -98,6 +106,7 @@ func (b *Backlog) begin() (end func(written bool)) {
 		}
 		b.size.Bytes += size.Bytes
 		b.size.Entries += size.Entries
+		b.size.Records += size.Records
 		b.size.Replay += size.Replay
 	}
 }

@@ -140,7 +140,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		case l.Type == raft.LogCommand:
 			began := time.Now()
 			response, err := m.apply(l)
-			m.Backlog.add(len(l.Data), time.Since(began))
+			m.Backlog.add(len(l.Data), len(response.Results), time.Since(began))
 			if err != nil {
 				m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
 			}

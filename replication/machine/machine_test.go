@@ -202,11 +202,11 @@ func TestBacklog(t *testing.T) {
 	b := Backlog{grown: make(chan struct{}, 1)}
 	limit := Growth{Bytes: 1000, Replay: time.Second}
 	b.Watch(limit)
-	b.add(900, time.Millisecond)
+	b.add(900, 1, time.Millisecond)
 	if len(b.grown) > 0 {
 		t.Error("too few bytes are signalled")
 	}
-	b.add(0, time.Second)
+	b.add(0, 1, time.Second)
 	if len(b.grown) == 0 {
 		t.Error("a long replay is not signalled")
 	}
@@ -215,7 +215,7 @@ func TestBacklog(t *testing.T) {
 		t.Errorf("after a snapshot that was not written: %+v", size)
 	}
 	end := b.begin()
-	b.add(4000, 0)
+	b.add(4000, 1, 0)
 	if !b.Writing() || !b.Outruns(4000) || b.Outruns(5000) {
 		t.Error("what came while one is written does not count")
 	}

@@ -35,7 +35,7 @@ const (
 
 	// Version 0.4 does not support the following methods.
 	MethodHalted   = 13 // reports that the caller has halted
-	MethodRebuild  = 14 // asks a member that has halted to replace its data
+	MethodRebuild  = 14 // asks a member that has halted or is stuck to replace its data
 	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
 	MethodCopyInfo = 16 // like MethodInfo, for a node that is still receiving its first snapshot
 )

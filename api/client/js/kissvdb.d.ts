@@ -558,7 +558,7 @@ export class KissVDB {
     /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
-     * Makes a halted node set its data aside and copy the data from the other nodes.
+     * Makes a halted or stuck node set its data aside and copy the data of the other nodes.
      * @param {string} id
      */
     rebuildMember(id: string): Promise<void>;

@@ -3620,7 +3620,7 @@ export class KissVDB {
   cluster() { return this.call('GET', '/v1/cluster'); }
 
   /**
-   * Makes a halted node set its data aside and copy the data from the other nodes.
+   * Makes a halted or stuck node set its data aside and copy the data of the other nodes.
    * @param {string} id
    */
   async rebuildMember(id) { await this.call('POST', path`/v1/cluster/members/${id}/rebuild`); }

@@ -42,14 +42,15 @@ func (c *RemoveMember) Run(ctx context.Context, s *Session) error {
 	return s.Out.Note(map[string]string{"removed": c.ID}, "%s: removed", c.ID)
 }
 
-// RebuildMember replaces the data of a node that has halted.
+// RebuildMember replaces the data of a node that has halted or is stuck.
 type RebuildMember struct {
 	ID string `arg:"" name:"id" help:"NODE_ID of the node."`
 }
 
 // Help returns the long text of --help.
 func (*RebuildMember) Help() string {
-	return "The node moves its data to DATA_DIR/halted-TIME and copies the data of the others. Example:\n\n" +
+	return "The node moves its data to DATA_DIR/halted-TIME and copies a current snapshot from the leader. " +
+		"The other voters must form a majority. Example:\n\n" +
 		"  kissvdb cluster rebuild n3"
 }
 

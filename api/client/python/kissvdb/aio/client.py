@@ -517,7 +517,7 @@ class AsyncClient(AsyncCaller):
         await self._manage("DELETE", path("cluster", "members", id))
 
     async def rebuild_member(self, id: str) -> None:
-        """Make a halted node set its data aside and copy the data from the other nodes."""
+        """Make a halted or stuck node set its data aside and copy the data of the other nodes."""
         await self._manage("POST", path("cluster", "members", id, "rebuild"))
 
     async def move_leader(self, id: Optional[str] = None) -> None:

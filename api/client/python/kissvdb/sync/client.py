@@ -518,7 +518,7 @@ class Client(Caller):
         self._manage("DELETE", path("cluster", "members", id))
 
     def rebuild_member(self, id: str) -> None:
-        """Make a halted node set its data aside and copy the data from the other nodes."""
+        """Make a halted or stuck node set its data aside and copy the data of the other nodes."""
         self._manage("POST", path("cluster", "members", id, "rebuild"))
 
     def move_leader(self, id: Optional[str] = None) -> None:
