@@ -52,8 +52,9 @@ var floorPlan = map[string][]string{
 
 	"docs/examples/counter": {"api/client"},
 
-	"e2e":            {"api", "api/client/clienttest", "internal/ports", "node"},
-	"e2e/benchmarks": {},
+	"e2e":             {"api", "api/client/clienttest", "internal/ports", "node"},
+	"e2e/application": {},
+	"e2e/benchmarks":  {},
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",
 		"fsm", "fsm/event", "internal/ports", "internal/task", "internal/testenv", "node", "node/archive", "node/integrity",
@@ -211,7 +212,8 @@ var testImports = map[string][]string{
 		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
 		"replication", "replication/failpoint",
 	},
-	"e2e/clients": {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node"},
+	"e2e/application": {"api/client", "e2e"},
+	"e2e/clients":     {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node"},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -41,14 +40,6 @@ func (c *Processes) waitBackedUp(offset uint64) {
 		}
 		return nil
 	})
-}
-
-// command runs kissvdb with args, and fails the test if the command fails.
-func (p *Process) command(args ...string) {
-	p.t.Helper()
-	if out, err := exec.Command(p.args[0], args...).CombinedOutput(); err != nil {
-		p.t.Fatalf("%s: %v\n%s", args, err, out)
-	}
 }
 
 // TestClusterIsLost destroys first the leader and then all nodes. A cluster restored from the continuous

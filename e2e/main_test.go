@@ -2,14 +2,13 @@ package e2e
 
 import (
 	"flag"
-	"os"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
-	defer os.RemoveAll(buildDir())
+	defer RemoveProgram()
 	testsPerCore := 4
 	// The short tests are run under the race detector, which already keeps the cores busy.
 	if flag.Parse(); testing.Short() {

@@ -44,11 +44,13 @@ type Process struct {
 	err     error         // the result of cmd.Wait; read after done
 }
 
-// buildDir returns the directory into which this test run builds the program. TestMain removes the
-// directory.
+// buildDir returns the directory into which this test run builds the program.
 func buildDir() string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("kissvdb-e2e-%d", os.Getpid()))
 }
+
+// RemoveProgram removes the program that the tests have built. TestMain calls it.
+func RemoveProgram() { os.RemoveAll(buildDir()) }
 
 // build compiles the program once for all tests and returns its path. If KISSVDB_PROGRAM is set to the
 // absolute path of a binary, build uses that binary instead.
@@ -203,6 +205,23 @@ func (p *Process) Wait(limit time.Duration) error {
 	}
 }
 
+// stop sends SIGTERM to the process and waits for it to exit.
+func (p *Process) stop() {
+	p.t.Helper()
+	p.Signal(syscall.SIGTERM)
+	if err := p.Wait(time.Minute); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// command runs kissvdb with args, and fails the test if the command fails.
+func (p *Process) command(args ...string) {
+	p.t.Helper()
+	if out, err := exec.Command(p.args[0], args...).CombinedOutput(); err != nil {
+		p.t.Fatalf("%s: %v\n%s", args, err, out)
+	}
+}
+
 // WaitReady waits until every node that is up is ready.
 func (c *Processes) WaitReady() {
 	c.t.Helper()
@@ -211,7 +230,11 @@ func (c *Processes) WaitReady() {
 			if !p.Up() {
 				c.t.Fatalf("%s has ended: %v", p.ID, p.err)
 			}
-			if ok, why := p.Ready(context.Background()); !ok {
+			ok, why := p.Ready(context.Background())
+			if strings.Contains(why, p.ID+" has halted") {
+				c.t.Fatalf("%s will not become ready: %s", p.ID, why)
+			}
+			if !ok {
 				return errors.New(why)
 			}
 			return nil

@@ -230,15 +230,6 @@ func (c *Processes) replace(p *Process, v tree) {
 	c.WaitReady()
 }
 
-// stop sends SIGTERM to the process and waits for it to exit.
-func (p *Process) stop() {
-	p.t.Helper()
-	p.Signal(syscall.SIGTERM)
-	if err := p.Wait(time.Minute); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
 // commands lists the commands, with the flags and variables that their help names.
 func (v tree) commands(t *testing.T) (facts []string) {
 	command := regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?)  `)

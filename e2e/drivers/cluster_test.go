@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// A cluster is three processes. At the end of the test, their data is compared.
+// A cluster is three processes. At the end of the test, their data is compared and their backup is replayed.
 type cluster struct {
 	*e2e.Processes
 	follower *e2e.Process // a node that starts as a follower and is never killed
@@ -39,7 +39,7 @@ type cluster struct {
 // startCluster starts a cluster with these flags of kissvdb serve.
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{Processes: e2e.StartProcesses(t, 3, flags...)}
+	c := &cluster{Processes: e2e.StartVerified(t, flags...)}
 	c.follower = c.Followers()[0]
 	return c
 }

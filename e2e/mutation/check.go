@@ -18,7 +18,7 @@ import (
 type check struct {
 	pkg  string // the package's directory
 	name string // the name of the test, or empty if the package is a command
-	args string // the arguments of the command
+	args string // the arguments of the command or of the test
 }
 
 func test(pkg, name string) check { return check{pkg: pkg, name: name} }
@@ -33,6 +33,9 @@ var simulation = check{pkg: "e2e/chaos", args: "--simulate --seed 1 --duration 1
 
 // generator is a run of generated requests.
 var generator = check{pkg: "e2e/requests", args: "--seed 1 --seeds 100 --duration 10m --shrink 0"}
+
+// applications is a run of generated SQL applications.
+var applications = check{pkg: "e2e/application", name: "TestApplications", args: "-duration 3m"}
 
 // String implements fmt.Stringer.
 func (c check) String() string {
@@ -67,7 +70,8 @@ func (c check) run(ctx context.Context, root, dir, flag string) (took time.Durat
 	program := filepath.Join(dir, "check")
 	build, args := []string{"build"}, strings.Fields(c.args)
 	if c.name != "" {
-		build, args = []string{"test", "-c", "-vet=off"}, []string{"-test.run=^" + c.name + "$", "-test.timeout=5m"}
+		build = []string{"test", "-c", "-vet=off"}
+		args = append(args, "-test.run=^"+c.name+"$", "-test.timeout=5m")
 	}
 	compile := exec.CommandContext(ctx, "go", append(build, "-ldflags=-w", "-o", program, "./"+c.pkg)...)
 	compile.Dir, compile.Env = root, env

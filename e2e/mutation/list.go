@@ -481,6 +481,22 @@ var mutations = []mutation{
 		by:     chaos("kill,pause"), says: rows + "|" + differs,
 	},
 	{
+		name:   "stale-plans",
+		breaks: "a query is planned for its own parameters",
+		file:   "fsm/sqlite/statementcache.go",
+		old:    "c.host.keepsHistory || c.isPristine(s)",
+		new:    "!c.authorizer.writer || c.isPristine(s)",
+		by:     applications, says: "but sqlite3 returns",
+	},
+	{
+		name:   "writer-history",
+		breaks: "a write does not depend on what only one node has compiled",
+		file:   "fsm/sqlite/operation.go",
+		old:    "keepsHistory = op.format < record.FormatFreshStatements",
+		new:    "keepsHistory = true",
+		by:     applications, says: "has halted",
+	},
+	{
 		name:   "own-meter",
 		breaks: "only the leader decides whether a statement is slow",
 		file:   "fsm/sqltx/scheduler.go",
