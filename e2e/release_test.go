@@ -40,12 +40,15 @@ func buildTree(t *testing.T, source string) tree {
 func (v tree) program() string { return filepath.Join(v.bin, "kissvdb") }
 
 // buildRelease builds the last release, or skips the test.
-func buildRelease(t *testing.T) tree {
+func buildRelease(t *testing.T) tree { return buildCommit(t, *release) }
+
+// buildCommit builds an earlier commit. It skips the test without -release, because it needs the history.
+func buildCommit(t *testing.T, commit string) tree {
 	if *release == "" {
 		t.Skip("needs -release")
 	}
 	source := t.TempDir()
-	output(t, exec.Command("bash", "-o", "pipefail", "-c", `git -C .. archive "$0" | tar -x -C "$1"`, *release, source))
+	output(t, exec.Command("bash", "-o", "pipefail", "-c", `git -C .. archive "$0" | tar -x -C "$1"`, commit, source))
 	return buildTree(t, source)
 }
 
@@ -88,12 +91,13 @@ func TestRelease(t *testing.T) {
 // runClientTests runs the tests of one version's clients and drivers against the nodes of another version.
 // These tests start nodes in-process, so it merges the two source trees.
 func runClientTests(t *testing.T, clients, nodes tree) {
-	const join = `cp -r "$1"/{go.mod,go.sum,api,docs,fsm,internal,node,replication} "$2"
-		rm -r "$2/api/client"
-		cp -r "$0/api/client" "$2/api"`
+	const join = `cp -r "$1"/{go.mod,go.sum,api,docs,e2e,fsm,internal,node,replication} "$2"
+		rm -r "$2"/{api/client,e2e/clients,e2e/sqldriver}
+		cp -r "$0/api/client" "$2/api"
+		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"`
 	joined := t.TempDir()
 	output(t, exec.Command("bash", "-e", "-c", join, clients.source, nodes.source, joined))
-	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./api/client", "./api/client/sqldriver"))
+	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./e2e/clients", "./e2e/sqldriver"))
 }
 
 // expectRows checks that a node of version v does not silently ignore the current client's ExpectRows, even

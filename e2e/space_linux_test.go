@@ -166,10 +166,10 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	c.fillAndFree(c.grow, "DELETE FROM bulk")
 }
 
-// TestReleaseSQLSpace takes a database of the last release through an upgrade, a rollback, full disks, and
-// the conversion to a file that can shrink.
+// TestReleaseSQLSpace takes a database of release 0.4.0, whose file cannot shrink, through an upgrade, a
+// rollback, full disks, and the conversion to a file that can shrink.
 func TestReleaseSQLSpace(t *testing.T) {
-	before, now := buildRelease(t), tree{bin: buildDir()}
+	before, now := buildCommit(t, "20ca275"), tree{bin: buildDir()}
 	c := newProcesses(t, 3, "--sqlite-enabled")
 	c.onSmallMachines(tmpfsSize(sqlDiskMiB))
 	for _, p := range c.nodes {
