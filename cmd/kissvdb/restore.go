@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -22,6 +23,8 @@ type restoreCommand struct {
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" help:"How to print the result."`
+
+	AcceptDifferences bool `help:"Continue if the replay of the log gives other results than the cluster had, and name the tables to check."`
 
 	IfEmpty  bool   `help:"Do nothing if --data-dir has data."`
 	IfExists bool   `help:"Do nothing if the folder or bucket has no backup yet."`
@@ -40,7 +43,7 @@ func (*restoreCommand) Help() string {
 	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, " +
 		"then start the other nodes with empty folders. They copy the data. " +
 		"If the replay of the log gives other results than the cluster had, the restore fails " +
-		"and names the last --to that is verified.\n\n" +
+		"and names the last --to that is verified, unless you pass --accept-differences.\n\n" +
 		"--only and --into copy parts of the backup into a running cluster instead, and delete no data there. " +
 		"If that is interrupted, run it again. kissvdb backup log shows the moments. Examples:\n\n" +
 		"  kissvdb restore monday.backup --data-dir new-data\n" +
@@ -71,7 +74,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	}
 	restored, err := offline.Restore(ctx, offline.Config{
 		Dir: string(c.DataDir), Events: c.eventConfig(), ApplyFailpoint: p.ApplyFailpoint,
-		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
+		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText), AcceptDifferences: c.AcceptDifferences,
 	}, c.source(c.Source, p), to)
 	switch {
 	case c.IfEmpty && errors.Is(err, offline.ErrNotEmpty):
@@ -82,8 +85,20 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return p.askForCluster(err)
 	}
 	return p.printer(c.Output).Note(restored,
-		"%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
-		c.DataDir, describeMoment(restored.Offset, restored.Time))
+		"%s: restored up to %s%s\nStart this node with its usual settings, then the others with empty data folders.",
+		c.DataDir, describeMoment(restored.Offset, restored.Time), describeDifferences(restored.Differences))
+}
+
+// describeDifferences returns the lines that follow the summary of a restore which has accepted differences.
+func describeDifferences(d *offline.Differences) string {
+	if d == nil {
+		return ""
+	}
+	text := fmt.Sprintf("\nThe data may differ from the original. The first unverified offset is %d.", d.FirstUnverified)
+	if len(d.Tables) == 0 {
+		return text + "\nNo SQL table was written from there on: check the keys, documents and vectors."
+	}
+	return text + "\nCheck these tables: " + strings.Join(d.Tables, ", ")
 }
 
 func (m *Moment) parse() (offline.RestorePoint, error) {

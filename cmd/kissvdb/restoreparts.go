@@ -37,6 +37,7 @@ type restoredParts struct {
 	Parts    []restoredPart `json:"parts"`
 
 	SchemaChanges []transfer.SchemaChange `json:"schema_changes"`
+	Differences   *offline.Differences    `json:"differences,omitempty"`
 }
 
 // restoredPart counts the items of a collection, a table or a range of keys.
@@ -93,20 +94,23 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		fmt.Fprintf(p.Stderr, "Reading %s...\n", c.Source)
 	}
 	err = c.withTemp(p, c.Source, func(cfg offline.Config) error {
+		cfg.AcceptDifferences = c.AcceptDifferences
 		return offline.Read(ctx, cfg, c.source(c.Source, p), to, func(from *offline.Data) error {
 			all.Offset, all.Time, all.Complete = from.Offset, from.Time, from.Complete
+			all.Differences = from.Differences
 			return restore.Run(ctx, from)
 		})
 	})
+	moment, differences := describeMoment(all.Offset, all.Time), describeDifferences(all.Differences)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: the same command continues the restore")
 	case err != nil:
 		return optionError(err)
 	case c.DryRun:
-		err = out.Note(all, "Nothing was written. The backup was read up to %s.", describeMoment(all.Offset, all.Time))
+		err = out.Note(all, "Nothing was written. The backup was read up to %s.%s", moment, differences)
 	default:
-		err = out.Note(all, "Restored from %s.", describeMoment(all.Offset, all.Time))
+		err = out.Note(all, "Restored from %s.%s", moment, differences)
 	}
 	if rejected > 0 {
 		err = errors.Join(err, fmt.Errorf("the cluster has rejected %d of the items", rejected))

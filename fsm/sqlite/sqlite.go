@@ -41,7 +41,10 @@ type Config struct {
 	// RehearsalTime limits the leader's trial run of a request (see Rehearsal). A request that takes longer
 	// counts as slow and runs in the background. Zero means LongStep.
 	RehearsalTime time.Duration
-	Logger        *slog.Logger
+	// OnWrite is called with each table that a statement of a record is about to create or may change, even if the
+	// statement turns out to change nothing. It may be nil, and is also called by a Lane's goroutine.
+	OnWrite func(table string)
+	Logger  *slog.Logger
 }
 
 // Store is the SQL database of a node.
@@ -132,7 +135,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
-	w.meterScale = s.cfg.MeterScale
+	w.meterScale, w.onWrite = s.cfg.MeterScale, s.cfg.OnWrite
 	newest, err := w.lastPosition()
 	if err != nil {
 		return errors.Join(err, w.close())

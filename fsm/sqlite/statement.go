@@ -1,6 +1,9 @@
 package sqlite
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -105,6 +108,7 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 	if err := w.log.start(s, index); err != nil {
 		return err
 	}
+	w.reportWrites(s)
 	if op.format >= record.FormatFullTextSettings {
 		if err := w.log.prepareFullText(w.log.mayWrite); err != nil {
 			return err
@@ -122,6 +126,19 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 	}
 	w.c.host.meter.counts, err = w.hiddenWorkOf(s)
 	return err
+}
+
+// reportWrites passes the tables of s to Config.OnWrite.
+func (w *writer) reportWrites(s *statement) {
+	if w.onWrite == nil {
+		return
+	}
+	for _, table := range slices.Concat(w.log.mayWrite, w.log.alters) {
+		w.onWrite(table)
+	}
+	if s.creates != "" && !strings.HasPrefix(s.creates, "sqlite_") {
+		w.onWrite(s.creates)
+	}
 }
 
 // account charges the work of the finished statement s to the given budget. If a limit is exceeded, it

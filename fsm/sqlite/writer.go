@@ -57,9 +57,10 @@ type writer struct {
 	temporary bool           // the current transaction may have temporary objects
 	format    uint64         // the record format of the last record
 
-	temporaryPages int            // the page limit for temporary objects that useTemporary has set
-	approved       bool           // true while liftLimits is in effect
-	meterScale     func() float64 // see Config.MeterScale
+	temporaryPages int                // the page limit for temporary objects that useTemporary has set
+	approved       bool               // true while liftLimits is in effect
+	meterScale     func() float64     // see Config.MeterScale
+	onWrite        func(table string) // see Config.OnWrite
 
 	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
 	trusted     bool

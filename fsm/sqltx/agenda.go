@@ -14,6 +14,7 @@ type Stats struct {
 	Waiting int  // the number of requests that wait for the write lock
 	Bytes   int  // the size of the waiting requests and of the lock holder's statements
 	Drafts  int  // the number of the lock holder's steps that are not in the log yet
+	Locked  bool // true if a transaction or a slow request holds the write lock
 	Busy    bool // true if statements are running or waiting to run in the background
 	NoRoom  bool // true if the background statements have stopped because the disk is full
 }
@@ -22,7 +23,7 @@ type Stats struct {
 func (tb *Table) Stats() Stats {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	stats := Stats{Open: len(tb.open), Waiting: tb.waiting, Bytes: tb.waitingBytes}
+	stats := Stats{Open: len(tb.open), Waiting: tb.waiting, Bytes: tb.waitingBytes, Locked: tb.holder != nil}
 	if t := tb.holder; t != nil {
 		p := t.lane.Progress()
 		stats.Busy, stats.NoRoom = p.Busy, p.Excess.LacksRoom()

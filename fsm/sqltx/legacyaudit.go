@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// This file is needed only for restores of logs from before record.FormatScheduled.
+// Except for Audit.Diverged, this file is needed only for restores of logs from before record.FormatScheduled.
 
 // Limits of what an Audit remembers.
 const (
@@ -55,6 +55,9 @@ type Audit struct {
 	// that ends a background request which the replay never began. That record is no error if the leader
 	// began the request at or before Excused.
 	Excused uint64
+	// Diverged is set once the data is known to differ from the original cluster's data. The verdicts in a schedule
+	// then do not decide whether the rest of the schedule runs.
+	Diverged bool
 
 	Requests   uint64 // the number of requests that were classified as quick or slow
 	LastRandom uint64 // the log index of the last classified request that drew random numbers

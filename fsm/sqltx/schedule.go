@@ -146,6 +146,9 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 		return res, false, s.Table.beginSlow(c, index, r.clone(), format)
 	}
 	run(s.db.Approved(r.seed(s.turns.after)))
+	if s.Audit != nil && s.Audit.Diverged {
+		return res, true, err
+	}
 	if kept := res.Fault == nil; kept != (verdict == record.VerdictKept) {
 		s.DropSchedule()
 	}

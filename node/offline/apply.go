@@ -21,6 +21,11 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if r.reached() || err == nil && r.to.before(0, e.Time+e.Lag) {
 		return nil, r.stopBefore(&e)
 	}
+	if r.accepted != nil {
+		if entry, err = r.accepted.follow(r, index, entry); err != nil {
+			return nil, err
+		}
+	}
 	if index == r.cutIndex {
 		if r.cutRequests > 0 {
 			r.applied = index
@@ -71,6 +76,9 @@ func (r *restore) applyWhole(index, term uint64, entry []byte) ([][]byte, error)
 	if r.needsProbing() {
 		return nil, errGuessed
 	}
+	if r.audit.Diverged { // The recorded offsets need not match either.
+		return results, nil
+	}
 	err = r.offsets.advance(r.position())
 	r.noteVerified()
 	return results, err
@@ -80,7 +88,7 @@ func (r *restore) applyWhole(index, term uint64, entry []byte) ([][]byte, error)
 // reached the offsets recorded in the backup, and has left no background SQL request unfinished. err is the
 // error with which the replay ended.
 func (r *restore) endLog(p *replay.Replay, err error) error {
-	if err != nil && !errors.Is(err, archive.ErrGap) {
+	if r.audit.Diverged || err != nil && !errors.Is(err, archive.ErrGap) {
 		return err
 	}
 	certain, cause := r.offsets.end(r.audit.LastRiskMS)

@@ -18,6 +18,8 @@ import (
 type Data struct {
 	Contents
 	SQLFile string // the path of the SQLite database, which must not be modified
+	// Differences is nil unless the replay has continued past a stamp that does not match.
+	Differences *Differences
 
 	store *fsm.FSM
 	view  fsm.View
@@ -49,7 +51,7 @@ func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 			Snapshot: r.snapshot, Entries: r.entries, Complete: !r.incomplete,
 			Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{},
 		}
-		d.store = r.FSM
+		d.store, d.Differences = r.FSM, r.accepted.differences()
 		// Keeping the view is safe, because no more entries are applied.
 		r.View(func(v *fsm.View) { d.view = *v })
 		if err := d.read(ctx, r.FSM); err != nil {

@@ -56,6 +56,9 @@ func (c *contradiction) Error() string {
 		advice += fmt.Sprintf(". The snapshot itself differs from the log, as on a node that has halted: "+
 			"--to %d restores the snapshot as it is", c.snapshot)
 	}
+	if errors.As(c.cause, new(*fsm.Disagreement)) {
+		advice += ". To keep the later changes although some data may differ, use restore --accept-differences"
+	}
 	return fmt.Sprintf("%s: the replay contradicts the log: %v; %s", c.source, c.cause, advice)
 }
 

@@ -248,6 +248,9 @@ func (r *restore) needsProbing() bool {
 // left a definite mismatch with the log, checkFindings returns it as an error as soon as the restore reaches the
 // last offset that is known to be correct.
 func (r *restore) checkFindings() error {
+	if r.accepted != nil {
+		return nil
+	}
 	if f := r.findings; f != nil && f.remaining != nil && f.remaining.certain && r.Offset() >= f.remaining.verified {
 		return f.remaining
 	}

@@ -4,6 +4,7 @@
 //	restore.go, repository.go    replaying a source, and founding a cluster with the result
 //	apply.go                     applying entries up to the restore point
 //	check.go, failure.go         comparing a replay with the recorded offsets; its errors
+//	differences.go               continuing past a stamp that does not match
 //	legacy.go                    inferring which SQL requests were slow in logs of older versions
 //	data.go, inspect.go, log.go  reading the data and the changes in a source
 //	vacuum.go                    removing dead vectors
@@ -21,6 +22,9 @@ type Config struct {
 	Events           event.Config // the node's event log settings, used only by Restore and Vacuum
 	IncrementalBytes int64        // see fsm.Config
 	Logger           *slog.Logger // nil disables logging
+
+	// AcceptDifferences makes Restore and Read continue past a stamp that does not match, and report Differences.
+	AcceptDifferences bool
 
 	ApplyFailpoint func(entry []byte) error // see fsm.Config.Failpoint
 }

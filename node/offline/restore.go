@@ -50,6 +50,8 @@ type Restored struct {
 
 	// Complete is false if the source has later changes that a gap in its log makes unreachable.
 	Complete bool `json:"complete"`
+	// Differences is nil unless the replay has continued past a stamp that does not match.
+	Differences *Differences `json:"differences,omitempty"`
 }
 
 // Restore creates the data directory of a new cluster in cfg.Dir, which must be empty. source is a backup file,
@@ -88,7 +90,8 @@ type restore struct {
 	cutIndex    uint64
 	cutRequests int
 
-	findings *findings // the result of settleGuesses, or nil if it has not run
+	findings *findings   // the result of settleGuesses, or nil if it has not run
+	accepted *acceptance // the mismatch that the replay continues past, or nil
 }
 
 // pass is the state of one replay of the source.
@@ -169,18 +172,7 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 			defer func() { err = errors.Join(err, held.Close()) }()
 		}
 	}
-	err = r.try(finish)
-	if errors.Is(err, errGuessed) {
-		if err := r.settleGuesses(r.to, r.play); err != nil {
-			return err
-		}
-		err = r.try(finish)
-	}
-	// If the restore point lies within an entry, the last attempt has set cutIndex and cutRequests. Restore
-	// again, applying only the first part of that entry.
-	if errors.Is(err, errCutEntry) {
-		err = r.try(finish)
-	}
+	err = r.tryAll(finish)
 	var early *tooEarlyError
 	switch {
 	case errors.As(err, &early):
@@ -193,6 +185,29 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 		return err
 	}
 	return dir.FinishRestore()
+}
+
+// tryAll restores, and starts over whenever an attempt has learned that it must replay the log differently.
+func (r *restore) tryAll(finish func(index uint64) error) error {
+	err := r.try(finish)
+	if errors.Is(err, errGuessed) {
+		if err := r.settleGuesses(r.to, r.play); err != nil {
+			return err
+		}
+		err = r.try(finish)
+	}
+	if mismatch := acceptable(err); mismatch != nil && r.cfg.AcceptDifferences {
+		if err := r.accept(mismatch); err != nil {
+			return err
+		}
+		err = r.try(finish)
+	}
+	// If the restore point lies within an entry, the last attempt has set cutIndex and cutRequests. Restore
+	// again, applying only the first part of that entry.
+	if errors.Is(err, errCutEntry) {
+		err = r.try(finish)
+	}
+	return err
 }
 
 // openStore opens an empty store in cfg.Dir.
@@ -245,7 +260,7 @@ func (r *restore) try(finish func(index uint64) error) (err error) {
 func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 	restored = &Restored{
 		Cluster: archive.DescendantID(r.cluster, r.Offset()),
-		Offset:  r.Offset(), Complete: !r.incomplete,
+		Offset:  r.Offset(), Complete: !r.incomplete, Differences: r.accepted.differences(),
 	}
 	r.View(func(v *fsm.View) { restored.Time = time.UnixMilli(v.Time) })
 	restored.Next = max(restored.Offset+1, uint64(time.Now().UnixMicro()))

@@ -1,0 +1,117 @@
+package offline_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/nodetest"
+	"github.com/kissvdb/kissvdb/node/offline"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// faultyMachine stores "evil" where the log says "good", so that a replay of its log has other results.
+type faultyMachine struct {
+	*fsm.FSM
+	shared *atomic.Int64 // counts the entries that schedule several SQL requests
+}
+
+func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error) {
+	if e, _ := record.DecodeEntry(entry); len(e.Schedule) > 2 {
+		m.shared.Add(1)
+	}
+	return m.FSM.Apply(index, term, bytes.ReplaceAll(entry, []byte("good"), []byte("evil")))
+}
+
+func execSQL(t *testing.T, n *node.Node, sql string) error {
+	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}, nil)
+	return err
+}
+
+// spoiledLog writes a log whose replay differs from offset 7 on. It returns the node's data directory, its
+// continuous backup, and the number of rows that it has added to the table kept.
+func spoiledLog(t *testing.T) (dir, backups string, kept int) {
+	dir, backups = t.TempDir(), t.TempDir()
+	var shared atomic.Int64
+	n := nodetest.Open(t, func(cfg *nodetest.Settings) {
+		cfg.Dir, cfg.SQL.Open, cfg.SQL.RehearsalTime = dir, true, time.Minute
+		cfg.Backup.To.Name, cfg.Backup.Interval = backups, time.Hour
+		cfg.Machine = func(store *fsm.FSM) replication.StateMachine { return faultyMachine{store, &shared} }
+	})
+	testenv.Eventually(t, "the first full backup is done", func() bool { return n.Backups.Progress().Index > 0 })
+	mustExec := func(sql string) {
+		if err := execSQL(t, n, sql); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, table := range []string{"earlier", "t", "missed", "refusing", "kept"} {
+		mustExec("CREATE TABLE " + table + "(a NOT NULL)")
+	}
+	mustExec("INSERT INTO earlier VALUES(1)")
+	mustExec("INSERT INTO t VALUES('good')")
+	mustExec("INSERT INTO missed SELECT a FROM t WHERE a = 'evil'")
+	testenv.Eventually(t, "requests have shared entries", func() bool {
+		var clients sync.WaitGroup
+		for range 4 {
+			// Only the replay refuses the first statement. Only the node refuses the second statement, contrary to
+			// its own rehearsal, and therefore drops the rest of its schedule.
+			clients.Go(func() { mustExec("INSERT INTO refusing SELECT max(a) FROM missed") })
+			clients.Go(func() { _ = execSQL(t, n, "INSERT INTO refusing VALUES(nullif('good', 'evil'))") })
+			clients.Go(func() { mustExec("INSERT INTO kept VALUES(1)") })
+			kept++
+		}
+		clients.Wait()
+		return shared.Load() >= 30
+	})
+	_, put := n.State.Put(t.Context(), nodetest.Put("last", "1"), nil)
+	if err := errors.Join(put, n.Close(nodetest.Timeout(t))); err != nil {
+		t.Fatal(err)
+	}
+	return dir, backups, kept
+}
+
+func TestAcceptDifferences(t *testing.T) {
+	t.Parallel()
+	dir, backups, kept := spoiledLog(t)
+	for _, source := range []archive.Target{{Name: dir}, {Name: backups}} {
+		cfg := offline.Config{Dir: t.TempDir()}
+		_, err := offline.Restore(t.Context(), cfg, source, offline.RestorePoint{})
+		if !strings.Contains(fmt.Sprint(err), "--accept-differences") {
+			t.Fatalf("a plain restore returns %v", err)
+		}
+
+		cfg.AcceptDifferences = true
+		r, err := offline.Restore(t.Context(), cfg, source, offline.RestorePoint{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := &offline.Differences{FirstUnverified: 7, Tables: []string{"kept", "missed", "refusing", "t"}}
+		if !reflect.DeepEqual(r.Differences, want) || !r.Complete {
+			t.Errorf("the restore reports %+v with %+v, want %+v", r, r.Differences, want)
+		}
+		c, err := offline.Inspect(t.Context(), offline.Config{Dir: t.TempDir()}, archive.Target{Name: cfg.Dir}, offline.RestorePoint{})
+		if err != nil || c.Tables["kept"] != kept || c.Keys != 1 {
+			t.Errorf("the restored data is %+v, want %d rows in kept and one key; %v", c, kept, err)
+		}
+		nodetest.PutKeys(t, nodetest.Open(t, func(s *nodetest.Settings) { s.Dir = cfg.Dir }), 3)
+
+		for to, differs := range map[uint64]bool{6: false, 7: true, 12: true} {
+			cfg.Dir = t.TempDir()
+			r, err := offline.Restore(t.Context(), cfg, source, offline.RestorePoint{Offset: to})
+			if err != nil || r.Offset != to || differs != (r.Differences != nil) {
+				t.Errorf("the restore to offset %d reports %+v, %v", to, r, err)
+			}
+		}
+	}
+}
