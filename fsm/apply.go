@@ -198,7 +198,7 @@ func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.repacker.Step()
 	f.view.Vectors.Commit()
 	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
-	f.view.Format = f.format
+	f.view.Format, f.view.OutdatedSQL = f.format, f.view.SQL.LastOutdated()
 	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()

@@ -106,6 +106,9 @@ type View struct {
 	Vectors *vector.Store // read only; the pointer never changes
 	SQL     *sqlite.Store // read only; the pointer never changes
 	Format  uint64        // the newest record format in the log so far
+	// OutdatedSQL is the index of the last entry since Open that has run SQL in a format before
+	// record.FormatVersioned, or 0. A replay repeats the bugs of that format, and might have other results.
+	OutdatedSQL uint64
 	// Epoch is the offset at which the store resumed after it was last restored from a backup, or 0 if it
 	// never was.
 	Epoch uint64

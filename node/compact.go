@@ -5,12 +5,15 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
 	trimPause     = 10 * time.Second // minimum time between two calls of Trim
 	snapshotPause = 30 * time.Second // minimum time between snapshots that save new vector graphs
+	outdatedPause = time.Second      // time between two checks of supersedeOutdated
 )
 
 // snapshots takes and removes the snapshots of the replicated log.
@@ -19,7 +22,8 @@ type snapshots interface {
 	Trim(ctx context.Context) error
 }
 
-// compactor takes a snapshot after the vector store has vacuumed a collection or saved a search graph.
+// compactor takes a snapshot after an upgrade, and after the vector store has vacuumed a collection or saved a
+// search graph.
 type compactor struct {
 	log *slog.Logger
 	// vacuumed is signaled when a vacuum has rewritten a vector collection without its deleted vectors. The old
@@ -28,7 +32,7 @@ type compactor struct {
 	graphSaved task.Signal
 }
 
-func (c *compactor) loops(s snapshots) []func(context.Context) {
+func (c *compactor) loops(store *fsm.FSM, s snapshots) []func(context.Context) {
 	trim := func(ctx context.Context) {
 		if err := s.Trim(ctx); err != nil && ctx.Err() == nil {
 			// Trim can fail temporarily, for example while a membership change is not yet applied.
@@ -46,5 +50,25 @@ func (c *compactor) loops(s snapshots) []func(context.Context) {
 	return []func(context.Context){
 		func(ctx context.Context) { c.vacuumed.Serve(ctx, trimPause, trim) },
 		func(ctx context.Context) { c.graphSaved.Serve(ctx, snapshotPause, take) },
+		func(ctx context.Context) { c.supersedeOutdated(ctx, store, s) },
+	}
+}
+
+// supersedeOutdated takes a snapshot once the cluster is upgraded, if the log has SQL in an older record format. A
+// restart then does not have to replay that SQL. A transaction that began before the upgrade causes another snapshot.
+func (c *compactor) supersedeOutdated(ctx context.Context, store *fsm.FSM, s snapshots) {
+	var covered uint64
+	for task.Sleep(ctx, outdatedPause) {
+		var format, outdated uint64
+		store.View(func(v *fsm.View) { format, outdated = v.Format, v.OutdatedSQL })
+		if format < record.FormatVersioned || outdated <= covered {
+			continue
+		}
+		if err := s.Take(ctx); err == nil {
+			covered = outdated
+		} else if ctx.Err() == nil {
+			c.log.Warn("cannot take the snapshot that follows an upgrade yet", "error", err)
+			task.Sleep(ctx, snapshotPause)
+		}
 	}
 }

@@ -344,5 +344,5 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
 	loops = append(loops, n.Reserves.Clean, n.Reserves.React, n.Reserves.ReclaimSQL)
 	loops = append(loops, n.Backups.Run, runClock, followPriorities)
-	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.replica.Snapshots))
+	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.fsm, n.replica.Snapshots))
 }

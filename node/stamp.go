@@ -22,8 +22,8 @@ const (
 
 // stamper ensures that the last write is followed by a stamp. A stamp holds the leader's log index, its offset and
 // a running hash of its results, and every node compares these values with its own. Each log entry carries the
-// stamp for the previous entry, so an idle leader has to add a no-op entry after the last write. The no-op entry
-// also turns stamps on once all members have been upgraded to a version that supports them.
+// stamp for the previous entry, so an idle leader has to add a no-op entry after the last write. No-op entries also
+// turn stamps on and raise the log's record format, once all members have been upgraded.
 type stamper struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
@@ -35,6 +35,7 @@ type stamper struct {
 func (s *stamper) run(ctx context.Context) {
 	var previous uint64
 	for task.Sleep(ctx, stampInterval) {
+		s.raiseFormat(ctx)
 		var index uint64
 		s.store.View(func(v *fsm.View) { index = v.Index })
 		idle := index == previous
@@ -42,6 +43,23 @@ func (s *stamper) run(ctx context.Context) {
 		if idle || s.formats.used() < record.FormatStamps {
 			s.stamp(ctx, stampTimeout)
 		}
+	}
+}
+
+// raiseFormat makes the leader put a record of record.FormatVersioned into the log as soon as all members support
+// it. Later writes then get the corrections of that format even while a member cannot be asked.
+func (s *stamper) raiseFormat(ctx context.Context) {
+	if s.formats.used() >= record.FormatVersioned || !s.replica.Status().Leads {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
+	defer cancel()
+	if !s.formats.allSupport(ctx, record.FormatVersioned) {
+		return
+	}
+	request := record.Wrap(record.Header{Format: record.FormatVersioned}, record.Noop{}.Append(nil))
+	if _, err := s.replicate(ctx, request.Encoded); err != nil {
+		s.log.Debug("cannot raise the record format", "error", err)
 	}
 }
 

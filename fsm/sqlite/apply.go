@@ -37,6 +37,9 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	e := &s.entry
 	e.at = position{entry: index, chain: e.at.extend(index, c.Time, rec)}
 	e.records++
+	if c.Format < record.FormatVersioned {
+		s.lastOutdated = index
+	}
 	if index <= s.replayUntil {
 		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(c.Format, q) }
 	}
@@ -63,6 +66,9 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	}
 	return res, nil
 }
+
+// LastOutdated returns the index of the last entry that has staged SQL in a format before record.FormatVersioned.
+func (s *Store) LastOutdated() uint64 { return s.lastOutdated }
 
 // beginEntry opens the database if necessary, and initializes s.entry if this is the first SQL record of
 // the entry at index.

@@ -61,6 +61,7 @@ type Store struct {
 	readers      *readers
 	copy         *chunkedCopy // the copy for snapshots; unused for an in-memory database
 	validated    validated
+	lastOutdated uint64
 	corrupted    atomic.Bool  // if true, Close quarantines the file
 	uncopied     atomic.Int64 // number of chunks written since the last snapshot
 

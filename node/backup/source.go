@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
 	"github.com/kissvdb/kissvdb/replication/logpart"
@@ -48,7 +49,7 @@ func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored)
 	if origin.Index == 0 {
 		info := archive.Info{
 			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
-			TimeMS: origin.Time.UnixMilli(),
+			Format: record.Format, TimeMS: origin.Time.UnixMilli(),
 		}
 		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
 	}
@@ -88,7 +89,7 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 	b := &archive.Backup{
 		Info: archive.Info{
 			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
-			Index: content.Index, Offset: at.Offset,
+			Format: record.Format, Index: content.Index, Offset: at.Offset,
 			// A snapshot from before the first write has no time.
 			TimeMS: cmp.Or(at.Time, s.Store.Now()),
 		},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
@@ -56,6 +57,8 @@ type writer struct {
 	full     *fullBackup // the full backup in progress, or nil
 	fullAt   uint64      // the log index of the last full backup, or zero if it failed
 	nextFull time.Time
+	// olderFull is true if an older version has written the last full backup.
+	olderFull bool
 }
 
 // locate initializes w from the repository's content. In particular, it sets w.at to the index after which the
@@ -67,7 +70,7 @@ func (w *writer) locate(ctx context.Context) error {
 	}
 	if newest != nil && newest.Index > 0 {
 		w.restorable = true
-		w.fullAt = newest.Index
+		w.fullAt, w.olderFull = newest.Index, newest.Format < record.FormatVersioned
 		w.nextFull = newest.Created.Add(w.cfg.Interval)
 		if w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index); err != nil || w.at > newest.Index {
 			return err
@@ -119,10 +122,19 @@ func (w *writer) step(ctx context.Context) (err error) {
 		// look as if nothing had ever been written.
 		return err
 	}
-	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull)) {
+	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull) || w.predatesUpgrade()) {
 		w.full = w.startFull(ctx, w.origin)
 	}
 	return err
+}
+
+// predatesUpgrade reports whether the cluster is upgraded, but a restore might still have to replay SQL in an older
+// record format. It returns false after a full backup has failed, because w.nextFull then schedules the retry.
+func (w *writer) predatesUpgrade() (due bool) {
+	w.src.Store.View(func(v *fsm.View) {
+		due = v.Format >= record.FormatVersioned && w.fullAt != 0 && (w.olderFull || v.OutdatedSQL > w.fullAt)
+	})
+	return due
 }
 
 // position returns the store's offset and time, and a log index that covers all changes up to that offset.
@@ -207,7 +219,7 @@ func (w *writer) pollFull() {
 	// Check first whether the backup has finished. If it has, the loop below receives every index that it sent.
 	finished := len(w.full.done) > 0
 	for len(w.full.started) > 0 {
-		w.fullAt = <-w.full.started
+		w.fullAt, w.olderFull = <-w.full.started, false
 		if w.at == 0 {
 			w.at = w.fullAt
 		}
