@@ -6,6 +6,7 @@
 #   bash e2e/compose.sh                       runs only this test
 #   bash e2e/compose.sh --faults              also cuts networks, freezes containers, loses a volume
 #   bash e2e/compose.sh --memory              also installs a snapshot and restores a key under the memory limit
+#   bash e2e/compose.sh --halt                also makes nodes halt, and follows the manual's procedure
 #   bash e2e/compose.sh --upgrade [REVISION]  begins with the newest release, or another revision, and
 #                                             upgrades one node at a time to the working tree
 #
@@ -13,10 +14,10 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-for part in cluster program faults memory upgrade; do source "e2e/compose/$part.sh"; done
+for part in cluster program faults halt memory upgrade; do source "e2e/compose/$part.sh"; done
 
 case "${1:-}" in
-  "" | --faults | --memory) ;;
+  "" | --faults | --halt | --memory) ;;
   --upgrade) revision=$(older "${2:-}") ;;
   *) sed -n '2,/^set/ { s/^# \{0,1\}//p }' "$0" >&2; exit 2 ;;
 esac
@@ -47,6 +48,7 @@ case "${1:-}" in
 esac
 end_program
 if [ "${1:-}" = --memory ]; then memory; fi
+if [ "${1:-}" = --halt ]; then halts; fi
 "${compose[@]}" exec -T n2 /kissvdb verify
 
 # A graceful shutdown, with a stream open.

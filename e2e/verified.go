@@ -18,14 +18,19 @@ func StartVerified(t testing.TB, flags ...string) *Processes {
 			c.verify(backup)
 		}
 	})
-	// The replay begins at the first full backup, so the test must not write before that backup exists.
+	awaitFullBackup(t, backup)
+	return c
+}
+
+// awaitFullBackup waits until a continuous backup has taken its first snapshot, after which a restore replays the log.
+func awaitFullBackup(t testing.TB, backup string) {
+	t.Helper()
 	clienttest.WaitFor(t, "the first full backup", func() error {
 		if snapshot, _ := filepath.Glob(filepath.Join(backup, "chunks", "*")); snapshot == nil {
 			return errNotYet
 		}
 		return nil
 	})
-	return c
 }
 
 // verify compares the nodes, stops them so that they complete the continuous backup, and replays that backup.

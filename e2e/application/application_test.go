@@ -24,7 +24,7 @@ var (
 )
 
 const (
-	rounds   = 3
+	rounds   = 2
 	clients  = 6
 	requests = 100 // the number of requests of each client in a round
 )

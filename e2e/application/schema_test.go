@@ -31,7 +31,7 @@ const timeRange = 10_000
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func newColumn(r *rand.Rand, name string) *column {
-	c := &column{name: name, declaration: "INT", skew: pick(r, 30, 50, 80, 97)}
+	c := &column{name: name, declaration: "INT", skew: pick(r, 30, 50, 90, 98)}
 	switch r.IntN(3) {
 	case 0:
 		c.values = pick(r, []any{0, 1}, []any{1, 0})
@@ -67,13 +67,12 @@ func newTable(r *rand.Rand, name string) *table {
 	for i := range 5 {
 		t.columns = append(t.columns, newColumn(r, fmt.Sprint("c", i)))
 	}
-	for i := range 3 + r.IntN(3) {
+	for range 2 {
+		single := index{key: t.shuffled(r)[:1]}
+		composite := index{key: t.shuffled(r)[:2+r.IntN(2)]}
 		columns := t.shuffled(r)
-		x := index{key: columns[:1+r.IntN(3)]}
-		if i%2 == 1 {
-			x.condition = columns[3+r.IntN(2):]
-		}
-		t.indexes = append(t.indexes, x)
+		partial := index{key: columns[:1+r.IntN(2)], condition: columns[3+r.IntN(2):]}
+		t.indexes = append(t.indexes, single, composite, partial)
 	}
 	return t
 }

@@ -46,7 +46,7 @@ func drawLimit(r *rand.Rand) any { return 1 + r.IntN(3) }
 // from the index x.
 func (s *statement) addSource(r *rand.Rand, t *table, x index) {
 	s.add(" FROM " + t.name + pick(r, "", "", "", "_view"))
-	columns := x.key[:1+r.IntN(len(x.key))]
+	columns := x.key[:min(2+r.IntN(2), len(x.key))]
 	if x.condition != nil {
 		columns = slices.Concat(x.condition, x.key[:r.IntN(2)])
 	}
@@ -82,7 +82,7 @@ func (s *statement) addPage(r *rand.Rand, t *table, ties bool) {
 	x := pick(r, t.indexes...)
 	s.add("SELECT id")
 	s.addSource(r, t, x)
-	order := pick(r, x, pick(r, t.indexes...))
+	order := pick(r, x, pick(r, t.indexes...), pick(r, t.indexes...))
 	s.add(" ORDER BY " + order.key[0].name + pick(r, "", "", " DESC"))
 	if !ties {
 		s.add(", id")
@@ -150,7 +150,7 @@ func newApplication(r *rand.Rand) *application {
 		a.schema += t.definition(pick(r, a.tables...))
 		a.indexes += t.indexDefinitions(r)
 		a.defined = append(a.defined, newInsert(t), newChange(r, t, false), newChange(r, t, false))
-		for range 5 {
+		for range 8 {
 			a.queries = append(a.queries, newQuery(r, t))
 			a.writes = append(a.writes, newChange(r, t, true))
 		}
