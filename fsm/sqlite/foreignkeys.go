@@ -100,7 +100,7 @@ func (w *writer) checkForeignKeys(format uint64) error {
 		}
 		switch {
 		case w.keys.keepsOrphans:
-			return nil
+			return w.allowOrphans()
 		case w.orphans != nil:
 			return w.checkOrphans()
 		}

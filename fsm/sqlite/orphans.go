@@ -13,69 +13,91 @@ import (
 // that turns foreign keys off may keep those orphans, but must not add any. Migrations copy and rename tables, which
 // changes row ids and names, so the orphans are counted instead of identified.
 
-// tableOrphans is the number of foreign key violations in a table.
+// A database in which UNCHECKED has been used is marked by a trigger that never fires. The trigger has the name of the
+// store's table, so clients can neither see nor change it. No orphans are counted or allowed without the mark.
+const (
+	sqlMarkOrphans = "CREATE TRIGGER main." + replayTable + " AFTER UPDATE ON " + replayTable + " BEGIN SELECT 1; END"
+	sqlOrphansMark = "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger' AND name = '" + replayTable + "'"
+)
+
+// tableOrphans describes the foreign key violations in a table.
 type tableOrphans struct {
 	table string
 	count int64
+	// invalid is the reason why SQLite cannot check the table, such as a foreign key to a column that is not unique.
+	invalid error
+}
+
+// allowOrphans marks the database, unless it has the mark already.
+func (w *writer) allowOrphans() error {
+	if marks, err := w.c.countRows(sqlOrphansMark); marks > 0 || err != nil {
+		return err
+	}
+	w.schema = true
+	return w.c.db.Exec(sqlMarkOrphans)
 }
 
 // noteOrphans counts the orphans that exist when a transaction first turns foreign keys off.
 func (w *writer) noteOrphans() error {
+	if marks, err := w.c.countRows(sqlOrphansMark); marks == 0 || err != nil {
+		return err
+	}
 	if deferred, postponed := w.c.host.violations(); deferred != 0 || postponed != 0 {
 		return nil // The transaction has caused violations itself, which must not be taken for existing orphans.
 	}
-	// A limit would prevent clients from dropping a table that is too large to be checked.
-	left := w.newBudget()
-	left.setSteps(endlessSteps)
-	return w.c.bounded(left, func() error {
-		if err := w.checkAllRows(); !w.c.concernsData(err) {
-			return err
-		}
+	return w.c.bounded(w.newBudget(), func() error {
 		tables, err := w.c.countOrphans()
-		if slices.ContainsFunc(tables, func(t tableOrphans) bool { return t.count > 0 }) {
+		violates := func(t tableOrphans) bool { return t.count > 0 || t.invalid != nil }
+		if err == nil && slices.ContainsFunc(tables, violates) {
 			w.orphans = tables
 		}
 		return err
 	})
 }
 
-// checkOrphans returns a refusal if a table has more orphans than noteOrphans has found. New tables may have as many
-// orphans as the other tables have lost, so that a table can be renamed.
+// checkOrphans returns a refusal if a table has more orphans than noteOrphans has found. The tables that were absent
+// or empty may have as many orphans as the other tables have lost, so that a table can be renamed or copied.
 func (w *writer) checkOrphans() error {
 	tables, err := w.c.countOrphans()
 	if err != nil {
 		return err
 	}
-	before := map[string]int64{}
+	earlier := map[string]tableOrphans{}
 	var added int64
 	for _, t := range w.orphans {
-		before[syntax.FoldName(t.table)] = t.count
+		earlier[syntax.FoldName(t.table)] = t
 		added -= t.count
 	}
 	for _, t := range tables {
 		added += t.count
 	}
 	for _, t := range tables {
-		count, existed := before[syntax.FoldName(t.table)]
-		if t.count > count && (existed || added > 0) {
+		before, hadRows := earlier[syntax.FoldName(t.table)]
+		if t.invalid != nil && before.invalid == nil {
+			return t.invalid
+		}
+		if t.count > before.count && (hadRows || added > 0) {
 			return refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "%s: the number of violations in %s would rise from %d to %d",
-				errForeignKey.Message, t.table, count, t.count)
+				errForeignKey.Message, t.table, before.count, t.count)
 		}
 	}
 	return nil
 }
 
-// countOrphans returns the number of orphans in each table, ordered by name. If SQLite cannot check a table, for
-// example because a foreign key refers to a column that is not unique, all rows of the table count.
+// countOrphans describes the tables that have foreign keys, ordered by name. It omits valid tables without rows.
 func (c *conn) countOrphans() (tables []tableOrphans, err error) {
-	const names = "SELECT name FROM main.sqlite_schema WHERE type = 'table' ORDER BY name"
+	const names = "SELECT name FROM main.sqlite_schema WHERE sql LIKE 'CREATE TABLE%REFERENCES%' ORDER BY name"
 	err = c.queryEach(names, func(row *sqlite3.Stmt) error {
-		name := sqlite3.QuoteIdentifier(row.ColumnText(0))
-		count, err := c.countRows("PRAGMA main.foreign_key_check(" + name + ")")
-		if c.concernsData(err) {
-			count, err = c.countRows("SELECT 1 FROM main." + name)
+		t := tableOrphans{table: row.ColumnText(0)}
+		name := sqlite3.QuoteIdentifier(t.table)
+		t.count, t.invalid = c.countRows("PRAGMA main.foreign_key_check(" + name + ")")
+		if t.invalid != nil && !c.concernsData(t.invalid) {
+			return t.invalid
 		}
-		tables = append(tables, tableOrphans{table: row.ColumnText(0), count: count})
+		rows, err := c.countRows("SELECT 1 FROM main." + name + " LIMIT 1")
+		if rows > 0 || t.invalid != nil {
+			tables = append(tables, t)
+		}
 		return err
 	})
 	return tables, err
