@@ -143,8 +143,6 @@ func TestReleaseHalted(t *testing.T) {
 	leader, followers := q.Roles()
 	halted := followers[0]
 	halted.query(t, "SELECT 1", q.db.Offset())
-	// Without a snapshot, the node would discard the altered file at its start.
-	halted.snapshot(t)
 	halted.stop()
 	tamper(t, filepath.Join(halted.Dir, "sqlite", "rustkiss.db"), "UPDATE jobs SET due = -1 WHERE id = 1")
 	halted.Start()

@@ -23,8 +23,6 @@ diverge() {
   local node
   "${compose[@]}" exec -T n1 /kissvdb verify
   for node; do
-    # A backup takes a snapshot, without which the node would discard the altered file at its start.
-    "${compose[@]}" exec -T "$node" /kissvdb backup - >/dev/null
     "${compose[@]}" stop "$node"
     "$work/tamper" "$(volume "$node")/sqlite/rustkiss.db" 'UPDATE planted SET n = 1000'
     "${compose[@]}" start "$node"

@@ -49,6 +49,9 @@ func (w *writer) turnForeignKeysOff(pragma string) error {
 	switch {
 	case w.format < record.FormatOrphans:
 	case syntax.KeepsOrphans(pragma):
+		if err := w.allowOrphans(); err != nil {
+			return err
+		}
 		keys.keepsOrphans = true
 	case !keys.wereOff:
 		if err := w.noteOrphans(); err != nil {
@@ -100,7 +103,7 @@ func (w *writer) checkForeignKeys(format uint64) error {
 		}
 		switch {
 		case w.keys.keepsOrphans:
-			return w.allowOrphans()
+			return nil
 		case w.orphans != nil:
 			return w.checkOrphans()
 		}

@@ -31,7 +31,7 @@ type host struct {
 	// keepsHistory is true if this is the writing connection, and its last record was older than
 	// record.FormatFreshStatements.
 	keepsHistory bool
-	// nativeFloats is like keepsHistory, but for record.FormatPortableModules.
+	// nativeFloats is true while a record before record.FormatPortableModules runs.
 	nativeFloats bool
 	phraseCounts phraseCounts // see portableScores
 

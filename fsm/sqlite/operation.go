@@ -138,6 +138,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a.quota, c.host.hidesCounters = op.quota, op.format >= record.FormatFullTextCounters
 	c.host.hidesFirstUse = op.format >= record.FormatFirstUse
 	defer func() { a.quota, c.host.hidesCounters, c.host.hidesFirstUse = nil, false, false }()
+	c.host.nativeFloats = op.format < record.FormatPortableModules
+	defer func() { c.host.nativeFloats = false }()
 	c.catalog.off = op.format < record.FormatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < record.FormatDeepStack {
@@ -227,7 +229,6 @@ func (w *writer) setFormat(op operation) error {
 		}
 	}
 	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
-	w.c.host.nativeFloats = op.format < record.FormatPortableModules
 	if w.captures() {
 		w.log.begin(op)
 	}

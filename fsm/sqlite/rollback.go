@@ -76,12 +76,18 @@ func (w *writer) rollbackRecord() error {
 	if err := w.rollBack(sqlUndo, sqlKeep); err != nil {
 		return err
 	}
-	// After a schema change, the rollback makes SQLite load the schema and its statistics again, which can affect
-	// the plans of later statements. Refused records are not repeated, so the reload becomes an operation itself.
-	if w.detached && w.schema && w.format >= record.FormatCheckedRepeats {
-		return w.control(sqlReloadSchema)
+	return w.reloadAfterRollback()
+}
+
+// reloadAfterRollback must follow each rollback to a savepoint in a Lane. After a schema change, SQLite may load the
+// schema and its statistics again at such a rollback, which affects the plans of later statements. Whether it does
+// depends on refused records, which are not repeated. The reload therefore becomes an operation of its own. SQLite then
+// no longer knows that the transaction has changed the schema, and relies on this function at later rollbacks.
+func (w *writer) reloadAfterRollback() error {
+	if !w.detached || !w.schema || w.format < record.FormatCheckedRepeats {
+		return nil
 	}
-	return nil
+	return w.control(sqlReloadSchema)
 }
 
 // rollBack returns to a savepoint that was set after the operations in w.done, by running the two given SQL

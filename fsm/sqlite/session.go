@@ -2,7 +2,10 @@ package sqlite
 
 import (
 	"context"
+	"errors"
 	"fmt"
+
+	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -32,6 +35,10 @@ type effect struct {
 	changes record.SQLChanges
 }
 
+// errUnrepeatable counts as an exceeded cost limit, so the log decides what becomes of the transaction; see Excess. A
+// fatal error might instead stop all nodes at the same entry.
+var errUnrepeatable = refuseAs(sqlite3.NOMEM, "the statement has failed, and the transaction could not be recovered")
+
 // run executes one step of the transaction. A refused statement is reported in the Outcome. An error means
 // that this machine has failed.
 func (s *session) run(step *Step) (o Outcome, err error) {
@@ -50,6 +57,9 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	default:
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
+	}
+	if errors.Is(err, errRepeatDiffers) {
+		res.Fault, err = errUnrepeatable, nil
 	}
 	if err == nil && step.Format >= record.FormatScheduled && exceedsCost(res.Fault) {
 		if s.approved {
@@ -127,7 +137,10 @@ func (s *session) savepoint(step *Step) error {
 	default:
 		s.marks = append(s.marks, s.effect)
 	}
-	return s.w.control(fmt.Sprintf("%s client%d", verb, step.Depth))
+	if err := s.w.control(fmt.Sprintf("%s client%d", verb, step.Depth)); err != nil || step.Op != record.StepRollbackTo {
+		return err
+	}
+	return s.w.reloadAfterRollback()
 }
 
 // query runs a read-only statement within the transaction, and returns the same errors as Reader.Query. If

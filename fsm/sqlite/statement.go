@@ -77,7 +77,14 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 
 // prepare compiles a statement of a record.
 func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
-	if word := syntax.FirstWord(string(sql)); format >= record.FormatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
+	word := syntax.FirstWord(string(sql))
+	if word == "EXPLAIN" && format >= record.FormatFreshStatements {
+		// A program can have more opcodes once the temporary database is open, and any query may have opened it.
+		if err := w.c.db.Exec("SELECT 1 FROM temp.sqlite_schema WHERE 0"); err != nil {
+			return nil, err
+		}
+	}
+	if format >= record.FormatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
 		if err := w.c.loadSchema(); err != nil {
 			return nil, err
 		}

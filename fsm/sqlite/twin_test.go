@@ -355,12 +355,13 @@ func TestTwinAfterOtherRules(t *testing.T) {
 		store = "INSERT INTO o " + read
 	)
 	for name, c := range map[string]struct{ schema, oldRecord, query, write string }{
-		"statistics":     {schema: join, query: read, write: store},
-		"earlier format": {schema: join, oldRecord: store, write: store},
-		"page numbers":   {schema: "CREATE VIRTUAL TABLE g USING fts5(rootpage, content=sqlite_master)", query: read, write: store},
-		"row changes":    {schema: cascade, query: "SELECT * FROM r", write: "UPDATE l SET x = 2"},
-		"rtree name":     {schema: "CREATE VIRTUAL TABLE pragma USING rtree(id, x, y)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES(1, 1, 1)"},
-		"fts5 name":      {schema: "CREATE VIRTUAL TABLE pragma USING fts5(x)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES('a')"},
+		"statistics":         {schema: join, query: read, write: store},
+		"earlier format":     {schema: join, oldRecord: store, write: store},
+		"page numbers":       {schema: "CREATE VIRTUAL TABLE g USING fts5(rootpage, content=sqlite_master)", query: read, write: store},
+		"row changes":        {schema: cascade, query: "SELECT * FROM r", write: "UPDATE l SET x = 2"},
+		"temporary database": {query: "SELECT * FROM temp.sqlite_schema", write: "EXPLAIN DROP TABLE IF EXISTS z"},
+		"rtree name":         {schema: "CREATE VIRTUAL TABLE pragma USING rtree(id, x, y)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES(1, 1, 1)"},
+		"fts5 name":          {schema: "CREATE VIRTUAL TABLE pragma USING fts5(x)", query: "SELECT * FROM pragma", write: "INSERT INTO pragma VALUES('a')"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			compareTwins(t, 0, func(w *twin) {
