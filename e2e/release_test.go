@@ -47,8 +47,9 @@ func buildCommit(t *testing.T, commit string) tree {
 	if *release == "" {
 		t.Skip("needs -release")
 	}
-	source := t.TempDir()
-	output(t, exec.Command("bash", "-o", "pipefail", "-c", `git -C .. archive "$0" | tar -x -C "$1"`, commit, source))
+	source := filepath.Join(buildDir(), commit) // With the same path, later tests find the build in Go's cache.
+	const extract = `mkdir -p "$1" && git -C .. archive "$0" | tar -x -C "$1"`
+	output(t, exec.Command("bash", "-o", "pipefail", "-c", extract, commit, source))
 	return buildTree(t, source)
 }
 
