@@ -40,6 +40,8 @@ type storedData struct {
 //   - format-4 was written by commit 20ca275. It has both short and long-running SQL requests, but no
 //     record.Schedule that tells them apart. It also has statements that were answered before they were in the
 //     log, a temporary table, and writes that only record format 8 and later refuse.
+//   - format-5 was written by commit 3d27cda. It has stamps, schedules, an aborted statement, statistics, a random
+//     row id, and an INSERT that missed a row because it ran with the plan for earlier parameters.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)
