@@ -27,6 +27,7 @@ const (
 	rounds   = 2
 	clients  = 6
 	requests = 100 // the number of requests of each client in a round
+	repeats  = 10  // how often in a row a client sends a query to one node
 )
 
 func TestMain(m *testing.M) {
@@ -46,7 +47,7 @@ func TestApplications(t *testing.T) {
 		t.Skip("needs -duration")
 	}
 	for seed, began := *firstSeed, time.Now(); seed == *firstSeed || time.Since(began) < *duration; seed++ {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+		passed := t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			u := start(t, seed)
 			for range rounds {
 				u.writeConcurrently()
@@ -54,6 +55,9 @@ func TestApplications(t *testing.T) {
 			}
 			u.checkAudit()
 		})
+		if !passed {
+			return
+		}
 	}
 }
 
@@ -240,13 +244,19 @@ func (u *run) compareWithReference() {
 		must(t, err)
 	}
 
-	u.startClients(requests/2, func(ctx context.Context, r *rand.Rand) error {
-		q := pick(r, u.queries...).bind(r)
-		rows, err := pick(r, u.nodes...).Query(ctx, q.SQL, q.Params...)
-		if err != nil {
-			return err
+	u.startClients(requests/repeats, func(ctx context.Context, r *rand.Rand) error {
+		s, node := pick(r, u.queries...), pick(r, u.nodes...)
+		for range repeats {
+			q := s.bind(r)
+			rows, err := node.Query(ctx, q.SQL, q.Params...)
+			if err != nil {
+				return err
+			}
+			if err := f.expect(q, rows); err != nil {
+				return err
+			}
 		}
-		return f.expect(q, rows)
+		return nil
 	})()
 
 	for range requests / 3 {

@@ -18,11 +18,16 @@ type column struct {
 // An index has a key, and is partial if it has a condition on some other columns.
 type index struct{ key, condition []*column }
 
+// A page is a search whose condition suits one index, and whose order suits the same index or another.
+type page struct{ filter, order index }
+
 // A table has the columns id, version and at, in addition to the generated columns. Each UPDATE increments version.
 type table struct {
 	name    string
 	columns []*column
 	indexes []index
+	// pages lists the searches for which the best index depends on the parameters.
+	pages []page
 }
 
 // timeRange is the number of distinct values in the column at.
@@ -31,7 +36,7 @@ const timeRange = 10_000
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func newColumn(r *rand.Rand, name string) *column {
-	c := &column{name: name, declaration: "INT", skew: pick(r, 30, 50, 90, 98)}
+	c := &column{name: name, declaration: "INT", skew: pick(r, 30, 50, 90, 98, 98)}
 	switch r.IntN(3) {
 	case 0:
 		c.values = pick(r, []any{0, 1}, []any{1, 0})
@@ -68,11 +73,13 @@ func newTable(r *rand.Rand, name string) *table {
 		t.columns = append(t.columns, newColumn(r, fmt.Sprint("c", i)))
 	}
 	for range 2 {
-		single := index{key: t.shuffled(r)[:1]}
-		composite := index{key: t.shuffled(r)[:2+r.IntN(2)]}
 		columns := t.shuffled(r)
-		partial := index{key: columns[:1+r.IntN(2)], condition: columns[3+r.IntN(2):]}
+		single := index{key: columns[:1]}
+		composite := index{key: columns[1 : 3+r.IntN(2)]}
+		columns = t.shuffled(r)
+		partial := index{key: columns[:1+r.IntN(2)], condition: columns[pick(r, 3, 3, 3, 4):]}
 		t.indexes = append(t.indexes, single, composite, partial)
+		t.pages = append(t.pages, page{composite, single}, page{partial, partial})
 	}
 	return t
 }
@@ -108,7 +115,7 @@ func (t *table) indexDefinitions(r *rand.Rand) string {
 		for _, c := range x.key {
 			key = append(key, c.name)
 		}
-		fmt.Fprintf(&script, "\nCREATE INDEX %s_%d ON %[1]s(%[3]s%s)", t.name, i, strings.Join(key, ", "), pick(r, "", ", at"))
+		fmt.Fprintf(&script, "\nCREATE INDEX %s_%d ON %[1]s(%[3]s%s)", t.name, i, strings.Join(key, ", "), pick(r, "", ", at", ", at"))
 		for _, c := range x.condition {
 			terms = append(terms, c.name+" = "+literal(c.wanted(r)))
 		}

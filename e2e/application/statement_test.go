@@ -79,11 +79,13 @@ func (s *statement) addTerm(r *rand.Rand, c *column) {
 
 // addPage appends a query for the ids of a few rows. If ties is true, the query plan decides which rows these are.
 func (s *statement) addPage(r *rand.Rand, t *table, ties bool) {
-	x := pick(r, t.indexes...)
+	p := pick(r, t.pages...)
+	if r.IntN(4) == 0 {
+		p = page{pick(r, t.indexes...), pick(r, t.indexes...)}
+	}
 	s.add("SELECT id")
-	s.addSource(r, t, x)
-	order := pick(r, x, pick(r, t.indexes...), pick(r, t.indexes...))
-	s.add(" ORDER BY " + order.key[0].name + pick(r, "", "", " DESC"))
+	s.addSource(r, t, p.filter)
+	s.add(" ORDER BY " + p.order.key[0].name + pick(r, "", "", " DESC"))
 	if !ties {
 		s.add(", id")
 	}
@@ -150,7 +152,7 @@ func newApplication(r *rand.Rand) *application {
 		a.schema += t.definition(pick(r, a.tables...))
 		a.indexes += t.indexDefinitions(r)
 		a.defined = append(a.defined, newInsert(t), newChange(r, t, false), newChange(r, t, false))
-		for range 8 {
+		for range 5 {
 			a.queries = append(a.queries, newQuery(r, t))
 			a.writes = append(a.writes, newChange(r, t, true))
 		}
