@@ -117,11 +117,12 @@ func TestReleaseJobQueue(t *testing.T) {
 		return exec.Command(now.program(), "backup", "verify", q.backup, "--replay").CombinedOutput()
 	}
 	q.work()
+	q.forgetPlan(p)
 	p.stop()
 	if out, err := replay(); err == nil || !strings.Contains(string(out), "--accept-differences") {
 		t.Fatalf("the replay of the spoiled backup: %v: %s", err, out)
 	}
-	if out := q.expectRestore(t, "--accept-differences"); !strings.Contains(out, "Check these tables: jobs\n") {
+	if out := q.expectRestore(t, "--accept-differences"); !strings.Contains(out, "Check these tables: copied") {
 		t.Errorf("the restore prints: %s", out)
 	}
 

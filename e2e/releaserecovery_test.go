@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
@@ -23,6 +24,7 @@ func TestReleaseRecovery(t *testing.T) {
 		"log that does not replay": rebuildPastSpoiledLog,
 		"both followers halted":    restoreWithoutQuorum,
 		"snapshot of every node":   snapshotAfterUpgrade,
+		"exact restore":            restoreWithRehearsals,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, before, now) })
 	}
@@ -84,6 +86,22 @@ func snapshotAfterUpgrade(t *testing.T, before, now tree) {
 			return errNotYet
 		})
 	}
+}
+
+// restoreWithRehearsals restores a log in which a statement ran with the plan that the rehearsal of a later
+// statement had left behind.
+func restoreWithRehearsals(t *testing.T, before, _ tree) {
+	q := startJobQueue(t, 1, before)
+	q.createTasks()
+	done := client.Statement{SQL: copyTasks, Params: []any{0, "done"}}
+	archived := client.Statement{SQL: copyTasks, Params: []any{1, "done"}} // This forces a new plan.
+	open := client.Statement{SQL: copyTasks, Params: []any{0, "open"}}
+	if _, err := q.db.ExecAll(requestContext(t), done, archived, open); err != nil {
+		t.Fatal(err)
+	}
+	q.expectCopied("1")
+	q.nodes[0].stop()
+	restoreProcesses(t, q.backup).expectCopied("1")
 }
 
 func (q *jobQueue) createTasks() {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -45,6 +46,25 @@ func (f *FSM) prepare(e *record.Entry) {
 		return
 	}
 	e.Schedule = schedule
+}
+
+// RepeatRehearsal runs the SQL that e has scheduled and rolls it back, as the leader did when it created e. Before
+// record.FormatFreshStatements, a rehearsal leaves query plans behind that can change later results. e must be the
+// next entry to apply. If the rehearsal hits a fatal error, the next Apply returns that error.
+func (f *FSM) RepeatRehearsal(e *record.Entry) {
+	f.writer.lock()
+	defer f.writer.unlock()
+	if len(e.Schedule) == 0 {
+		return
+	}
+	trial := record.Entry{Time: e.Time, Lag: e.Lag}
+	for _, rec := range e.Records {
+		r, _ := record.Unwrap(rec) // Apply reports any decoding error later.
+		if slices.ContainsFunc(e.Schedule, func(t record.Turn) bool { return t.Waiter == r.Waiter }) {
+			trial.Records = append(trial.Records, rec)
+		}
+	}
+	f.prepare(&trial)
 }
 
 // forecast implements sqltx.Forecast: it predicts whether a transaction will be refused. It tries only the

@@ -21,6 +21,9 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if r.reached() || err == nil && r.to.before(0, e.Time+e.Lag) {
 		return nil, r.stopBefore(&e)
 	}
+	if r.rehearsing && err == nil {
+		r.RepeatRehearsal(&e)
+	}
 	if r.accepted != nil {
 		if entry, err = r.accepted.follow(r, index, entry); err != nil {
 			return nil, err

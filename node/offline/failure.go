@@ -44,6 +44,8 @@ type contradiction struct {
 	certain  bool
 	verified uint64 // the last offset at which the replay agreed with the source
 	snapshot uint64 // the offset with which the replay began
+	// stalePlans is true if the replay went wrong in a record format in which rehearsals can change results.
+	stalePlans bool
 }
 
 // Error implements error.
@@ -89,6 +91,9 @@ func (r *restore) contradict(p *replay.Replay, cause error, certain bool) *contr
 	if r.entries > 0 || !errors.As(cause, new(*fsm.Disagreement)) {
 		c.verified = max(c.verified, r.snapshot)
 	}
+	r.View(func(v *fsm.View) {
+		c.stalePlans = v.Format >= record.FormatScheduled && v.Format < record.FormatFreshStatements
+	})
 	r.locate(c)
 	return c
 }

@@ -92,6 +92,8 @@ type restore struct {
 
 	findings *findings   // the result of settleGuesses, or nil if it has not run
 	accepted *acceptance // the mismatch that the replay continues past, or nil
+
+	rehearsing bool // true if the replay repeats the leader's rehearsals; see tryRehearsing
 }
 
 // pass is the state of one replay of the source.
@@ -196,6 +198,9 @@ func (r *restore) tryAll(finish func(index uint64) error) error {
 		}
 		err = r.try(finish)
 	}
+	if c, ok := errors.AsType[*contradiction](err); ok && c.stalePlans {
+		err = r.tryRehearsing(finish, c.verified, err)
+	}
 	if mismatch := acceptable(err); mismatch != nil && r.cfg.AcceptDifferences {
 		if err := r.accept(mismatch); err != nil {
 			return err
@@ -206,6 +211,22 @@ func (r *restore) tryAll(finish func(index uint64) error) error {
 	// again, applying only the first part of that entry.
 	if errors.Is(err, errCutEntry) {
 		err = r.try(finish)
+	}
+	return err
+}
+
+// tryRehearsing restores again, and this time repeats the rehearsals, whose query plans may have influenced the
+// leader's results. That does not always help, because the log does not show when a leader lost its plans. Unless
+// this attempt verifies more than the plain replay did, tryRehearsing returns plain, the error of that replay.
+func (r *restore) tryRehearsing(finish func(index uint64) error, verified uint64, plain error) error {
+	r.rehearsing = true
+	r.sql.RehearsalTime = time.Minute // The speed of this machine must not end a rehearsal.
+	r.cutIndex, r.cutRequests = 0, 0
+	err := r.try(finish)
+	c, contradicts := errors.AsType[*contradiction](err)
+	if contradicts && c.verified <= verified || errors.As(err, new(*entryError)) {
+		r.rehearsing = false
+		return plain
 	}
 	return err
 }
