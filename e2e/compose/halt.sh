@@ -21,8 +21,9 @@ volume() { docker volume inspect --format '{{.Mountpoint}}' "${COMPOSE_PROJECT_N
 # diverge NODE... changes a row in the database files of the given followers, and then makes a write depend on it.
 diverge() {
   local node
-  "${compose[@]}" exec -T n1 /kissvdb verify
   for node; do
+    # Wait for the row with a query. After a checksum, the node could halt before the write.
+    call -f "${!node}/v1/sql/query?consistency=linearizable" -d '{"sql":"SELECT n FROM planted"}' >/dev/null
     "${compose[@]}" stop "$node"
     "$work/tamper" "$(volume "$node")/sqlite/rustkiss.db" 'UPDATE planted SET n = 1000'
     "${compose[@]}" start "$node"
