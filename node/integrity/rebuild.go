@@ -109,8 +109,10 @@ func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) err
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}
-	r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members",
-		"reason", reason)
+	if !errors.Is(reason, errRequested) {
+		r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members",
+			"reason", reason)
+	}
 	return fmt.Errorf("%w: %w", ErrDamaged, reason)
 }
 
