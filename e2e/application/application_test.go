@@ -166,6 +166,8 @@ func (u *run) request(ctx context.Context, r *rand.Rand) error {
 		return err
 	case 2:
 		return u.transact(ctx, r, node)
+	case 3, 4, 5, 6, 7:
+		return u.writeBatch(ctx, r, node)
 	}
 	s := pick(r, u.writes...)
 	res, err := node.Exec(ctx, s.sql, s.bind(r).Params...)
@@ -173,6 +175,24 @@ func (u *run) request(ctx context.Context, r *rand.Rand) error {
 		return err
 	}
 	return u.noteVersions(s, literals(&res.Rows))
+}
+
+// writeBatch repeats a write in one request.
+func (u *run) writeBatch(ctx context.Context, r *rand.Rand, node *client.Client) error {
+	s := pick(r, u.writes...)
+	var batch []client.Statement
+	for range 2 + r.IntN(4) {
+		batch = append(batch, s.bind(r))
+	}
+	results, err := node.ExecAll(ctx, batch...)
+	if err != nil {
+		return err
+	}
+	var rows []string
+	for i := range results {
+		rows = append(rows, literals(&results[i].Rows)...)
+	}
+	return u.noteVersions(s, rows)
 }
 
 // transact repeats a write in one transaction, with queries in between.
