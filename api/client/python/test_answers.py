@@ -15,9 +15,13 @@ ANSWERS = runpy.run_path(str(Path(__file__).resolve().parents[3] / "docs/example
 
 
 class AnswersTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        # The tests share a session, so that each test sees what the previous test has deleted.
+        cls.db = Client(os.environ["KISSVDB_URL"])
+        cls.addClassCleanup(cls.db.close)
+
     def setUp(self):
-        self.db = Client(os.environ["KISSVDB_URL"])
-        self.addCleanup(self.db.close)
         self.run_command("choose_model", "trigrams")
 
     def tearDown(self):
