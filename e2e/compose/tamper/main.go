@@ -6,21 +6,26 @@ package main
 
 import (
 	"errors"
-	"log"
+	"fmt"
 	"os"
 
 	"github.com/ncruces/go-sqlite3"
 )
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: tamper FILE SQL")
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "tamper:", err)
+		os.Exit(1)
 	}
-	db, err := sqlite3.OpenFlags(os.Args[1], sqlite3.OPEN_READWRITE)
+}
+
+func run(args []string) error {
+	if len(args) != 2 {
+		return errors.New("the arguments are FILE and SQL")
+	}
+	db, err := sqlite3.OpenFlags(args[0], sqlite3.OPEN_READWRITE)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
-	if err := errors.Join(db.Exec(os.Args[2]), db.Close()); err != nil {
-		log.Fatal(err)
-	}
+	return errors.Join(db.Exec(args[1]), db.Close())
 }
