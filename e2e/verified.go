@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
 	"testing"
 
@@ -46,8 +47,12 @@ func (c *Processes) verify(backup string) {
 	compareNodes(c.t, nodes)
 	first := c.nodes[0]
 	first.command("verify", "--endpoints", first.URL)
+	_, last, err := first.Set(requestContext(c.t), "last", "write")
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	for _, p := range c.nodes {
 		p.stop()
 	}
-	first.command("backup", "verify", backup, "--replay")
+	first.command("backup", "verify", backup, "--replay", "--to", fmt.Sprint(last))
 }

@@ -67,7 +67,7 @@ func (c *column) stored(r *rand.Rand) any { return c.draw(r, c.skew) }
 // wanted returns a value to search for. Applications ask for rare values more often than they store them.
 func (c *column) wanted(r *rand.Rand) any { return c.draw(r, 55) }
 
-func newTable(r *rand.Rand, name string) *table {
+func newTable(r *rand.Rand, name string, withPartial bool) *table {
 	t := &table{name: name}
 	for i := range 5 {
 		t.columns = append(t.columns, newColumn(r, fmt.Sprint("c", i)))
@@ -76,10 +76,15 @@ func newTable(r *rand.Rand, name string) *table {
 		columns := t.shuffled(r)
 		single := index{key: columns[:1]}
 		composite := index{key: columns[1 : 3+r.IntN(2)]}
+		t.indexes = append(t.indexes, single, composite)
+		t.pages = append(t.pages, page{composite, single})
+		if !withPartial {
+			continue
+		}
 		columns = t.shuffled(r)
 		partial := index{key: columns[:1+r.IntN(2)], condition: columns[pick(r, 3, 3, 3, 4):]}
-		t.indexes = append(t.indexes, single, composite, partial)
-		t.pages = append(t.pages, page{composite, single}, page{partial, partial})
+		t.indexes = append(t.indexes, partial)
+		t.pages = append(t.pages, page{partial, partial})
 	}
 	return t
 }

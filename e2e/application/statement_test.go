@@ -146,8 +146,10 @@ type application struct {
 }
 
 func newApplication(r *rand.Rand) *application {
-	a := &application{tables: []*table{newTable(r, "t0"), newTable(r, "t1")}, schema: auditDefinition}
-	a.analyzes = r.IntN(4) > 0
+	// The plans depend on the parameters because of partial indexes, statistics, or both.
+	withPartial := r.IntN(3) > 0
+	a := &application{schema: auditDefinition, analyzes: !withPartial || r.IntN(3) > 0}
+	a.tables = []*table{newTable(r, "t0", withPartial), newTable(r, "t1", withPartial)}
 	for _, t := range a.tables {
 		a.schema += t.definition(pick(r, a.tables...))
 		a.indexes += t.indexDefinitions(r)
