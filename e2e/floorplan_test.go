@@ -131,7 +131,8 @@ var floorPlan = map[string][]string{
 	},
 	"node/archive": {"internal/durable", "internal/rawzstd"},
 	"node/backup": {
-		"fsm", "internal/fault", "internal/task", "node/archive", "node/host", "replication", "replication/logpart",
+		"fsm", "fsm/record", "internal/fault", "internal/task", "node/archive", "node/host", "replication",
+		"replication/logpart",
 	},
 	"node/cluster": {"fsm", "internal/fault", "internal/task", "node/backup", "replication"},
 	"node/host":    {"internal/durable", "internal/fault"},
@@ -153,8 +154,8 @@ var floorPlan = map[string][]string{
 	},
 
 	"replication": {
-		"internal/fault", "internal/task", "replication/consensus", "replication/failover", "replication/failpoint",
-		"replication/identity", "replication/logpart", "replication/machine", "replication/membership",
+		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/failover",
+		"replication/failpoint", "replication/identity", "replication/logpart", "replication/machine", "replication/membership",
 		"replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage",
 		"replication/write",
 	},
@@ -223,7 +224,7 @@ var testImports = map[string][]string{
 	"fsm/doc":      {"e2e/corpus"},
 	"fsm/search":   {"e2e/corpus"},
 	"node":         {"internal/ports", "node/nodetest"},
-	"node/backup":  {"fsm/event", "fsm/plan", "fsm/record", "node", "node/nodetest", "node/offline"},
+	"node/backup":  {"fsm/event", "fsm/plan", "node", "node/nodetest", "node/offline"},
 	"node/offline": {"node", "node/nodetest"},
 	"replication":  {"e2e/simnet", "internal/ports", "replication/replay"},
 }

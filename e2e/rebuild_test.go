@@ -33,11 +33,12 @@ func TestReadReplicaIsRebuilt(t *testing.T) {
 		cfg.Credentials = func() node.Credentials { return node.Credentials{Certificate: certificate, Authorities: authorities} }
 	}})
 	n := c.Join(id)
+	waitReadyz(t, n.Client, true, "") // Earlier writes could reach the node in its snapshot instead of its log.
 	n.set("k", "a value that is easy to find")
 	// Add another entry, because damage in the last entry would look like an unfinished write.
 	offset := n.set("l", "what follows")
 	n.Stop()
-	flipBit(t, filepath.Join(n.Config.Dir, "raft", "log", "00000000000000000001-0000000000000000.wal"), "easy to find")
+	flipBit(t, n.glob("raft", "log", "*.wal")[0], "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
 	c.wait("the end of the rebuild", func() error {
