@@ -95,6 +95,9 @@ func describeDifferences(d *offline.Differences) string {
 		return ""
 	}
 	text := fmt.Sprintf("\nThe data may differ from the original. The first unverified offset is %d.", d.FirstUnverified)
+	if d.OtherOutcomes {
+		text += "\nSome requests appear to have failed or succeeded only in the replay, so writes may be missing or extra."
+	}
 	if len(d.Tables) == 0 {
 		return text + "\nNo SQL table was written from there on: check the keys, documents and vectors."
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// Except for Audit.Diverged, this file is needed only for restores of logs from before record.FormatScheduled.
+// Except for Audit.Diverged and the two fields after it, this file is needed only for restores of logs from
+// before record.FormatScheduled.
 
 // Limits of what an Audit remembers.
 const (
@@ -58,6 +59,11 @@ type Audit struct {
 	// Diverged is set once the data is known to differ from the original cluster's data. The verdicts in a schedule
 	// then do not decide whether the rest of the schedule runs.
 	Diverged bool
+	// Ended holds the ids of the transactions that the log completes or aborts. While Diverged is set, it decides
+	// whether a slow request takes the write lock.
+	Ended map[uint64]bool
+	// Unpredicted is true if the outcome of a request has contradicted its verdict while Diverged was set.
+	Unpredicted bool
 
 	Requests   uint64 // the number of requests that were classified as quick or slow
 	LastRandom uint64 // the log index of the last classified request that drew random numbers

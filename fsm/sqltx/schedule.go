@@ -139,17 +139,24 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 	}
 	verdict := s.turns.left[0].Verdict
 	s.turns.left = s.turns.left[1:]
+	diverged := s.Audit != nil && s.Audit.Diverged
 	if verdict == record.VerdictSlow {
-		if reached := s.db.Decline(run); !reached || err != nil {
+		reached := s.db.Decline(run)
+		if diverged {
+			reached = s.Audit.Ended[s.Table.nextID(c, index)]
+		}
+		if !reached || err != nil {
 			return res, true, err
 		}
 		return res, false, s.Table.beginSlow(c, index, r.clone(), format)
 	}
 	run(s.db.Approved(r.seed(s.turns.after)))
-	if s.Audit != nil && s.Audit.Diverged {
+	if kept := res.Fault == nil; kept == (verdict == record.VerdictKept) {
 		return res, true, err
 	}
-	if kept := res.Fault == nil; kept != (verdict == record.VerdictKept) {
+	if diverged {
+		s.Audit.Unpredicted = true
+	} else {
 		s.DropSchedule()
 	}
 	return res, true, err

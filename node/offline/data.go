@@ -46,12 +46,15 @@ func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 		ctx: ctx, cfg: cfg,
 		sql: sqlite.Config{Open: true, Path: d.SQLFile}, spill: true, source: source, to: to,
 	}
-	return r.run(func(uint64) error {
+	return r.run(func(uint64) (err error) {
 		d.Contents = Contents{
 			Snapshot: r.snapshot, Entries: r.entries, Complete: !r.incomplete,
 			Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{},
 		}
-		d.store, d.Differences = r.FSM, r.accepted.differences()
+		if d.Differences, err = r.differences(); err != nil {
+			return err
+		}
+		d.store = r.FSM
 		// Keeping the view is safe, because no more entries are applied.
 		r.View(func(v *fsm.View) { d.view = *v })
 		if err := d.read(ctx, r.FSM); err != nil {

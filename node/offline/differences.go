@@ -16,21 +16,29 @@ import (
 // Ignoring the stamps is not enough. A node drops the rest of an entry's schedule if an SQL request has another
 // outcome than the leader predicted, and the leader then schedules those requests again. A replay with other data
 // would drop schedules that the cluster has completed, and lose the requests in them. The restore therefore finds
-// out from the log how much of each schedule the cluster has run, and runs exactly those requests.
+// out from the log how much of each schedule the cluster has run, and runs exactly those requests. It also finds out
+// which slow requests have taken the write lock, because only those requests will release it.
 
 // Differences describes the part of the restored data that may differ from the data of the original cluster.
 type Differences struct {
 	// FirstUnverified is the offset of the first change that the stamps do not confirm.
 	FirstUnverified uint64 `json:"first_unverified_offset"`
-	// Tables lists the SQL tables to which statements may have written from that offset on.
+	// Tables lists the SQL tables to which statements may have written from that offset on. It lists all tables
+	// if the differences cannot be narrowed down.
 	Tables []string `json:"tables"`
+	// OtherOutcomes is true if some requests appear to have failed or succeeded only in the replay.
+	OtherOutcomes bool `json:"other_outcomes"`
 }
 
 // acceptance holds what a restore knows about the mismatch that it continues past.
 type acceptance struct {
-	index    uint64         // the first entry whose stamp does not match
-	verified uint64         // the last offset that the stamps confirm
-	turnsRun map[uint64]int // how many turns the cluster has run, for each entry whose schedule it did not complete
+	index    uint64          // the first entry whose stamp does not match
+	verified uint64          // the last offset that the stamps confirm
+	turnsRun map[uint64]int  // how many turns the cluster has run, for each entry whose schedule it did not complete
+	ended    map[uint64]bool // see sqltx.Audit.Ended
+
+	inSnapshot bool // true if the snapshot already contains the first difference
+	shifted    bool // true if the replay has had another offset than a stamp
 
 	mu     sync.Mutex // guards tables, to which SQL in the background adds
 	tables map[string]bool
@@ -43,7 +51,11 @@ func acceptable(err error) *acceptance {
 	if !contradicts || !disagrees {
 		return nil
 	}
-	return &acceptance{index: d.Own.Index, verified: c.verified, turnsRun: map[uint64]int{}, tables: map[string]bool{}}
+	return &acceptance{
+		index: d.Own.Index, verified: c.verified,
+		inSnapshot: c.verified < c.snapshot, shifted: d.Own.Offset != d.Leader.Offset,
+		turnsRun: map[uint64]int{}, ended: map[uint64]bool{}, tables: map[string]bool{},
+	}
 }
 
 // accept reads the schedules in the source's log, and makes the following replays continue past the mismatch a.
@@ -53,7 +65,7 @@ func (r *restore) accept(a *acceptance) error {
 	}
 	r.probing = true
 	// The next replay reports any error of the source, if it gets that far.
-	_ = r.play(replay.New(&scheduleReader{restore: r, turnsRun: a.turnsRun}))
+	_ = r.play(replay.New(&scheduleReader{restore: r, found: a}))
 	r.accepted, r.sql.OnWrite = a, a.noteTable
 	r.cutIndex, r.cutRequests = 0, 0
 	return errors.Join(r.ctx.Err(), r.Close())
@@ -69,14 +81,15 @@ func (a *acceptance) follow(r *restore, index uint64, entry []byte) ([]byte, err
 		return entry, nil
 	}
 	r.AcceptDisagreement()
-	r.audit.Diverged = true
-	turns, incomplete := a.turnsRun[index]
-	if !incomplete {
-		return entry, nil
-	}
+	r.audit.Diverged, r.audit.Ended = true, a.ended
 	e, err := record.DecodeEntry(entry)
 	if err != nil {
 		return nil, err
+	}
+	a.shifted = a.shifted || e.Stamp.Index != 0 && e.Stamp.Offset != r.Offset()
+	turns, incomplete := a.turnsRun[index]
+	if !incomplete {
+		return entry, nil
 	}
 	e.Schedule = e.Schedule[:turns]
 	return e.Append(nil), nil
@@ -94,22 +107,34 @@ func (a *acceptance) forgetTables() {
 	clear(a.tables)
 }
 
-// differences returns nil if a is nil.
-func (a *acceptance) differences() *Differences {
+// differences returns nil unless the replay has continued past a mismatch.
+func (r *restore) differences() (*Differences, error) {
+	a := r.accepted
 	if a == nil {
-		return nil
+		return nil, nil
+	}
+	otherOutcomes := a.shifted || r.audit.Unpredicted
+	// A request that fails only in the replay does not reveal the tables of its remaining statements.
+	if (otherOutcomes || a.inSnapshot) && r.SQL().FileBytes() > 0 {
+		all, err := tableNames(r.ctx, r.FSM)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range all {
+			a.noteTable(name)
+		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	tables := slices.AppendSeq([]string{}, maps.Keys(a.tables))
 	slices.Sort(tables)
-	return &Differences{FirstUnverified: a.verified + 1, Tables: tables}
+	return &Differences{FirstUnverified: a.verified + 1, Tables: tables, OtherOutcomes: otherOutcomes}, nil
 }
 
-// scheduleReader is a state machine that only looks for requests that were scheduled again.
+// scheduleReader is a state machine that only looks for requests that were scheduled again or ended.
 type scheduleReader struct {
 	*restore
-	turnsRun  map[uint64]int
+	found     *acceptance
 	last      record.Schedule // the last schedule that was not empty
 	lastIndex uint64
 }
@@ -124,9 +149,27 @@ func (s *scheduleReader) Apply(index, _ uint64, entry []byte) ([][]byte, error) 
 	if len(e.Schedule) > 0 {
 		first := e.Schedule[0].Waiter
 		if run := slices.IndexFunc(s.last, func(t record.Turn) bool { return t.Waiter == first }); run >= 0 {
-			s.turnsRun[s.lastIndex] = run
+			s.found.turnsRun[s.lastIndex] = run
 		}
 		s.last, s.lastIndex = e.Schedule, index
 	}
+	for _, rec := range e.Records {
+		s.noteEnds(rec)
+	}
 	return make([][]byte, len(e.Records)), s.ctx.Err()
+}
+
+// noteEnds records the transactions that rec completes or aborts. It leaves decoding errors to the replay.
+func (s *scheduleReader) noteEnds(rec []byte) {
+	request, _ := record.Unwrap(rec)
+	switch record.KindOf(request.Operation) {
+	case record.KindSQLAdvance:
+		advance, _ := record.DecodeSQLAdvance(request.Operation)
+		for _, end := range advance.Ends {
+			s.found.ended[end.Transaction] = true
+		}
+	case record.KindSQLAbort:
+		abort, _ := record.DecodeSQLAbort(request.Operation)
+		s.found.ended[abort.Transaction] = true
+	}
 }

@@ -61,6 +61,12 @@ func spoiledLog(t *testing.T) (dir, backups string, kept int) {
 	mustExec("INSERT INTO earlier VALUES(1)")
 	mustExec("INSERT INTO t VALUES('good')")
 	mustExec("INSERT INTO missed SELECT a FROM t WHERE a = 'evil'")
+	// Only the node stores the key "evil". It therefore refuses the slow request, which never takes the write lock.
+	_, put := n.State.Put(t.Context(), nodetest.Put("good", "1"), nil)
+	slow := &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE INDEX i ON t(a)")}}}
+	if _, err := n.Transact(t.Context(), []node.Operation{&record.StateCheck{Key: []byte("evil")}, slow}, nil); err == nil || put != nil {
+		t.Fatalf("the put returns %v, and the transaction %v", put, err)
+	}
 	testenv.Eventually(t, "requests have shared entries", func() bool {
 		var clients sync.WaitGroup
 		for range 4 {
@@ -74,7 +80,7 @@ func spoiledLog(t *testing.T) (dir, backups string, kept int) {
 		clients.Wait()
 		return shared.Load() >= 30
 	})
-	_, put := n.State.Put(t.Context(), nodetest.Put("last", "1"), nil)
+	_, put = n.State.Put(t.Context(), nodetest.Put("last", "1"), nil)
 	if err := errors.Join(put, n.Close(nodetest.Timeout(t))); err != nil {
 		t.Fatal(err)
 	}
@@ -96,20 +102,20 @@ func TestAcceptDifferences(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := &offline.Differences{FirstUnverified: 7, Tables: []string{"kept", "missed", "refusing", "t"}}
+		want := &offline.Differences{FirstUnverified: 7, Tables: []string{"earlier", "kept", "missed", "refusing", "t"}, OtherOutcomes: true}
 		if !reflect.DeepEqual(r.Differences, want) || !r.Complete {
 			t.Errorf("the restore reports %+v with %+v, want %+v", r, r.Differences, want)
 		}
 		c, err := offline.Inspect(t.Context(), offline.Config{Dir: t.TempDir()}, archive.Target{Name: cfg.Dir}, offline.RestorePoint{})
-		if err != nil || c.Tables["kept"] != kept || c.Keys != 1 {
-			t.Errorf("the restored data is %+v, want %d rows in kept and one key; %v", c, kept, err)
+		if err != nil || c.Tables["kept"] != kept || c.Keys != 2 {
+			t.Errorf("the restored data is %+v, want %d rows in kept and two keys; %v", c, kept, err)
 		}
 		nodetest.PutKeys(t, nodetest.Open(t, func(s *nodetest.Settings) { s.Dir = cfg.Dir }), 3)
 
-		for to, differs := range map[uint64]bool{6: false, 7: true, 12: true} {
+		for to, want := range map[uint64]*offline.Differences{6: nil, 8: {FirstUnverified: 7, Tables: []string{"missed", "t"}}} {
 			cfg.Dir = t.TempDir()
 			r, err := offline.Restore(t.Context(), cfg, source, offline.RestorePoint{Offset: to})
-			if err != nil || r.Offset != to || differs != (r.Differences != nil) {
+			if err != nil || r.Offset != to || !reflect.DeepEqual(r.Differences, want) {
 				t.Errorf("the restore to offset %d reports %+v, %v", to, r, err)
 			}
 		}

@@ -78,9 +78,7 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 	if err := store.SpillError(); err != nil {
 		return err
 	}
-	tables, err := column(ctx, store, `SELECT name FROM pragma_table_list
-		WHERE schema = 'main' AND type IN ('table', 'virtual')
-		AND name NOT LIKE 'sqlite@_%' ESCAPE '@' AND name NOT LIKE '@_kissvdb%' ESCAPE '@' ORDER BY name`)
+	tables, err := tableNames(ctx, store)
 	if err != nil {
 		return err
 	}
@@ -94,6 +92,13 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 		}
 	}
 	return nil
+}
+
+// tableNames returns the names of the tables that clients have created.
+func tableNames(ctx context.Context, store *fsm.FSM) ([]string, error) {
+	return column(ctx, store, `SELECT name FROM pragma_table_list
+		WHERE schema = 'main' AND type IN ('table', 'virtual')
+		AND name NOT LIKE 'sqlite@_%' ESCAPE '@' AND name NOT LIKE '@_kissvdb%' ESCAPE '@' ORDER BY name`)
 }
 
 // column returns the first column of a query.

@@ -281,7 +281,10 @@ func (r *restore) try(finish func(index uint64) error) (err error) {
 func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 	restored = &Restored{
 		Cluster: archive.DescendantID(r.cluster, r.Offset()),
-		Offset:  r.Offset(), Complete: !r.incomplete, Differences: r.accepted.differences(),
+		Offset:  r.Offset(), Complete: !r.incomplete,
+	}
+	if restored.Differences, err = r.differences(); err != nil {
+		return nil, err
 	}
 	r.View(func(v *fsm.View) { restored.Time = time.UnixMilli(v.Time) })
 	restored.Next = max(restored.Offset+1, uint64(time.Now().UnixMicro()))
