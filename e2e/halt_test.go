@@ -39,10 +39,17 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 // id in the returned value.
 func startFaulty(t *testing.T, nodes int) (*Cluster, *atomic.Value) {
 	t.Helper()
+	return startFaultyKeeping(t, nodes, 0)
+}
+
+// startFaultyKeeping is like startFaulty, but sets node.Hooks.TrailingLogs.
+func startFaultyKeeping(t *testing.T, nodes int, trailingLogs uint64) (*Cluster, *atomic.Value) {
+	t.Helper()
 	faulty := &atomic.Value{}
 	c := Start(t, nodes, Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		Hooks: func(id string, h *node.Hooks) {
+			h.TrailingLogs = trailingLogs
 			h.Machine = func(store *fsm.FSM) replication.StateMachine { return faultyMachine{store, id, faulty} }
 		},
 	})
@@ -176,11 +183,20 @@ func (m *Member) rebuildThrough(other *Member) {
 // they cannot reproduce is newer than the leader's last snapshot.
 func TestNewcomerSkipsTheLog(t *testing.T) {
 	t.Parallel()
-	c, faulty := startFaulty(t, 3)
+	t.Run("whole log", func(t *testing.T) { newcomerSkipsTheLog(t, 0) })
+	t.Run("compacted log", func(t *testing.T) { newcomerSkipsTheLog(t, 1) })
+}
+
+func newcomerSkipsTheLog(t *testing.T, trailingLogs uint64) {
+	t.Parallel()
+	c, faulty := startFaultyKeeping(t, 3, trailingLogs)
 	leader, followers := c.Roles()
 	m := followers[0]
 	faulty.Store(m.ID)
 	m.expectHalt(leader.insert("good"))
+	for range 5 {
+		leader.insert("missed")
+	}
 	leader.command(true, "offset", "backup", filepath.Join(t.TempDir(), "node.backup"))
 	leader.insert("good")
 	m.rebuildThrough(leader)

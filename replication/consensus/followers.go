@@ -30,6 +30,7 @@ type follower struct {
 	unreachable bool   // whether the last message to the member failed
 	match       uint64 // index of the last entry that the member has stored
 	notified    uint64 // the highest commit index that the member was sent
+	empty       bool   // whether the member has reported an empty log, and has not accepted entries since
 	// laggingSince is when the member stopped accepting entries. It is zero once the member has caught up.
 	laggingSince time.Time
 	// ahead is the message that sendAhead has sent before raft asked for it, or nil.
@@ -93,6 +94,7 @@ func (f *followers) answered(id raft.ServerID, term, index, committed, newest ui
 	if index == 0 {
 		return
 	}
+	m.empty = false
 	m.match, m.notified = index, max(m.notified, min(index, committed))
 	if m.match > m.notified {
 		f.stored.Notify()

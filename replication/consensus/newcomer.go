@@ -1,10 +1,45 @@
 package consensus
 
-import "github.com/hashicorp/raft"
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
 
 // A member without data starts from a current snapshot, even if the leader still has the whole log. Replaying the
 // log would repeat every write of the cluster's history. If one of those writes cannot be reproduced, the member
 // would halt, and would halt again after each rebuild.
+
+// errSuperseded makes raft send the newest snapshot instead of the snapshot that it has chosen.
+var errSuperseded = errors.New("replication: a member without data gets a current snapshot instead")
+
+// prepareIfEmpty calls prepareSnapshot and returns true if resp is the first sign that the member has no data.
+func (t *transport) prepareIfEmpty(id raft.ServerID, term uint64, resp *raft.AppendEntriesResponse) bool {
+	if resp.LastLog != 0 || resp.Term != term || !t.followers.markEmpty(id, term) {
+		return false
+	}
+	t.prepareSnapshot(id)
+	return true
+}
+
+// probeForEmpty is like prepareIfEmpty, but asks the member with a heartbeat. If a member lost its data after the log
+// had been compacted past it, raft sends the snapshot in args without having heard from the member.
+func (t *transport) probeForEmpty(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest) bool {
+	var resp raft.AppendEntriesResponse
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
+	err := t.NetworkTransport.AppendEntries(id, target, heartbeat, &resp)
+	return err == nil && t.prepareIfEmpty(id, args.Term, &resp)
+}
+
+// markEmpty records that the member with the given id has no data. It returns false if that is known already.
+func (f *followers) markEmpty(id raft.ServerID, term uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	m := f.of(id, term)
+	known := m.empty
+	m.empty = true
+	return !known
+}
 
 // prepareSnapshot is called when a member has reported that its log is empty. It takes a snapshot unless the newest
 // snapshot includes all writes. After a failure, the member gets an older snapshot or the log.

@@ -209,9 +209,7 @@ func (t *transport) AppendEntries(
 		t.followers.answered(id, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex, newest)
 	case err == nil:
 		t.followers.answered(id, args.Term, 0, 0, newest)
-		if resp.LastLog == 0 && resp.Term == args.Term {
-			t.prepareSnapshot(id)
-		}
+		t.prepareIfEmpty(id, args.Term, resp)
 	case t.ctx.Err() == nil:
 		t.followers.failed(id, args.Term, err)
 	}
@@ -223,6 +221,9 @@ func (t *transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
+	if t.probeForEmpty(id, target, args) {
+		return errSuperseded
+	}
 	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	end(err == nil && resp.Success)
