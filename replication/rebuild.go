@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -59,36 +58,57 @@ func (h *Halter) checkStuck(ctx context.Context) error {
 	return nil
 }
 
-// othersHaveQuorum reports whether the cluster has a leader and a quorum without this node.
+// othersHaveQuorum reports whether the cluster has a leader and a quorum without this node. It relies on a member
+// that is up to date, because this node may have missed changes of the membership.
 func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
-	// A halted node is not part of any quorum, so one member that is up to date proves that there is a quorum.
-	// Counting the voters would be wrong, because the membership may have changed since this node halted.
-	if h.Err() != nil {
-		return slices.ContainsFunc(h.others(), func(m Member) bool { return h.isCurrent(ctx, m) })
+	for _, m := range h.others() {
+		if answer, err := h.askQuorum(ctx, m); err == nil {
+			// A halted node cannot be part of the quorum that has answered m, but a stuck node can.
+			return h.Err() != nil || h.majorityIsCurrent(ctx, answer.Voters)
+		}
 	}
-	roster, current := h.r.raft.Roster, 0
-	for _, m := range roster.OtherVoters() {
-		if h.isCurrent(ctx, m) {
+	return false
+}
+
+// majorityIsCurrent reports whether a majority of the given voters is up to date, without counting this node.
+func (h *Halter) majorityIsCurrent(ctx context.Context, voters []Member) bool {
+	if voters == nil {
+		voters = h.r.raft.Roster.Voters()
+	}
+	current := 0
+	for _, m := range voters {
+		if m.ID == h.r.cfg.ID {
+			continue
+		}
+		if _, err := h.askQuorum(ctx, m); err == nil {
 			current++
 		}
 	}
-	return current >= election.Majority(len(roster.Voters()))
+	return current >= election.Majority(len(voters))
 }
 
-// isCurrent reports whether member m can confirm with a quorum that it has applied all committed entries.
-func (h *Halter) isCurrent(ctx context.Context, m Member) bool {
+// quorumAnswer is the reply to peer.MethodQuorum.
+type quorumAnswer struct {
+	Voters []Member `json:"voters"` // nil if the member is older than version 0.6
+}
+
+// askQuorum returns an error unless member m can confirm with a quorum that it has applied all committed entries.
+func (h *Halter) askQuorum(ctx context.Context, m Member) (quorumAnswer, error) {
 	ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
 	defer cancel()
-	_, err := peer.CallJSON[struct{}](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
+	answer, err := peer.CallJSON[quorumAnswer](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
 	// A member that runs version 0.4 lacks MethodQuorum. Ask it for a read index, which succeeds only
 	// if it is the leader.
 	if fault.Is(err, fault.NotEnabled) {
 		_, err = h.r.port.Call(ctx, m.Address, m.ID, peer.Control, peer.MethodReadIndex, nil)
 	}
-	return err == nil
+	return answer, err
 }
 
 // serveQuorum serves peer.MethodQuorum.
-func (h *Halter) serveQuorum(ctx context.Context, _ string, _ struct{}) (struct{}, error) {
-	return struct{}{}, h.r.ReadIndex(ctx)
+func (h *Halter) serveQuorum(ctx context.Context, _ string, _ struct{}) (quorumAnswer, error) {
+	if err := h.r.ReadIndex(ctx); err != nil {
+		return quorumAnswer{}, err
+	}
+	return quorumAnswer{Voters: h.r.raft.Roster.Voters()}, nil
 }
