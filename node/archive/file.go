@@ -57,7 +57,7 @@ type Info struct {
 	Version string `json:"version"`
 	// SQLite is the version of the SQL engine. It is empty in backups from before version 0.5.0.
 	SQLite string `json:"sqlite,omitempty"`
-	// Format is the newest record format that the program understood. It is zero in backups from before version 0.6.0.
+	// Format is the record format that the cluster was using. It is zero in backups from before version 0.6.0.
 	Format uint64 `json:"format,omitempty"`
 	// Continuous is set if the cluster also writes its log to the repository.
 	Continuous bool `json:"continuous,omitempty"`

@@ -44,12 +44,22 @@ func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
 	return func(f replication.BackupFile) int64 { return stored.From(f.ID, f.Size, f.Sum) }
 }
 
+// format returns the value of archive.Info.Format. A log without stamps is assumed to belong to a new cluster, whose
+// leader is about to raise the format.
+func (s *Source) format() (format uint64) {
+	s.Store.View(func(v *fsm.View) { format = v.Format })
+	if format < record.FormatStamps {
+		return record.Format
+	}
+	return format
+}
+
 // originBackup returns a backup of the cluster's initial state, omitting the data listed in stored.
 func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored) (*archive.Backup, error) {
 	if origin.Index == 0 {
 		info := archive.Info{
 			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
-			Format: record.Format, TimeMS: origin.Time.UnixMilli(),
+			Format: s.format(), TimeMS: origin.Time.UnixMilli(),
 		}
 		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
 	}
@@ -89,7 +99,7 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 	b := &archive.Backup{
 		Info: archive.Info{
 			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, SQLite: fsm.SQLiteVersion,
-			Format: record.Format, Index: content.Index, Offset: at.Offset,
+			Format: s.format(), Index: content.Index, Offset: at.Offset,
 			// A snapshot from before the first write has no time.
 			TimeMS: cmp.Or(at.Time, s.Store.Now()),
 		},

@@ -57,7 +57,7 @@ type writer struct {
 	full     *fullBackup // the full backup in progress, or nil
 	fullAt   uint64      // the log index of the last full backup, or zero if it failed
 	nextFull time.Time
-	// olderFull is true if an older version has written the last full backup.
+	// olderFull is true if the last full backup was taken before the cluster was upgraded.
 	olderFull bool
 }
 
