@@ -169,7 +169,7 @@ func (w *writer) repeatOperation(op operation, fresh bool) error {
 	case err != nil:
 		return err
 	case f != nil:
-		return fmt.Errorf("sqlite: a successful record has failed when it was repeated: %w", f)
+		return fmt.Errorf("%w: %w", errRepeatDiffers, f)
 	case results.fingerprint(&op) != op.fingerprint:
 		return errRepeatDiffers
 	}

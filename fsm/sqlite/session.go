@@ -58,7 +58,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
 	}
-	if errors.Is(err, errRepeatDiffers) {
+	if errors.Is(err, errRepeatDiffers) && step.Format >= record.FormatCheckedRepeats {
 		res.Fault, err = errUnrepeatable, nil
 	}
 	if err == nil && step.Format >= record.FormatScheduled && exceedsCost(res.Fault) {
