@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"math"
@@ -141,6 +142,8 @@ func TestStalledInstallIsCutOff(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		rpc := <-to.Consumer()
+		rpc.Respond(&raft.AppendEntriesResponse{LastLog: 1}, nil) // Answer that the log is not empty.
+		rpc = <-to.Consumer()
 		rpc.Respond(&raft.AppendEntriesResponse{}, nil) // Answer that the log lacks the snapshot's last entry.
 		rpc = <-to.Consumer()
 		_, err := io.Copy(io.Discard, rpc.Reader)
@@ -162,6 +165,26 @@ func TestStalledInstallIsCutOff(t *testing.T) {
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("a stalled snapshot still holds the main loop")
+	}
+}
+
+// TestEmptyMemberGetsCurrentSnapshot checks that the snapshot which raft has chosen is withheld from a member
+// without data, and that the leader takes a current snapshot instead.
+func TestEmptyMemberGetsCurrentSnapshot(t *testing.T) {
+	from, to := transportPair(t, true)
+	var preparedFor raft.ServerID
+	from.prepareSnapshot = func(id raft.ServerID) { preparedFor = id }
+	go func() {
+		rpc := <-to.Consumer()
+		rpc.Respond(&raft.AppendEntriesResponse{Term: 1, LastLog: 0}, nil)
+	}()
+	req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte("n1")}, Term: 1, LastLogIndex: 9}
+	err := from.InstallSnapshot("n2", raft.ServerAddress(to.port.Address()), req, &raft.InstallSnapshotResponse{}, nil)
+	if !errors.Is(err, errSuperseded) {
+		t.Errorf("InstallSnapshot returned %v, want %v", err, errSuperseded)
+	}
+	if preparedFor != "n2" {
+		t.Errorf("a snapshot was prepared for %q, want n2", preparedFor)
 	}
 }
 
