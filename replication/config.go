@@ -66,6 +66,11 @@ type Config struct {
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the
 	// limit is unknown.
 	MemoryLimit func() uint64
+	// Settle is called on the leader before it chooses a read index, and may be nil. It lets the application commit
+	// entries that are overdue, so that the read includes them. It must return well within Timeouts.Probe.
+	Settle func(context.Context)
+	// StaleAfter is how far a node may be behind before it is stale. The default is 10 s.
+	StaleAfter time.Duration
 
 	Network   Network
 	Cluster   Cluster
@@ -125,11 +130,15 @@ func (c Config) withDefaults() Config {
 	c.Timeouts.Heartbeat = cmp.Or(c.Timeouts.Heartbeat, 2*time.Second)
 	c.Timeouts.CommitInterval = cmp.Or(c.Timeouts.CommitInterval, 10*time.Millisecond)
 	c.Timeouts.CommitRepeat = cmp.Or(c.Timeouts.CommitRepeat, 150*time.Millisecond)
+	c.StaleAfter = cmp.Or(c.StaleAfter, 10*time.Second)
 	c.Retention.SnapshotEntries = cmp.Or(c.Retention.SnapshotEntries, 8192)
 	c.Retention.LogBytes = cmp.Or(c.Retention.LogBytes, 1<<30)
 	c.Retention.TrailingLogs = cmp.Or(c.Retention.TrailingLogs, math.MaxUint64)
 	if c.Dir == "" {
 		c.Retention.TrailingLogs = 64 // An in-memory node has no followers that could need old entries.
+	}
+	if c.Settle == nil {
+		c.Settle = func(context.Context) {}
 	}
 	if c.MemoryLimit == nil {
 		c.MemoryLimit = func() uint64 { return 0 }

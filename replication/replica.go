@@ -138,7 +138,7 @@ func (r *Replica) takePart() error {
 	}
 	r.Snapshots.Start()
 	r.tasks.Go(r.monitor.Run)
-	r.tasks.Go(r.index.Recover)
+	r.tasks.Go(r.index.Run)
 	r.tasks.Go(func() { r.survivor.Run(r.tasks) })
 	r.tasks.Go(r.writer.Run)
 	r.tasks.Go(r.joiner.Run)
@@ -272,6 +272,7 @@ func (r *Replica) wire(reroute task.Signal) {
 	r.index = read.NewIndex(read.Config{
 		ID: cfg.ID, Raft: r.raft, Roster: roster, Leadership: leadership, Applied: applied, Port: r.port,
 		Timeout: cfg.Timeouts.Probe, Confirmed: r.Self.Confirmed, Refusal: r.Refusal, Tasks: r.tasks,
+		StaleAfter: cfg.StaleAfter, Steady: cfg.Cluster.Steady, Settle: cfg.Settle,
 	})
 	index, term := r.storage.Applied.Position()
 	r.survivor = &read.Survivor{

@@ -51,6 +51,14 @@ func (r *Replica) Status() Status {
 	return s
 }
 
+// MemberIDs returns the ids of the members in this node's configuration, without asking others.
+func (r *Replica) MemberIDs() (ids []string) {
+	for _, s := range r.raft.Roster.Servers() {
+		ids = append(ids, string(s.ID))
+	}
+	return ids
+}
+
 // Trouble describes problems that need an operator's attention although this node works: a configured peer belongs
 // to another cluster, a process is running on a copy of a member's data directory and was refused, or this node is
 // configured as a non-voter but cannot be demoted. It returns "" if there are none.

@@ -1,5 +1,6 @@
 // Package read decides when the state of this node may be read: after the node has applied the log up to a read
-// index from the leader (index.go, rounds.go), or when no leader can be found (survivor.go).
+// index from the leader (index.go, rounds.go), or when no leader can be found (survivor.go). It also measures how
+// far the node may be behind (freshness.go).
 //
 // Raft's VerifyLeader accepts answers to messages that were sent before it was called, so a leader that was paused
 // and replaced in the meantime could pass that check with old answers. Instead, a leader that has applied an entry
@@ -36,6 +37,11 @@ type Config struct {
 	Port       *peer.Port
 	Timeout    time.Duration // the timeout of one read index round on a local network
 
+	StaleAfter time.Duration        // the Age above which the node is stale
+	Steady     func() time.Duration // a monotonic clock that keeps running while the machine is suspended
+	// Settle is called on the leader before it chooses a read index. It may commit entries that are overdue.
+	Settle func(context.Context)
+
 	Confirmed func() bool  // reports whether this node may vote
 	Refusal   func() error // returns an error while this node must not serve reads, such as after its removal
 
@@ -47,12 +53,13 @@ type Index struct {
 	cfg        Config
 	asFollower rounds
 	asLeader   rounds
+	freshness  freshness
 	recovered  chan struct{}
 }
 
 // NewIndex returns an Index.
 func NewIndex(cfg Config) *Index {
-	x := &Index{cfg: cfg, recovered: make(chan struct{})}
+	x := &Index{cfg: cfg, freshness: freshness{steady: cfg.Steady}, recovered: make(chan struct{})}
 	x.asFollower.run, x.asLeader.run = x.askLeader, x.confirmLeadership
 	return x
 }
@@ -60,48 +67,45 @@ func NewIndex(cfg Config) *Index {
 // Wait returns once this node has applied everything that was committed when it was
 // called. After an error, the read must not be answered.
 func (x *Index) Wait(ctx context.Context) error {
+	p, err := x.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	if x.cfg.Applied.Wait(ctx, p.index) != nil {
+		return errUnconfirmed()
+	}
+	x.freshness.confirm(p.asked)
+	return nil
+}
+
+// fetch obtains a read index. It retries until ctx ends or this node refuses reads.
+func (x *Index) fetch(ctx context.Context) (probe, error) {
 	for {
 		if err := x.cfg.Refusal(); err != nil {
-			return err
+			return probe{}, err
 		}
 		rounds := &x.asFollower
 		if x.cfg.Leadership.Leads() {
 			rounds = &x.asLeader
 		}
+		asked := x.freshness.now()
 		at, err := rounds.do(ctx)
 		if err == nil {
-			err = x.cfg.Applied.Wait(ctx, at.Index)
-		}
-		if err == nil {
-			return nil
+			return probe{index: at.Index, asked: asked}, nil
 		}
 		if ctx.Err() != nil || x.cfg.Tasks.Err() != nil {
-			return fault.New(fault.NoLeader, "no leader confirmed the read in time")
+			return probe{}, errUnconfirmed()
 		}
 		x.cfg.Leadership.WaitChange(ctx)
 	}
 }
 
+func errUnconfirmed() error { return fault.New(fault.NoLeader, "no leader confirmed the read in time") }
+
 // RefreshCommit makes a follower ask the leader what is committed. It does not block.
 func (x *Index) RefreshCommit() {
 	if _, follows := x.cfg.Leadership.Remote(); follows {
 		x.asFollower.request()
-	}
-}
-
-// Recovered returns a channel that is closed once this node has applied every entry that was committed when the
-// node started. Until then, writes that the node acknowledged before its restart may be missing from its state.
-func (x *Index) Recovered() <-chan struct{} { return x.recovered }
-
-// Recover waits until this node has obtained a read index and applied the log up to that index. It then closes the
-// channel that Recovered returns.
-func (x *Index) Recover() {
-	for x.cfg.Tasks.Err() == nil {
-		if x.Wait(x.cfg.Tasks) == nil {
-			close(x.recovered)
-			return
-		}
-		x.cfg.Leadership.WaitChange(x.cfg.Tasks)
 	}
 }
 
@@ -132,13 +136,12 @@ func (x *Index) askLeader() (session.Position, error) {
 // ServeIndex serves peer.MethodReadIndex. It replies with the leader's term, and with the index and term of
 // the entry that the follower must apply before it reads.
 func (x *Index) ServeIndex(ctx context.Context, from string, theirTerm []byte) ([]byte, error) {
-	term, ok := x.cfg.Leadership.Leading()
-	if !ok {
-		return nil, consensus.ErrNotLeader
+	at, err := x.committed(ctx)
+	if err != nil {
+		return nil, err
 	}
-	at := session.Position{Index: x.cfg.Raft.CommitIndex(), Term: term}
+	term := at.Term
 	if !isAtMost(theirTerm, term) || !x.isMajorityWith(from) || !x.leadsIn(term) {
-		var err error
 		if at, err = x.asLeader.do(ctx); err != nil {
 			return nil, err
 		}
@@ -146,6 +149,16 @@ func (x *Index) ServeIndex(ctx context.Context, from string, theirTerm []byte) (
 	b := binary.AppendUvarint(nil, term)
 	b = binary.AppendUvarint(b, at.Index)
 	return binary.AppendUvarint(b, at.Term), nil
+}
+
+// committed returns the commit index and the term of this leader.
+func (x *Index) committed(ctx context.Context) (session.Position, error) {
+	term, ok := x.cfg.Leadership.Leading()
+	if !ok {
+		return session.Position{}, consensus.ErrNotLeader
+	}
+	x.cfg.Settle(ctx)
+	return session.Position{Index: x.cfg.Raft.CommitIndex(), Term: term}, nil
 }
 
 // isMajorityWith reports whether this node and the node with id other together form a majority of the
@@ -172,11 +185,11 @@ func (x *Index) leadsIn(term uint64) bool {
 func (x *Index) confirmLeadership() (session.Position, error) {
 	ctx, cancel := x.cfg.Port.WithTimeout(x.cfg.Tasks, x.cfg.Timeout, peer.NestedTrips)
 	defer cancel()
-	term, ok := x.cfg.Leadership.Leading()
-	if !ok {
-		return session.Position{}, consensus.ErrNotLeader
+	at, err := x.committed(ctx)
+	if err != nil {
+		return session.Position{}, err
 	}
-	at := session.Position{Index: x.cfg.Raft.CommitIndex(), Term: term}
+	term := at.Term
 	voters := x.cfg.Roster.Voters()
 	need := election.Majority(len(voters))
 	answers := make(chan bool, len(voters))
