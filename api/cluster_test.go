@@ -11,7 +11,7 @@ func TestClusterView(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/state/a", `{"value":1}`)
 	a := f.get("/v1/cluster")
-	if a.status != 200 || !regexp.MustCompile(`^{"cluster":"[^"]+","node":"n1","leader":"n1","term":\d+,"members":\[{"id":"n1",.*"applied_offset":1,"lag":0,"version":"[^"]*"(,"memory(_limit)?":\d+)*(,"memory_parts":{[^}]*})?}\]}$`).MatchString(a.body) {
+	if a.status != 200 || !regexp.MustCompile(`^{"cluster":"[^"]+","node":"n1","leader":"n1","term":\d+,"members":\[{"id":"n1",.*"applied_offset":1,"lag":0,"version":"[^"]*","priority":0(,"memory(_limit)?":\d+)*(,"memory_parts":{[^}]*})?}\]}$`).MatchString(a.body) {
 		t.Errorf("%d %s", a.status, a.body)
 	}
 }

@@ -162,6 +162,15 @@ func (c *clock) now() int64 {
 	return c.ms()
 }
 
+// estimate is like now, but returns the voters' time if that is later.
+func (c *clock) estimate() int64 {
+	now := c.now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	voters, _ := c.votersTime()
+	return max(now, clampTime(voters/1000))
+}
+
 // applied updates the clock after an entry has been applied. term is the entry's term, and ms is the
 // store's time after the entry.
 func (c *clock) applied(term uint64, ms int64) {

@@ -283,6 +283,10 @@ func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
 // Now returns the store's current time in Unix ms. On a follower it is an estimate.
 func (f *FSM) Now() int64 { return f.clock.now() }
 
+// Estimate is like Now, but for a node that is behind, whose last applied entry may be old. It also draws on the
+// voters' clocks, and on the reading that this node saved before it restarted.
+func (f *FSM) Estimate() int64 { return f.clock.estimate() }
+
 // Reading returns this node's clock reading. The node shares the reading with the other voters, and saves it
 // for use after a restart.
 func (f *FSM) Reading() Reading { return f.clock.reading() }

@@ -35,7 +35,7 @@ func (s *State) indexRoom(keys int) *doc.Room {
 // list returns up to limit items whose key starts with prefix and satisfies key > after. The result includes
 // index ("docidx:") keys. Only the given spans of keys are searched.
 func (s *State) list(
-	ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope,
+	ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope, clock readClock,
 ) ([]*state.Item, uint64, error) {
 	for collections := initialCollections; ; collections *= 8 {
 		var (
@@ -46,7 +46,7 @@ func (s *State) list(
 			stored *state.Store
 		)
 		err := s.n.view(ctx, func(v *fsm.View) {
-			offset, now = v.Offset, v.Time
+			offset, now = v.Offset, clock.now(v)
 			if scope == nil {
 				items = v.State.List(prefix, after, limit, now, within)
 			} else {
@@ -55,7 +55,7 @@ func (s *State) list(
 				stored = v.State.Copy()
 			}
 			if len(items) < limit || limit > 0 && items[limit-1].Key() > doc.KeyPrefix {
-				keys = v.Docs.Keys(prefix, after, collections, offset, v.Time, within)
+				keys = v.Docs.Keys(prefix, after, collections, offset, now, within)
 			}
 		})
 		if err != nil {

@@ -86,14 +86,15 @@ type DocCollection struct {
 
 // List returns all collections with documents in byte order of their names.
 func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error) {
-	if err := d.n.Await(ctx, r); err != nil {
+	clock, err := d.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
 	var (
 		readers []*doc.Reader
 		offset  uint64
 	)
-	err := d.n.view(ctx, func(v *fsm.View) { offset, readers = v.Offset, v.Docs.Readers(v.Offset, v.Time) })
+	err = d.n.view(ctx, func(v *fsm.View) { offset, readers = v.Offset, v.Docs.Readers(v.Offset, clock.now(v)) })
 	if err != nil {
 		return nil, 0, err
 	}
@@ -121,7 +122,8 @@ type Found struct {
 // Find returns the first page of documents in collection that match q. If count is true, it also counts all
 // matches. It does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
-	if err := d.n.Await(ctx, r); err != nil {
+	clock, err := d.n.beginRead(ctx, r)
+	if err != nil {
 		return Found{}, err
 	}
 	var (
@@ -130,10 +132,10 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 		built  <-chan struct{}
 	)
 	prepare := func(v *fsm.View) {
-		reader, offset = v.Docs.Reader(collection, v.Offset, v.Time).Within(r.Scope), v.Offset
+		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)).Within(r.Scope), v.Offset
 		built = v.Docs.Prepare(reader, q.Filter, q.Sort)
 	}
-	err := d.n.view(ctx, prepare)
+	err = d.n.view(ctx, prepare)
 	if err == nil && built != nil {
 		// Wait for the index that is being built, because scanning now would only delay the build.
 		awaitIndex(ctx, built)
@@ -155,15 +157,16 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 // Search ranks the documents of a collection, and returns the offset at which it read them. It
 // does not block writes.
 func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r Read) (*doc.Results, uint64, error) {
-	if err := d.n.Await(ctx, r); err != nil {
+	clock, err := d.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
 	var (
 		reader *doc.Reader
 		offset uint64
 	)
-	err := d.n.view(ctx, func(v *fsm.View) {
-		reader, offset = v.Docs.Reader(collection, v.Offset, v.Time).Within(r.Scope), v.Offset
+	err = d.n.view(ctx, func(v *fsm.View) {
+		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)).Within(r.Scope), v.Offset
 	})
 	if err != nil {
 		return nil, 0, err

@@ -21,6 +21,10 @@ const (
 	// expireMaxSleep is how long the loop sleeps at most. The store's clock may advance
 	// faster than the timer, for example while the machine is suspended.
 	expireMaxSleep = 5 * time.Second
+	// expireSlack is how late an expiry may be, apart from the network's latency, before reads wait for it.
+	expireSlack = 100 * time.Millisecond
+	// settleTimeout limits that wait.
+	settleTimeout = 300 * time.Millisecond
 	// lagPollTimeout limits how long enableLag waits for the members to report the record formats they
 	// support.
 	lagPollTimeout = 100 * time.Millisecond
@@ -90,6 +94,29 @@ func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
 	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
 	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })
 	return again
+}
+
+// settle advances the store's time if an expiry is overdue, as it is after the leader was paused. The leader calls
+// settle before it chooses a read index, so that neither a linearizable read nor a node that is no longer stale
+// returns the expired item.
+func (e *expirer) settle(ctx context.Context) {
+	deadline, ok := e.store.NextExpiry()
+	if !ok {
+		return
+	}
+	latency := 2 * e.replica.RoundTrip()
+	overdue := e.store.Now() - (expireSlack + latency).Milliseconds()
+	if deadline > overdue {
+		return
+	}
+	var applied int64
+	e.store.View(func(v *fsm.View) { applied = v.Time })
+	if applied >= overdue {
+		return // Many items have expired at once. Reads already hide those that are not deleted yet.
+	}
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout+latency)
+	defer cancel()
+	e.expireOnce(ctx, deadline)
 }
 
 // enableLag puts a record of record.FormatLag into the log once all members understand that format. From then

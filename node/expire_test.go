@@ -95,3 +95,23 @@ func TestRenewalThatWaitsCounts(t *testing.T) {
 		}
 	}
 }
+
+// TestLinearizableReadAfterPause checks that a linearizable read does not return a key that has expired while the
+// machine was suspended. The timer of the expirer has not fired yet at that point.
+func TestLinearizableReadAfterPause(t *testing.T) {
+	t.Parallel()
+	var paused atomic.Int64
+	start := time.Now()
+	n := open(t, func(s *settings) {
+		s.Steady = func() time.Duration { return time.Since(start) + time.Duration(paused.Load()) }
+	})
+	session := put("session", "1")
+	session.TTL = record.Some(uint64(time.Hour.Milliseconds()))
+	if _, err := n.State.Put(timeout(t), session, nil); err != nil {
+		t.Fatal(err)
+	}
+	paused.Store(int64(2 * time.Hour))
+	if _, _, err := n.State.Get(timeout(t), "session", Read{Linearizable: true}); !fault.Is(err, fault.NotFound) {
+		t.Errorf("the read returned %v, want not_found", err)
+	}
+}

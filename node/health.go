@@ -28,6 +28,7 @@ type Health struct {
 	rebuilder *integrity.Rebuilder
 	apiKey    *apiKeyGuard
 	backups   *backup.Service
+	started   time.Time
 	extra     func() []Check // additional checks from Config.Checks
 }
 
@@ -91,6 +92,7 @@ func (h *Health) LocalChecks() []Check {
 	if h.apiKey.missing.Load() {
 		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
 	}
+	checks = append(checks, h.checkStale()...)
 	checks = append(checks, h.checkSQL()...)
 	checks = append(checks, h.backups.Checks()...)
 	if h.extra != nil {

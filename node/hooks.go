@@ -17,6 +17,7 @@ type Hooks struct {
 	// FirstFormat makes the node report that it supports only the first record format.
 	FirstFormat     bool
 	Heartbeat       time.Duration // heartbeat and election timeouts
+	StaleAfter      time.Duration // how far a node may be behind before it is stale
 	SnapshotEntries uint64        // log entries after which a snapshot is due
 	TrailingLogs    uint64        // log entries kept before a snapshot
 	// ManyKeys is the total size of the keys, in bytes, above which snapshots become incremental.

@@ -9,7 +9,7 @@
 //	propose.go                     the write path
 //	write.go                       the idempotency key and the access rules of a write
 //	plan.go                        finds the matches of a write by filter before it is proposed
-//	read.go                        consistency levels of reads
+//	read.go, stale.go              consistency levels of reads; whether the node is stale
 //	state.go                       keys
 //	documents.go, docindex.go      documents and their index
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
@@ -75,6 +75,7 @@ type Node struct {
 	replica  *replication.Replica
 	formats  *formats
 	bounds   *bounder
+	expirer  *expirer
 	sqlQueue *sqlQueue
 	stamper  *stamper
 	indexer  *indexer

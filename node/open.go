@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -191,6 +192,8 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		LogEnds:        b.store.LogEnds,
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
+		Settle:         b.settle,
+		StaleAfter:     h.StaleAfter,
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
 			Dial: h.Dial, Listen: h.Listen,
@@ -243,6 +246,13 @@ func (b *builder) admit(urgency write.Urgency) error {
 	return n.Reserves.Admit(urgency)
 }
 
+// settle is called on the leader before it chooses a read index.
+func (b *builder) settle(ctx context.Context) {
+	if n := b.node.Load(); n != nil {
+		n.expirer.settle(ctx)
+	}
+}
+
 // info returns the encoded cluster.Info that this node reports about itself. Package replication calls it
 // whenever a member polls this node, and when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
@@ -253,7 +263,7 @@ func (b *builder) info() []byte {
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
 		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, Indexing: isIndexing(b.store),
 		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(),
-		MemoryLow: b.memory.Shortage(),
+		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
 	}
 	i.Memory, i.MemoryLimit = b.memory.Usage()
 	i.TableRoom = b.memory.ForTables()
@@ -263,7 +273,7 @@ func (b *builder) info() []byte {
 	if n := b.node.Load(); n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
-		i.DiskUse = n.Reserves.DiskUse()
+		i.DiskUse, i.StaleMS = n.Reserves.DiskUse(), n.Staleness().Milliseconds()
 	}
 	return i.Encode()
 }
@@ -278,11 +288,15 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	}
 	n.State, n.Docs, n.Vectors, n.SQL = &State{n, b.memory}, &Docs{n}, &Vectors{n}, &SQL{n}
 	members := cluster.NewMembers(cfg.ID, replica, log)
+	if b.dir != nil {
+		members.LoadURLs(cfg.Dir)
+	}
 	n.Members = members
 	n.formats = &formats{
 		store: store, members: members,
 		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
 	}
+	n.expirer = &expirer{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
 	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
 	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
 	n.indexer = &indexer{
@@ -315,6 +329,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.Health = &Health{
 		store: store, replica: replica, log: log, disk: b.disk, memory: b.memory,
 		failure: n.failure, rebuilder: b.rebuilder, apiKey: b.apiKey, backups: n.Backups, extra: cfg.Checks,
+		started: time.Now(),
 	}
 	return n
 }
@@ -322,9 +337,8 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 // loops returns the background loops of n. They are also stopped if n halts, which it does when it finds that
 // its data has diverged from the cluster's data.
 func (b *builder) loops(n *Node) []func(context.Context) {
-	expirer := &expirer{store: n.fsm, replica: n.replica, formats: n.formats, log: b.log, replicate: n.replicate}
 	loops := []func(context.Context){
-		expirer.run,
+		n.expirer.run,
 		n.sqlQueue.run,
 		n.stamper.run,
 		n.indexer.run,
@@ -342,7 +356,8 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	}
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
+	collectURLs := func(ctx context.Context) { n.Members.CollectURLs(ctx, b.cfg.Dir) }
 	loops = append(loops, n.Reserves.Clean, n.Reserves.React, n.Reserves.ReclaimSQL)
-	loops = append(loops, n.Backups.Run, runClock, followPriorities)
+	loops = append(loops, n.Backups.Run, runClock, followPriorities, collectURLs)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.fsm, n.replica.Snapshots))
 }

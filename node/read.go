@@ -32,19 +32,54 @@ type Read struct {
 	Scope *filter.Scope
 	// Meter is optional. The read calls its BeginScan, and the caller must call EndScan.
 	Meter Meter
+	// Observed is optional. The read stores in it how stale its data may be.
+	Observed *Observed
 }
+
+// Observed is what a read has found out about its node just before it looked at the data.
+type Observed struct {
+	Set       bool          // false if the read has failed before that point
+	Staleness time.Duration // the result of Node.Staleness
+}
+
+// A readClock tells a read which items have expired. It holds a stale node's estimate of the store's time in Unix
+// ms, and is zero on other nodes.
+//
+// A stale node may have missed the entries that delete expired items, so it has to rely on its estimate. It may
+// also have missed renewals, so only reads whose result is not built upon may use the estimate. Snapshots of live
+// views, backups, checksums and plans use fsm.View.Time.
+type readClock int64
+
+// now returns the store's time for a read of v.
+func (c readClock) now(v *fsm.View) int64 { return max(v.Time, int64(c)) }
 
 // Await waits until this node's data is as recent as r requires. The caller then reads the data and its offset
 // within a single fsm.View, so that the two are consistent.
 func (n *Node) Await(ctx context.Context, r Read) error {
+	_, err := n.beginRead(ctx, r)
+	return err
+}
+
+// beginRead is like Await, and also returns the clock for the read.
+func (n *Node) beginRead(ctx context.Context, r Read) (readClock, error) {
 	err := n.awaitLevel(ctx, r)
 	if err = cmp.Or(n.replica.Halter.Err(), err); err != nil { // the node may have halted during the wait
-		return err
+		return 0, err
 	}
 	if err := n.viewWithin(ctx, r.Wait, func(*fsm.View) {}); err != nil {
-		return err
+		return 0, err
 	}
-	return beginScan(ctx, r.Meter)
+	if err := beginScan(ctx, r.Meter); err != nil {
+		return 0, err
+	}
+	staleness := n.Staleness()
+	if r.Observed != nil {
+		*r.Observed = Observed{Set: true, Staleness: staleness}
+	}
+	if staleness == 0 || r.Linearizable {
+		return 0, nil
+	}
+	return readClock(n.fsm.Estimate()), nil
 }
 
 // awaitBackup waits until this node may send a backup. A node that has halted because its data diverged refuses

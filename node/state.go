@@ -38,7 +38,8 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 // GetAll is Get for several keys, which are read at one offset. The item of a key that does not
 // exist is nil.
 func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Item, uint64, error) {
-	if err := s.n.Await(ctx, r); err != nil {
+	clock, err := s.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
 	var (
@@ -48,14 +49,14 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		indexes = map[string]*doc.Reader{}
 		offset  uint64
 	)
-	err := s.n.view(ctx, func(v *fsm.View) {
+	err = s.n.view(ctx, func(v *fsm.View) {
 		offset = v.Offset
 		for i, key := range keys {
 			if strings.HasPrefix(key, doc.KeyPrefix) {
 				collection, _, _ := strings.Cut(key[len(doc.KeyPrefix):], ":")
-				indexes[collection] = v.Docs.Reader(collection, offset, v.Time)
+				indexes[collection] = v.Docs.Reader(collection, offset, clock.now(v))
 			} else {
-				items[i], _ = v.State.Get(key, v.Time)
+				items[i], _ = v.State.Get(key, clock.now(v))
 			}
 		}
 	})
@@ -86,10 +87,11 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 func (s *State) List(
 	ctx context.Context, prefix, after string, limit int, within []state.Span, r Read,
 ) ([]*state.Item, uint64, error) {
-	if err := s.n.Await(ctx, r); err != nil {
+	clock, err := s.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
-	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within, r.Scope)
+	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within, r.Scope, clock)
 }
 
 // Len returns the number of keys, including the keys that hold documents.

@@ -85,16 +85,17 @@ func (v *Vectors) Vacuum(
 
 // List describes all collections, sorted by name, and returns the offset at which they were read.
 func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, error) {
-	if err := v.n.Await(ctx, r); err != nil {
+	clock, err := v.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
 	var (
 		readers []*vector.Reader
 		offset  uint64
 	)
-	err := v.n.view(ctx, func(view *fsm.View) {
+	err = v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
-		readers = view.Vectors.Readers(offset, view.Time)
+		readers = view.Vectors.Readers(offset, clock.now(view))
 	})
 	return infosOf(readers, r.Scope), offset, err
 }
@@ -166,12 +167,13 @@ func (v *Vectors) Find(
 func (v *Vectors) reader(
 	ctx context.Context, collection string, r Read,
 ) (reader *vector.Reader, offset uint64, err error) {
-	if err := v.n.Await(ctx, r); err != nil {
+	clock, err := v.n.beginRead(ctx, r)
+	if err != nil {
 		return nil, 0, err
 	}
 	err = v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
-		reader, _ = view.Vectors.Reader(collection, offset, view.Time)
+		reader, _ = view.Vectors.Reader(collection, offset, clock.now(view))
 	})
 	if err != nil {
 		return nil, 0, err
@@ -182,7 +184,8 @@ func (v *Vectors) reader(
 // Get returns a point and the offset at which it was read. The point must not be
 // changed.
 func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vector.Point, uint64, error) {
-	if err := v.n.Await(ctx, r); err != nil {
+	clock, err := v.n.beginRead(ctx, r)
+	if err != nil {
 		return vector.Point{}, 0, err
 	}
 	var (
@@ -190,9 +193,9 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 		known, found bool
 		offset       uint64
 	)
-	err := v.n.view(ctx, func(view *fsm.View) {
+	err = v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
-		point, known, found = view.Vectors.Get(collection, id, view.Time)
+		point, known, found = view.Vectors.Get(collection, id, clock.now(view))
 	})
 	if err != nil {
 		return vector.Point{}, 0, err

@@ -15,8 +15,8 @@ type Cluster struct {
 	Members []Member `json:"members"`
 }
 
-// A Member is a node of a cluster. The fields after Reachable are set only if it is
-// reachable.
+// A Member is a node of a cluster. If it is not reachable, URL and Priority are its last known values, and
+// the other fields after Reachable are zero.
 type Member struct {
 	ID            string `json:"id"`
 	URL           string `json:"url"`     // the URL that clients connect to
@@ -27,6 +27,8 @@ type Member struct {
 	AppliedOffset uint64 `json:"applied_offset"`
 	Lag           uint64 `json:"lag"` // the number of offsets by which it trails the leader
 	Version       string `json:"version"`
+	Priority      int    `json:"priority"`  // the setting CLUSTER_PRIORITY
+	StaleMS       int64  `json:"stale_ms"`  // if the member is stale, the time since it was up to date
 	DiskFree      uint64 `json:"disk_free"` // free disk space in bytes, or zero if unknown
 
 	Checksum Checksum `json:"checksum"` // the latest checksum, or zero if there is none yet

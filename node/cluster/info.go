@@ -23,6 +23,8 @@ type Info struct {
 	Format uint64 `json:"format,omitempty"`
 	// Priority is the member's CLUSTER_PRIORITY setting.
 	Priority int `json:"priority,omitempty"`
+	// StaleMS is the value of the member's Kiss-Stale header, or zero if the member is not stale.
+	StaleMS int64 `json:"stale_ms,omitempty"`
 	// DiskLow is true if the member has no disk space for writes that make the store larger.
 	DiskLow bool `json:"disk_low,omitempty"`
 	// Keyed is true if the member's API requires a key.

@@ -31,8 +31,8 @@ type View struct {
 	Members []Member `json:"members"`
 }
 
-// Member is a member as this node sees it. The fields after Reachable are what the
-// member reports about itself, and are zero if it cannot be reached.
+// Member is a member as this node sees it. The member itself reports its addresses for clients, and the fields after
+// Reachable. If it cannot be reached, its addresses and Priority are the last known values, and the rest is zero.
 type Member struct {
 	ID            string `json:"id"`
 	URL           string `json:"url"`
@@ -43,6 +43,8 @@ type Member struct {
 	AppliedOffset uint64 `json:"applied_offset"`
 	Lag           uint64 `json:"lag"` // the leader's applied offset minus this member's
 	Version       string `json:"version"`
+	Priority      int    `json:"priority"`
+	StaleMS       int64  `json:"stale_ms,omitzero"`     // the member's Kiss-Stale, or zero if it is not stale
 	DiskFree      uint64 `json:"disk_free,omitzero"`    // free bytes, or zero if unknown
 	Memory        uint64 `json:"memory,omitzero"`       // bytes in use, without garbage and cached indexes
 	MemoryLimit   uint64 `json:"memory_limit,omitzero"` // the limit in bytes, or zero if unknown
@@ -63,6 +65,8 @@ type Members struct {
 
 	mu    sync.Mutex
 	infos map[string]Info // the last Info that each member reported, keyed by id
+	// savedURLs is the content of urlsFile. The map is replaced, but never modified.
+	savedURLs map[string][]string
 }
 
 // NewMembers returns the members as node self sees them.
@@ -141,11 +145,15 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 			m.Reachable, m.Info = true, m.DisplayInfo
 		}
 		i := DecodeInfo(m.Info)
+		if !m.Reachable {
+			i = ms.lastSettings(m.ID)
+		}
 		c.Members = append(c.Members, Member{
 			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
 			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree,
 			Memory: i.Memory, MemoryLimit: i.MemoryLimit, MemoryParts: i.MemoryParts,
 			Checksum: i.newestChecksum(), Warnings: i.Warnings, URLs: i.URLs,
+			Priority: i.Priority, StaleMS: i.StaleMS,
 		})
 		if m.ID == status.Leader.ID {
 			head = i.Offset
@@ -159,20 +167,18 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 	return c, nil
 }
 
-// URLs returns the addresses for clients that each member last reported, by member id. It
-// includes members that cannot be reached at present.
-func (ms *Members) URLs(ctx context.Context) map[string][]string {
-	ctx, cancel := ms.WithTimeout(ctx)
-	defer cancel()
-	urls := map[string][]string{}
-	for _, m := range ms.Poll(ctx) {
-		if i, _ := ms.LastInfo(m.ID); len(i.URLs) > 0 {
-			urls[m.ID] = i.URLs
-		} else if i.URL != "" {
-			urls[m.ID] = []string{i.URL}
-		}
+// lastSettings returns the parts of a member's last Info that remain valid while the member cannot be reached.
+func (ms *Members) lastSettings(id string) Info {
+	last, _ := ms.LastInfo(id)
+	i := Info{Priority: last.Priority}
+	urls := ms.lastURLs(id)
+	if len(urls) > 0 {
+		i.URL = urls[0]
 	}
-	return urls
+	if len(urls) > 1 {
+		i.URLs = urls
+	}
+	return i
 }
 
 // Add adds the node id to the cluster. address is its peer address, at which the node need not be listening yet.
