@@ -19,6 +19,10 @@ info:
     the offset that a response reflects. If you send that offset as `Kiss-Min-Offset` to any node, the node waits until it has applied the
     change before it responds.
 
+    **Stale nodes.** A node is stale unless it knows that it has applied everything that was committed ten seconds ago. Every response of a
+    stale node has the header `Kiss-Stale`: the milliseconds since the node was last up to date, or 1000000000000 if it has not caught up
+    since it started. The node still answers local reads, unless the request has `Kiss-Max-Stale`.
+
     **CORS.** `OPTIONS` on any path answers 200 without a key. Answers carry `Access-Control-Allow-Origin` if the origin is allowed.
 servers:
   - url: ./
@@ -73,6 +77,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The items.
@@ -117,6 +122,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The item.
@@ -167,6 +173,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -214,6 +221,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: Whether the item existed.
@@ -255,6 +263,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: false
         content:
@@ -307,6 +316,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -355,6 +365,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -395,6 +406,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -437,6 +449,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The collections that contain documents.
@@ -480,6 +493,7 @@ paths:
           schema: {$ref: '#/components/schemas/Uint64'}
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -523,6 +537,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: How many documents were deleted.
@@ -570,6 +585,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The document.
@@ -622,6 +638,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -675,6 +692,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -722,6 +740,7 @@ paths:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: Whether the document existed.
@@ -772,6 +791,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -815,6 +835,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -856,6 +877,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -902,6 +924,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -944,6 +967,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The collections. Figures about files, segments and graphs refer to this node.
@@ -984,6 +1008,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The collection, as it is on this node.
@@ -1019,6 +1044,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1059,6 +1085,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: Deleted.
@@ -1095,6 +1122,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1139,6 +1167,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1182,6 +1211,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1224,6 +1254,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1268,6 +1299,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1312,6 +1344,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1357,6 +1390,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1406,6 +1440,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The point. Its vector is returned as it was sent.
@@ -1450,6 +1485,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: The points, in the format of `get`.
@@ -1494,6 +1530,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1545,6 +1582,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1589,6 +1627,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1629,6 +1668,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       responses:
         '200':
           description: This node has finished, and its file has shrunk by `reclaimed_bytes`. The other nodes finish independently.
@@ -1672,6 +1712,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1718,12 +1759,18 @@ paths:
         of the last missing event. A starting position beyond the cluster's newest offset must come from another history. The stream then
         also sends a gap, and starts with the oldest event.
 
-        With `since=now`, the stream first sends its position as an `id` without an event. With `progress=1`, the id is part of the `hello`
-        event instead, unless the query has the parameter `strict`, in which case the id precedes `hello`.
+        With `since=now`, the stream starts after the offset in its `Kiss-Offset`. It first sends that position as an `id` without an event,
+        or as the id of `event: start` to an EventSource in Firefox. With `progress=1`, the id is part of the `hello` event instead, unless
+        the query has the parameter `strict`, in which case the id precedes `hello`.
 
-        If no leader is known or this node is behind, the stream responds with 200 at once and waits. The connection is dropped if the wait
-        exceeds `wait_ms` (by default REQUEST_TIMEOUT_SECS), or when the node stops. The client should then reconnect, preferably to another
-        node.
+        With `since=now`, the response waits like a read: until the node satisfies `min_offset` and `consistency`, and has applied its log
+        after a restart. It fails with 503 after `wait_ms` (by default 5000). With `progress=1`, a `min_offset` that the whole cluster has
+        not reached by then is taken to come from another cluster, and is ignored. Every other stream responds with 200 at once and then
+        waits. Its connection is dropped if the wait exceeds `wait_ms` (by default REQUEST_TIMEOUT_SECS).
+
+        The connection is also dropped when the node stops, and when a stale node has sent the events that it has. The client should then
+        reconnect, preferably to another node. Streams ignore `Kiss-Max-Stale`. A request with `Accept: text/event-stream` gets a dropped
+        connection instead of a 503 from a node that cannot serve it, because an EventSource gives up after an error status.
 
         `: keepalive` is sent after 15 seconds of silence. `progress=1` adds `hello` (schema `Hello`) at the start, `caught_up` (schema
         `CaughtUp`) after all existing events, and every 15 seconds `progress` (schema `Progress`) with an id, so that a client with a
@@ -1933,6 +1980,7 @@ paths:
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/Step'
         - $ref: '#/components/parameters/StatementTimeout'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -1987,6 +2035,7 @@ paths:
         - $ref: '#/components/parameters/Step'
         - $ref: '#/components/parameters/Drafts'
         - $ref: '#/components/parameters/StatementTimeout'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -2038,6 +2087,7 @@ paths:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/BusyTimeout'
+        - $ref: '#/components/parameters/MaxStale'
         - name: Kiss-Drafts
           in: header
           description: Announces that the client will use drafts, which are statements that a node answers before it replicates them. The transaction id then begins with `0`, and a commit with that id needs `Kiss-Step`.
@@ -2091,6 +2141,7 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Step'
         - $ref: '#/components/parameters/StatementTimeout'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -2138,6 +2189,7 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Step'
         - $ref: '#/components/parameters/StatementTimeout'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -2181,6 +2233,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/MaxStale'
       requestBody:
         required: true
         content:
@@ -3068,6 +3121,13 @@ components:
       name: Kiss-Min-Offset
       in: header
       description: Wait until this node has applied this offset. Writes do not need this, because they always see all earlier writes.
+      schema: {$ref: '#/components/schemas/Uint64'}
+    MaxStale:
+      name: Kiss-Max-Stale
+      in: header
+      description: |
+        If the node is stale, and its `Kiss-Stale` exceeds this many milliseconds, it answers at once with 503 `stale_read` and writes
+        nothing. Values below 10000 act as 10000. A node that has not caught up since it started exceeds every value.
       schema: {$ref: '#/components/schemas/Uint64'}
     MinOffset:
       name: min_offset
@@ -4507,7 +4567,7 @@ components:
             x-closed: true
             properties:
               id: {type: string}
-              url: {type: string}
+              url: {type: string, description: 'If the member cannot be reached, its last known URL.'}
               address: {type: string}
               voter: {type: boolean}
               role: {type: string, description: '`leader`, `follower`, `candidate`, `non-voter`, `halted` or `unknown`.'}
@@ -4515,6 +4575,8 @@ components:
               applied_offset: {$ref: '#/components/schemas/Uint64'}
               lag: {type: integer, minimum: 0, description: Offsets behind the leader.}
               version: {type: string}
+              priority: {type: integer, description: Its CLUSTER_PRIORITY.}
+              stale_ms: {type: integer, minimum: 0, description: Its `Kiss-Stale`; missing unless it is stale.}
               disk_free: {type: integer, minimum: 0, description: Bytes left on the disk of its data folder.}
               memory: {type: integer, minimum: 0, description: "Bytes of memory in use, without garbage and cached indexes."}
               memory_limit: {type: integer, minimum: 0, description: Bytes of memory that it may use; missing if no limit is known.}

@@ -29,6 +29,9 @@ type request struct {
 	queryErr error
 	// level holds the consistency level of a read, and the filters that restrict what the token may see.
 	level node.Read
+	// observed receives the staleness of a read, and nodeStaleness returns the node's current staleness.
+	observed      node.Observed
+	nodeStaleness func() time.Duration
 
 	// conditional is true if the precondition came from If-Match or If-None-Match.
 	conditional bool
@@ -82,7 +85,7 @@ func (r *request) deadline() context.Context {
 // readDeadline is like deadline, but for a short read. It avoids creating a timer if the read has nothing
 // to wait for.
 func (r *request) readDeadline() context.Context {
-	if r.level == (node.Read{Scope: r.level.Scope}) {
+	if r.level == (node.Read{Scope: r.level.Scope, Observed: r.level.Observed}) {
 		return r.Context()
 	}
 	return r.deadline()
@@ -133,7 +136,7 @@ func (r *request) decodeArguments(l *limits) (err error) {
 		return r.queryErr
 	}
 	r.level, err = parseLevel(r.Header, r.query, r.timeout)
-	r.level.Scope = r.bearer.token.Scope()
+	r.level.Scope, r.level.Observed = r.bearer.token.Scope(), &r.observed
 	return err
 }
 
@@ -152,6 +155,7 @@ func (r *request) pathArgument(name string, check func(string) error) (string, e
 
 // annotate implements annotator.
 func (r *request) annotate(header http.Header) {
+	setStale(header, r.staleness())
 	if len(r.names.ignored) > 0 {
 		header["Kiss-Ignored"] = []string{strings.Join(r.names.ignored, ", ")}
 	}

@@ -37,7 +37,9 @@ type route struct {
 	// available, if not nil, returns an error while the route cannot be used.
 	available func() error
 	untraced  bool
-	cost      cost
+	// anyStaleness is true if the route serves data, but ignores Kiss-Max-Stale.
+	anyStaleness bool
+	cost         cost
 }
 
 // cost describes how a token's rate limits apply to a route, beyond the bytes that every request is charged
@@ -146,6 +148,10 @@ func requires(check func() error) routeOption {
 // untraced declares that requests get no tracing span. This suits event streams, which last for hours.
 // Public routes are never traced.
 func untraced(rt *route) { rt.untraced = true }
+
+// anyStaleness declares that a route ignores Kiss-Max-Stale. This suits event streams, because an EventSource gives
+// up after an error status. A stream leaves a stale node by breaking off instead.
+func anyStaleness(rt *route) { rt.anyStaleness = true }
 
 // scans declares that a route searches the data. The search time is charged to rate-limited tokens.
 func scans(rt *route) { rt.cost.scans = true }

@@ -35,6 +35,7 @@ type router struct {
 	limits    *limits
 	bodies    *bodyLimits
 	leaderURL func() string
+	staleness func() time.Duration
 
 	log      *slog.Logger
 	refusals refusalLog
@@ -63,6 +64,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
 		leaderURL: n.Members.LeaderURL,
+		staleness: n.Staleness,
 		log:       cfg.Logger,
 		slow:      cfg.SlowRequest,
 		tracer:    cfg.Tracer,
@@ -96,6 +98,7 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		w, r := &x.response, &x.request
 		w.init(rw, rr.headers.set(rw.Header(), req), coding.Accepted(req.Header["Accept-Encoding"]), rr.log)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
+		r.nodeStaleness = rr.staleness
 		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
@@ -181,6 +184,9 @@ func (rr *router) dispatch(rt *route) handler {
 			if err := rt.available(); err != nil {
 				return err
 			}
+		}
+		if err := r.checkMaxStale(); err != nil {
+			return err
 		}
 		if err := r.decodeArguments(rr.limits); err != nil {
 			return err

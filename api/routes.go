@@ -77,8 +77,8 @@ func (h *handlers) routes() []*route {
 		post("/v1/tx", h.tx.transact, writesPerItem, bulk,
 			takes(wire.ShapeOf[txBody]().With("operations", h.tx.operations.shape()))),
 
-		get("/v1/stream", h.stream.serve, readsPerItem, streamParams, untraced),
-		get("/v1/events", h.stream.serve, readsPerItem, streamParams, untraced),
+		get("/v1/stream", h.stream.serve, readsPerItem, streamParams, untraced, anyStaleness),
+		get("/v1/events", h.stream.serve, readsPerItem, streamParams, untraced, anyStaleness),
 	}
 	return slices.Concat(data, h.sqlRoutes(), h.adminRoutes())
 }

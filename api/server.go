@@ -14,6 +14,7 @@
 //	request.go, params.go, body.go           a request, its query and its body
 //	response.go, download.go                 a response, and long responses
 //	header.go, cors.go, error.go             common headers, and the format of errors
+//	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, grants.go                       authentication and authorization
 //	rate.go, audit.go                        rate limits; the audit log and the slow request log
 //	limits.go, conditional.go                size limits, and conditional requests

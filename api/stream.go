@@ -25,6 +25,7 @@ type streamSource interface {
 	ClusterID() string
 	Events() *event.Log
 	Await(context.Context, node.Read) error
+	UntilStale() time.Duration
 	LeaderHead(context.Context) (uint64, error)
 	LiveSnapshot(context.Context, *event.Filter, *filter.Sort, node.LiveReader) (*node.LiveSnapshot, error)
 }
@@ -57,11 +58,16 @@ type stream struct {
 	reported   time.Time // the time of the last periodic progress event
 	catchingUp bool      // whether the caught_up event still has to be sent
 	target     uint64    // the offset at which caught_up is sent
+
+	opened   time.Time
+	draining bool   // whether the node is stale, and the stream breaks off at drainTo
+	drainTo  uint64 // the node's newest offset when the stream noticed that the node is stale
 }
 
 // run sends events until ctx ends or an error occurs.
 func (s *stream) run(ctx context.Context, from streamStart, level node.Read) error {
-	s.out.flushed, s.reported = time.Now(), time.Now()
+	s.opened = time.Now()
+	s.out.flushed, s.reported = s.opened, s.opened
 	s.tx.enabled = s.progress || s.live
 	if err := s.open(ctx, from, level); err != nil {
 		return err
@@ -72,13 +78,16 @@ func (s *stream) run(ctx context.Context, from streamStart, level node.Read) err
 				return err
 			}
 		}
-		wait, cancel := context.WithTimeout(ctx, s.untilHeartbeat())
+		wait, cancel := s.withStaleCheck(ctx, s.untilHeartbeat())
 		err := s.deliver(wait)
 		cancel()
 		if errors.Is(err, errHistoryGone) {
 			continue
 		}
 		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		if err := s.checkDrained(); err != nil {
 			return err
 		}
 		if err := s.heartbeat(); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // streamHandler serves /v1/stream and its old name, /v1/events.
@@ -70,24 +71,38 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 	if s.progress, err = r.query.flag("progress"); err != nil {
 		return err
 	}
-	if _, ok := r.query.get("wait_ms"); !ok {
-		r.level.Wait = h.limits.timeout
-	}
-	if member := h.membership(); member.Err() != nil {
-		return context.Cause(member) // A removed node gets no events, so the stream would wait forever.
-	}
-	if err := h.withheld(); err != nil {
-		if r.Header.Get("Accept") == "text/event-stream" {
+	if err := h.awaitStart(r, s, from); err != nil {
+		if isEventSource(r.Request) {
 			// Drop the connection, because an EventSource reconnects after that, but gives up after an
 			// error status.
 			panic(http.ErrAbortHandler)
 		}
 		return err
 	}
+	if from.now {
+		r.level = node.Read{} // The node has satisfied the level already.
+	}
+	if _, ok := r.query.get("wait_ms"); !ok || from.now {
+		r.level.Wait = h.limits.timeout
+	}
 	if err := h.checkWork(w, r, s); err != nil {
 		return err
 	}
 	return h.run(w, r, s, from)
+}
+
+// awaitStart returns an error if this node cannot serve the stream, although another node might.
+func (h *streamHandler) awaitStart(r *request, s *stream, from streamStart) error {
+	if member := h.membership(); member.Err() != nil {
+		return context.Cause(member) // A removed node gets no events, so the stream would wait forever.
+	}
+	if err := h.withheld(); err != nil || !from.now {
+		return err
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer afterDone(h.policy.draining, cancel)()
+	return s.awaitNow(ctx, from, r.level)
 }
 
 // checkWork rejects a live view whose filter is too expensive to evaluate on one of the documents. It runs
@@ -114,7 +129,7 @@ func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
 }
 
 // run sends the response header, and then sends events until the client disconnects, the token expires, or the
-// node stops or is removed.
+// node stops, is removed or is stale.
 //
 // The header is sent at once with status 200, even if the node cannot deliver events yet. A browser's
 // EventSource gives up after any other status, whereas after a lost connection it reconnects, perhaps to

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/wire"
@@ -36,6 +38,9 @@ type streamStart struct {
 	// would mistake a "hello" that has an id for a data event. These clients are recognized by the "strict"
 	// parameter, which they all send.
 	idBeforeHello bool
+	// startEvent makes the stream send its starting offset with a "start" event. Firefox needs this, because it
+	// discards an id that comes without data.
+	startEvent bool
 }
 
 // parseStart returns the starting position of a stream. It uses the Last-Event-ID header, or else the
@@ -54,6 +59,7 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	case since == "now":
 		from.now = true
 		_, from.idBeforeHello = q.get("strict")
+		from.startEvent = isEventSource(r) && strings.Contains(r.UserAgent(), " Gecko/")
 	case since == "oldest":
 		from.oldest = true
 	case given:
@@ -71,6 +77,38 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 		}
 	}
 	return from, nil
+}
+
+// isEventSource reports whether r comes from an EventSource, which gives up after any status but 200.
+func isEventSource(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }
+
+// awaitNow waits until the node's newest event is a valid start for since=now: the node must satisfy level, and
+// must have applied again what it had applied before it restarted. The caller sends the response header only
+// afterwards, because clients resume from the offset in that header.
+func (s *stream) awaitNow(ctx context.Context, from streamStart, level node.Read) error {
+	if own := s.source.ClusterID(); own != "" && from.isFromOtherCluster(own) {
+		level.MinOffset = 0
+	}
+	wait, cancel := context.WithTimeout(ctx, cmp.Or(level.Wait, defaultWait))
+	defer cancel()
+	err := s.source.Await(wait, level)
+	if err == nil || !s.progress || level.MinOffset == 0 {
+		return err
+	}
+	// An offset that the cluster has still not reached comes from another cluster. The client libraries only find
+	// that out from the "hello" event, so the stream must start.
+	wait, cancel = s.withStaleCheck(ctx, headTimeout)
+	defer cancel()
+	if head, unknown := s.source.LeaderHead(wait); unknown != nil || head >= level.MinOffset {
+		return err
+	}
+	return nil
+}
+
+// isFromOtherCluster reports whether the client has named a cluster that is neither the cluster with the id own, nor
+// the cluster from which that cluster was restored.
+func (from streamStart) isFromOtherCluster(own string) bool {
+	return from.cluster != "" && from.cluster != own && !archive.RestoredFrom(own, from.cluster)
 }
 
 // open waits until the node satisfies the consistency level, and then moves the stream to the given
@@ -127,6 +165,8 @@ func (s *stream) greet(from streamStart) error {
 	switch {
 	case from.now && s.progress && !from.idBeforeHello:
 		fields = []string{idField(from.after)}
+	case from.startEvent:
+		greeting = appendEvent(nil, "start", offsetData{from.after}, idField(from.after))
 	case from.now:
 		greeting = []byte(idField(from.after) + "\n\n")
 	}
@@ -148,9 +188,9 @@ func (s *stream) isUnrelated(ctx context.Context, from streamStart) (bool, error
 	}
 	for {
 		if own := s.source.ClusterID(); own != "" {
-			return own != from.cluster && !archive.RestoredFrom(own, from.cluster), nil
+			return from.isFromOtherCluster(own), nil
 		}
-		if err := s.out.sleep(ctx, headBackoff); err != nil {
+		if err := s.backOff(ctx); err != nil {
 			return false, err
 		}
 	}
@@ -161,13 +201,13 @@ func (s *stream) isUnrelated(ctx context.Context, from streamStart) (bool, error
 func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) error {
 	for readsStores || level.Linearizable || level.MinOffset > s.log.Head() {
 		level.Wait = max(min(s.out.untilKeepalive(), headTimeout), time.Millisecond)
-		wait, cancel := context.WithTimeout(ctx, level.Wait)
+		wait, cancel := s.withStaleCheck(ctx, level.Wait)
 		err := s.source.Await(wait, level)
 		cancel()
 		if err == nil {
 			return nil
 		}
-		if err := s.out.sleep(ctx, headBackoff); err != nil {
+		if err := s.backOff(ctx); err != nil {
 			return err
 		}
 	}
@@ -180,7 +220,7 @@ func (s *stream) await(ctx context.Context, level node.Read, readsStores bool) e
 // the oldest event.
 func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known bool, err error) {
 	for misses := 0; after > s.log.Head(); {
-		wait, cancel := context.WithTimeout(ctx, headTimeout)
+		wait, cancel := s.withStaleCheck(ctx, headTimeout)
 		head, err := s.source.LeaderHead(wait)
 		cancel()
 		if err == nil && head < after {
@@ -189,7 +229,7 @@ func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known b
 		if misses == 2 {
 			return s.log.Oldest() - 1, false, nil
 		}
-		if err := s.out.sleep(ctx, headBackoff); err != nil {
+		if err := s.backOff(ctx); err != nil {
 			return 0, false, err
 		}
 	}

@@ -28,7 +28,7 @@ func TestStreamNowSendsItsPosition(t *testing.T) {
 	for _, id := range []string{"0", "1"} {
 		f.listen("/v1/stream?since=now&progress=1", nil).want("hello:"+id, "caught_up")
 		f.listen("/v1/stream?since=now", nil).wantPosition(id)
-		f.listen("/v1/events?since=now&min_offset=9", nil).wantPosition(id)
+		f.listen("/v1/events?since=now&min_offset="+id, nil).wantPosition(id)
 
 		javascript := f.listen("/v1/stream?strict=1&since=now&progress=1", nil)
 		javascript.wantPosition(id)
@@ -38,6 +38,32 @@ func TestStreamNowSendsItsPosition(t *testing.T) {
 		f.put("/v1/state/k", `{"value":1}`)
 	}
 	f.listen("/v1/stream?since=now", headers{"Last-Event-ID": "0"}).want("state_updated:1")
+}
+
+// TestStreamNowInFirefox checks that only an EventSource in Firefox gets its position with an event.
+func TestStreamNowInFirefox(t *testing.T) {
+	t.Parallel()
+	const (
+		firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
+		other   = "Mozilla/5.0 (Windows NT 10.0) WindowsPowerShell/5.1"
+		path    = "/v1/stream?since=now"
+	)
+	f := newFixture(t, nil)
+	eventSource := headers{"User-Agent": firefox, "Accept": "text/event-stream"}
+	f.listen(path, eventSource).want("start:0")
+	f.listen(path+"&progress=1", eventSource).want("hello:0")
+	f.listen(path, headers{"User-Agent": firefox}).wantPosition("0")
+	f.listen(path, headers{"User-Agent": other, "Accept": "text/event-stream"}).wantPosition("0")
+}
+
+func TestStreamNowWithUnknownOffset(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	const path = "/v1/stream?since=now&min_offset=9&wait_ms=1"
+	f.get(path).contains(t, "stale_read")
+	// A client library learns from "hello" that its offset belongs to another cluster.
+	f.listen(path+"&progress=1", nil).want("hello:0", "caught_up")
+	f.listen(path, headers{"Kiss-Cluster": strings.Repeat("a", 32)}).wantPosition("0")
 }
 
 func TestStreamFromAnotherCluster(t *testing.T) {

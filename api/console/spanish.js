@@ -120,6 +120,7 @@ export const spanish = {
   'leader': 'líder',
   'follower': 'seguidor',
   'halted': 'detenido',
+  'stale': 'desactualizado',
   'read replica': 'réplica de lectura',
   'Offset': 'Offset',
   'Free disk': 'Disco libre',

@@ -18,6 +18,7 @@ const MAX_SAMPLES = 60;
  * @property {number} applied_offset
  * @property {number} lag
  * @property {string} version
+ * @property {number} [stale_ms]
  * @property {number} [disk_free]
  * @property {number} [memory]
  * @property {number} [memory_limit]

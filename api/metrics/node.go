@@ -97,6 +97,8 @@ func (c nodeCollector) collectHealth(out samples) {
 		"1 if this node has halted because its data differs, otherwise 0.")
 	out.gauge("kissvdb_halted_offset", float64(data.HaltedAt),
 		"Offset at which this node has found that its data differs, or 0 if it has not halted.")
+	out.gauge("kissvdb_stale_seconds", c.node.Staleness().Seconds(),
+		"Time since this node was last up to date if it is stale, otherwise 0. It is 1e9 until the node first catches up.")
 	for _, check := range c.node.Health.LocalChecks() {
 		out.gauge("kissvdb_warning", boolValue(check.Err != nil || check.Warning != ""),
 			"1 if the health check needs the attention of an operator, otherwise 0. /readyz gives the reason.",

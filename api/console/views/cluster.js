@@ -131,11 +131,12 @@ function card(id) {
     const { reachable, url, applied_offset, version, disk_free, memory, memory_limit } = member;
     const leads = member.role === 'leader';
     const halted = member.role === 'halted';
+    const stale = !!member.stale_ms;
     element.classList.toggle('down', !reachable);
-    role.textContent = !reachable ? t('not reachable') : halted ? t('halted')
+    role.textContent = !reachable ? t('not reachable') : halted ? t('halted') : stale ? t('stale')
       : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
-    role.className = `role ${!reachable || halted ? 'bad' : leads ? 'leader' : ''}`;
-    if (url) link.textContent = url.replace(/^https?:\/\//, ''); // Only a reachable node reports its URL.
+    role.className = `role ${!reachable || halted || stale ? 'bad' : leads ? 'leader' : ''}`;
+    if (url) link.textContent = url.replace(/^https?:\/\//, ''); // A node of 0.5.0 omits unreachable URLs.
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
     /** @type {[string, string | number | undefined][]} */
     const rows = [

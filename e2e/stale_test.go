@@ -1,0 +1,307 @@
+package e2e
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// quicklyStale makes nodes stale after one second instead of ten.
+func quicklyStale(_ string, h *node.Hooks) { h.StaleAfter = time.Second }
+
+// rawResponse is a response with its whole body. The body of a stream ends where it has broken off.
+type rawResponse struct {
+	*http.Response
+	text string
+}
+
+// open sends a request and returns once the response header has arrived. header holds pairs of names and values.
+func (m *Member) open(method, path, body string, header ...string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(m.cluster.ctx(), method, m.URL+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
+	return m.HTTP.Do(req)
+}
+
+// exchange is like open, but also reads the body.
+func (m *Member) exchange(method, path, body string, header ...string) rawResponse {
+	m.cluster.t.Helper()
+	res, err := m.open(method, path, body, header...)
+	m.cluster.must(err)
+	defer res.Body.Close()
+	text, _ := io.ReadAll(res.Body)
+	if res.Request.Context().Err() != nil {
+		m.cluster.t.Fatalf("the response to %s has not ended: %q", path, text)
+	}
+	return rawResponse{res, string(text)}
+}
+
+// succeed is like exchange, but fails the test unless the status is 200.
+func (m *Member) succeed(method, path, body string, header ...string) rawResponse {
+	m.cluster.t.Helper()
+	res := m.exchange(method, path, body, header...)
+	if res.StatusCode != http.StatusOK {
+		m.cluster.t.Fatalf("%s %s on %s: %d %s", method, path, m.ID, res.StatusCode, res.text)
+	}
+	return res
+}
+
+func (m *Member) waitStale(stale bool) {
+	m.cluster.t.Helper()
+	clienttest.WaitFor(m.cluster.t, fmt.Sprintf("stale=%v on %s", stale, m.ID), func() error {
+		if value := m.succeed("GET", "/v1/health", "").Header.Get("Kiss-Stale"); (value != "") != stale {
+			return fmt.Errorf("Kiss-Stale is %q", value)
+		}
+		return nil
+	})
+}
+
+// cutOffFollower partitions a follower after it has applied all writes, and waits until it is stale.
+func (c *Cluster) cutOffFollower() (leader, stale *Member) {
+	c.t.Helper()
+	leader, followers := c.Roles()
+	c.WaitApplied(leader.Node.Offset())
+	c.Partition(followers[0])
+	followers[0].waitStale(true)
+	return leader, followers[0]
+}
+
+func TestStaleResponses(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, Options{Hooks: quicklyStale, Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	c.Leader().succeed("PUT", "/v1/state/k", `{"value":"old"}`)
+	leader, stale := c.cutOffFollower()
+	leader.succeed("PUT", "/v1/state/k", `{"value":"new"}`)
+
+	res := stale.succeed("GET", "/v1/state/k", "", "Kiss-Max-Stale", "3600000")
+	if ms, _ := strconv.Atoi(res.Header.Get("Kiss-Stale")); ms < 1000 || ms > 3600000 || !strings.Contains(res.text, "old") {
+		t.Errorf("a local read returned %s with Kiss-Stale %d", res.text, ms)
+	}
+	for _, r := range [][3]string{
+		{"GET", "/v1/state/k"}, {"PUT", "/v1/state/k", `{"value":"refused"}`}, {"POST", "/v1/doc/c/find", `{}`},
+		{"POST", "/v1/sql/query", `{"sql":"SELECT 1"}`}, {"POST", "/v1/sql/begin", `{}`}, {"GET", "/v1/vector"},
+	} {
+		res := stale.exchange(r[0], r[1], r[2], "Kiss-Max-Stale", "0")
+		if res.StatusCode != 503 || !strings.Contains(res.text, "Kiss-Max-Stale") || res.Header.Get("Kiss-Stale") == "" {
+			t.Errorf("%v: %d %s, Kiss-Stale %q", r, res.StatusCode, res.text, res.Header.Get("Kiss-Stale"))
+		}
+	}
+	if res := stale.exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "10s"); res.StatusCode != 400 {
+		t.Errorf("a bound that is not a number: %d %s", res.StatusCode, res.text)
+	}
+	for path, want := range map[string]string{
+		"/v1/health": "ok", "/livez": "ok", "/v1/backup": "", "/v1/stream": `"old"`,
+		"/v1/metrics": `kissvdb_warning{check="stale"} 1`, "/v1/cluster": `"stale_ms":`,
+	} {
+		res := stale.succeed("GET", path, "", "Kiss-Max-Stale", "0")
+		if !strings.Contains(res.text, want) || res.Header.Get("Kiss-Stale") == "" {
+			t.Errorf("%s returned %.300q with Kiss-Stale %q", path, res.text, res.Header.Get("Kiss-Stale"))
+		}
+	}
+
+	c.Heal(stale)
+	stale.waitStale(false)
+	if res := stale.succeed("GET", "/v1/state/k?consistency=linearizable", ""); !strings.Contains(res.text, "new") {
+		t.Errorf("after the partition, the key is %s", res.text)
+	}
+}
+
+// TestStaleAfterRestart checks a node that starts while it is cut off. It exceeds every bound, and still tells
+// clients where the other members are.
+func TestStaleAfterRestart(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, Options{Hooks: quicklyStale})
+	_, followers := c.Roles()
+	m := followers[0]
+	clienttest.WaitFor(t, "the saved addresses", func() error { return m.hasSavedURLs(len(c.members) - 1) })
+	c.Partition(m)
+	m.Stop()
+	m.Restart()
+	res := m.exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "18446744073709551615")
+	if res.StatusCode != 503 || res.Header.Get("Kiss-Stale") != "1000000000000" {
+		t.Errorf("%d %s, Kiss-Stale %q", res.StatusCode, res.text, res.Header.Get("Kiss-Stale"))
+	}
+	view := m.succeed("GET", "/v1/cluster", "").text
+	for _, other := range c.members {
+		if !strings.Contains(view, `"url":"`+other.URL+`"`) {
+			t.Errorf("the URL of %s is missing from %s", other.ID, view)
+		}
+	}
+}
+
+func (m *Member) hasSavedURLs(want int) error {
+	saved, err := os.ReadFile(filepath.Join(m.Config.Dir, "URLS"))
+	if err == nil && strings.Count(string(saved), "http://") != want {
+		return fmt.Errorf("the file holds %s", saved)
+	}
+	return err
+}
+
+func TestStaleNodeHidesExpiredItems(t *testing.T) {
+	t.Parallel()
+	var skipped [3]atomic.Int64 // how far the clock of each node has jumped
+	index := func(id string) int { return int(id[1] - '1') }
+	began := time.Now()
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		quicklyStale(id, h)
+		h.Steady = func() time.Duration { return time.Since(began) + time.Duration(skipped[index(id)].Load()) }
+	}})
+	leader := c.Leader()
+	leader.succeed("POST", "/v1/vector/v", `{"dim":2,"metric":"cosine"}`)
+	for id, ttl := range map[string]int{"brief": 3600_000, "lasting": 36000_000} {
+		leader.succeed("PUT", fmt.Sprintf("/v1/state/%s?ttl_ms=%d", id, ttl), `{"value":1}`)
+		leader.succeed("PUT", fmt.Sprintf("/v1/doc/c/%s?ttl_ms=%d", id, ttl), `{"text":"word"}`)
+		leader.succeed("POST", "/v1/vector/v/upsert", fmt.Sprintf(`{"id":%q,"vector":[1,0],"ttl_ms":%d}`, id, ttl))
+	}
+	_, stale := c.cutOffFollower()
+	skipped[index(stale.ID)].Store(int64(2 * time.Hour))
+	defer stale.Stop() // Its clock would otherwise reach the other nodes.
+
+	for _, path := range []string{"/v1/state/brief", "/v1/doc/c/brief", "/v1/vector/v/get?id=brief"} {
+		if res := stale.exchange("GET", path, ""); res.StatusCode != http.StatusNotFound {
+			t.Errorf("%s: %d %s", path, res.StatusCode, res.text)
+		}
+	}
+	for _, r := range [][3]string{
+		{"GET", "/v1/state"}, {"GET", "/v1/state?prefix=docidx:"},
+		{"POST", "/v1/state/batch_get", `{"keys":["brief","lasting"]}`},
+		{"POST", "/v1/doc/c/find", `{}`}, {"POST", "/v1/doc/c/search", `{"text":"word"}`},
+		{"GET", "/v1/vector/v/list"}, {"POST", "/v1/vector/v/find", `{}`},
+		{"POST", "/v1/vector/v/search", `{"vector":[1,0],"k":5}`},
+	} {
+		if text := stale.succeed(r[0], r[1], r[2]).text; strings.Contains(text, "brief") || !strings.Contains(text, "lasting") {
+			t.Errorf("%v returned %s", r, text)
+		}
+	}
+	if view := stale.succeed("GET", "/v1/stream?snapshot=1", "").text; strings.Count(view, "brief") < 3 {
+		t.Errorf("a live view lacks items that may have been renewed: %s", view)
+	}
+}
+
+func TestStreamsLeaveStaleNode(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, Options{Hooks: quicklyStale})
+	leader, followers := c.Roles()
+	leader.succeed("PUT", "/v1/doc/c/first", `{}`)
+	before, err := followers[0].open("GET", "/v1/stream?progress=1", "")
+	c.must(err)
+	defer before.Body.Close()
+	_, stale := c.cutOffFollower()
+	if text, err := io.ReadAll(before.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a stream that was open before ended with %v: %s", err, text)
+	}
+
+	var streams sync.WaitGroup
+	defer streams.Wait()
+	for query, want := range map[string]string{
+		"since=0": "first", "collection=c": "first", "snapshot=1": "caught_up", "since=now": "id: 1\n",
+		"snapshot=1&collection=c&limit=1": "first", "collection=other": "",
+		"since=9": "", "min_offset=9": "", "consistency=linearizable": "",
+	} {
+		streams.Go(func() {
+			began := time.Now()
+			res, err := stale.open("GET", "/v1/stream?"+query, "")
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer res.Body.Close()
+			text, err := io.ReadAll(res.Body)
+			if !errors.Is(err, io.ErrUnexpectedEOF) || !strings.Contains(string(text), want) ||
+				!strings.HasSuffix(string(text), "retry: 1000\n\n") {
+				t.Errorf("%s ended with %v: %q", query, err, text)
+			}
+			if open := time.Since(began); open < time.Second {
+				t.Errorf("%s broke off after %v, which invites a tight loop", query, open)
+			}
+		})
+	}
+}
+
+// TestStreamNowOnNodeThatIsBehind checks that since=now never starts among events that the node has yet to apply.
+func TestStreamNowOnNodeThatIsBehind(t *testing.T) {
+	t.Parallel()
+	var gates sync.Map // maps the id of a node to a channel that its apply waits for
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		h.Failpoint = func(p failpoint.Point) error {
+			if gate, ok := gates.Load(id); ok && p.Name == failpoint.BeforeApply {
+				<-gate.(chan struct{})
+			}
+			return nil
+		}
+	}})
+	leader, followers := c.Roles()
+	m := followers[0]
+	for _, query := range []string{"&min_offset=1", "&consistency=linearizable", ""} {
+		gate := make(chan struct{})
+		release := sync.OnceFunc(func() { close(gate) })
+		defer release()
+		if query == "" {
+			m.Stop()
+		}
+		gates.Store(m.ID, gate)
+		if query == "" {
+			m.Restart()
+		}
+		written := leader.succeed("PUT", "/v1/state/k", `{"value":1}`).Header.Get("Kiss-Offset")
+		path := "/v1/stream?since=now" + query
+		if res, err := m.open("GET", path+"&wait_ms=50", ""); err != nil || res.StatusCode != 503 {
+			t.Fatalf("%s on a node that is behind: %v, %v", path, res, err)
+		} else {
+			res.Body.Close()
+		}
+		if res, err := m.open("GET", path+"&wait_ms=50", "", "Accept", "text/event-stream"); err == nil {
+			res.Body.Close()
+			t.Fatalf("%s: an EventSource got status %d", path, res.StatusCode)
+		}
+		release()
+		res, err := m.open("GET", path+"&wait_ms=60000", "")
+		c.must(err)
+		first, _ := bufio.NewReader(res.Body).ReadString('\n')
+		res.Body.Close()
+		if res.Header.Get("Kiss-Offset") != written || first != "id: "+written+"\n" {
+			t.Errorf("%s starts with %q and Kiss-Offset %s, want %s", path, first, res.Header.Get("Kiss-Offset"), written)
+		}
+	}
+}
+
+func TestRemovedNodeDropsEventSource(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3)
+	leader, followers := c.Roles()
+	m := followers[0]
+	leader.succeed("DELETE", "/v1/cluster/members/"+m.ID, "")
+	m.removed = true
+	clienttest.WaitFor(t, "the node to learn of its removal", func() error {
+		if m.Node.Members.Membership().Err() == nil {
+			return errors.New("it is still a member")
+		}
+		return nil
+	})
+	if res := m.exchange("GET", "/v1/stream", ""); res.StatusCode != 503 {
+		t.Errorf("a program got %d %s", res.StatusCode, res.text)
+	}
+	if res, err := m.open("GET", "/v1/stream", "", "Accept", "text/event-stream"); err == nil {
+		res.Body.Close()
+		t.Errorf("an EventSource got status %d", res.StatusCode)
+	}
+}
