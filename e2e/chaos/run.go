@@ -97,6 +97,7 @@ func (r *run) execute(p plan) (*report, error) {
 	for _, reader := range readers {
 		watching.Go(func() { r.fail(reader.run(watch)) })
 	}
+	r.watchStaleness(ctx, &working)
 	r.injectFaults(stop)
 	stop()
 	working.Wait()

@@ -529,6 +529,14 @@ var mutations = []mutation{
 		by:     test("fsm/sqlite", "TestLaneQuerySetsNoPragma"), says: "want a refusal",
 	},
 	{
+		name:   "never-stale",
+		breaks: "a response without Kiss-Stale is at most ten seconds old",
+		file:   "replication/stale.go",
+		old:    "age > r.cfg.StaleAfter {",
+		new:    "age == NeverUpToDate {",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 1 --seeds 2 --faults stale"}, says: "older than its Kiss-Stale",
+	},
+	{
 		name:   "no-deletes",
 		breaks: "a full disk takes what frees room",
 		file:   "node/reserve/reserve.go",
