@@ -41,6 +41,16 @@ func TestJavaScriptPatience(t *testing.T) {
 	}
 }
 
+// TestJavaScriptStale runs js/stale.test.js, which checks how the JavaScript client leaves stale nodes, and
+// what its streams survive.
+func TestJavaScriptStale(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/stale.test.js").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func needNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")

@@ -611,6 +611,7 @@ export type Init = {
 };
 export type Answer = Pick<Response, 'status' | 'ok' | 'text'> & {
     headers: Pick<Headers, 'get'>;
+    body?: Response['body'];
 };
 export type Wait = {
     /**
@@ -799,6 +800,22 @@ export type Group = {
  * a BigInt beyond 2^53
  */
 export type Integer = number | bigint;
+/**
+ * A `read` is spread over the nodes, whereas a
+ *   `pinned` read goes where the writes go. `status` and `discovery` ask a node about itself and the members, which a
+ *   stale node can answer too.
+ */
+export type Purpose = 'read' | 'pinned' | 'write' | 'status' | 'discovery';
+export type Connection = {
+    node: Node;
+    signal: AbortSignal;
+    /**
+     * what is repeated if it comes from a stale node: any response, or only the
+     * refusal that Kiss-Max-Stale causes
+     */
+    repeats?: "answer" | "refusal" | undefined;
+    close: () => void;
+};
 /**
  * a key that a request may write, or the prefix of such keys
  */
@@ -1142,23 +1159,38 @@ export type Node = {
      */
     id?: string | undefined;
     /**
-     * the probe in progress
+     * the readiness probe in progress
      */
     asked?: Promise<boolean> | undefined;
+    /**
+     * the shared ping in progress
+     */
+    pinged?: Promise<boolean> | undefined;
     /**
      * the cluster and member id that it has last presented
      */
     member?: string | undefined;
     /**
-     * whether it may get reads; it is unset until a discovered node is probed
+     * whether it is ready; it is unset until a discovered node is probed
      */
     up?: boolean | undefined;
     distance: Distance;
+    standing: Standing;
 };
-export type Connection = {
-    node: Node;
-    signal: AbortSignal;
-    close: () => void;
+/**
+ * the members according to one node
+ */
+export type Roster = {
+    cluster: string;
+    members: {
+        id: string;
+        url?: string;
+        urls?: string[];
+    }[];
+    /**
+     * the node was stale, and so may not know all members
+     */
+    stale?: boolean | undefined;
 };
 export type Vector = number[] | Float32Array;
 export type Point = {
@@ -1245,6 +1277,8 @@ declare class Distance {
     pingAt: number;
     /** The duration of the last successful probe. */
     probeTook: number;
+    /** Whether a whole round of pings is known. The first ping includes the time to connect. */
+    get settled(): boolean;
     /** Records the duration of a ping, which is infinite if it has failed.
      *  @param {number} took */
     notePing(took: number): void;
@@ -1257,6 +1291,27 @@ declare class Distance {
      * @param {Distance[]} all
      */
     travelTime(all: Distance[]): number;
+    #private;
+}
+/** What the latest responses of an endpoint have shown. The endpoint may be a proxy in front of several nodes. */
+declare class Standing {
+    /** Whether different nodes have responded. */
+    isProxy: boolean;
+    /** Whether the latest ping got no response, and no other request has got one since. */
+    silent: boolean;
+    /** Whether the latest response was stale. A proxy is not stale while another node behind it is known not to be. */
+    get stale(): boolean;
+    /** Whether the endpoint was stale or silent when it was last tried. */
+    get unfit(): boolean;
+    /** Whether the endpoint is worth trying in place of a stale node. */
+    get mayBeFresh(): boolean;
+    /** Records the response of a node.
+     *  @param {Pick<Headers, 'get'>} headers */
+    noteResponse(headers: Pick<Headers, 'get'>): void;
+    /** Records a ping that no node has answered. */
+    noteSilence(): void;
+    /** Stops expecting that a proxy leads to a node that is not stale. */
+    forgetFresh(): void;
     #private;
 }
 export {};

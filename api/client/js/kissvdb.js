@@ -75,11 +75,14 @@ class ProxyError extends KissVDBError {
   /**
    * @param {string} url
    * @param {number} status
+   * @param {string | null} type the Content-Type
    */
-  constructor(url, status) {
+  constructor(url, status, type) {
     const error = status === 413 ? 'payload_too_large' : 'unreachable';
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
-    super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
+    // A proxy that reaches no node may answer with an empty stream, so that an EventSource reconnects.
+    const retryable = PROXY_STATUSES.includes(status) || (status === 200 && /^text\/event-stream/.test(type ?? ''));
+    super({ error, message, retryable }, { status });
     /** Whether the proxy certainly did not forward the request. */
     this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }
@@ -313,7 +316,9 @@ const zlib = host.process?.getBuiltinModule?.('node:zlib');
 const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
 
 /** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
-/** @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>}} Answer */
+/**
+ * @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>, body?: Response['body']}} Answer
+ */
 
 /** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
  *  @type {(url: string, init: Init) => Promise<Response>} */
@@ -881,6 +886,200 @@ async function shielded(work, undo, signal) {
   return result;
 }
 
+// The choice of a node for each attempt of a call, and the watch over that attempt.
+
+/** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
+const MAX_STALE = '10000';
+/** How often a call is repeated because a node is stale. Only a proxy leads to a stale node again and again. */
+const MAX_DETOURS = 8;
+
+/** Ends an attempt that has met a stale node and has had no effect. The caller continues with `Route.detour`. */
+const STALE = new Error('the node is stale');
+
+/**
+ * @typedef {'read' | 'pinned' | 'write' | 'status' | 'discovery'} Purpose A `read` is spread over the nodes, whereas a
+ *   `pinned` read goes where the writes go. `status` and `discovery` ask a node about itself and the members, which a
+ *   stale node can answer too.
+ */
+
+/**
+ * @typedef {object} Connection
+ * @property {Node} node
+ * @property {AbortSignal} signal
+ * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
+ *   refusal that Kiss-Max-Stale causes
+ * @property {() => void} close
+ */
+
+/**
+ * Chooses the nodes for the attempts of one call. An attempt accepts a stale node only if no other node may be fresh.
+ * Leaving a stale node is a detour: it does not count as a failure, so it needs no time for retries.
+ */
+class Route {
+  #caller;
+  #purpose;
+  /** @type {Node[]} The nodes that could not serve this call, and so cannot replace a stale node. */
+  #failed = [];
+  /** The number of attempts that have ended with STALE. */
+  detours = 0;
+
+  /**
+   * @param {Caller} caller
+   * @param {Purpose} purpose
+   */
+  constructor(caller, purpose) {
+    this.#caller = caller;
+    this.#purpose = purpose;
+  }
+
+  get #asksAboutNode() { return this.#purpose === 'status' || this.#purpose === 'discovery'; }
+
+  /**
+   * Chooses a node and starts to watch a request to it, by probing the node every `interval` ms. The returned signal
+   * aborts when the caller's does, or when the request should be abandoned.
+   * @type {(interval: number, deadline: number, failures?: number) => Connection}
+   */
+  connect(interval, deadline, failures = 0) {
+    const { nodes, options: { signal } } = this.#caller, node = this.#choose(failures);
+    nodes.measure();
+    const controller = new AbortController();
+    const stop = () => controller.abort();
+    const timer = setInterval(async () => {
+      if (await this.#shouldAbandon(node, deadline)) controller.abort(new Error('the node does not work any more'));
+    }, interval);
+    signal?.addEventListener('abort', stop);
+    if (signal?.aborted) stop();
+    const close = () => {
+      clearInterval(timer);
+      signal?.removeEventListener('abort', stop);
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), close };
+  }
+
+  /** @param {number} failures */
+  #choose(failures) {
+    const { nodes } = this.#caller;
+    if (this.#purpose === 'read') return nodes.forRead(failures);
+    return this.#purpose === 'status' && failures === 0 ? nodes.forStatus() : nodes.current;
+  }
+
+  /** @type {(node: Node) => Connection['repeats']} */
+  #repeats(node) {
+    if (this.#asksAboutNode || this.detours >= MAX_DETOURS) return undefined;
+    if (node.standing.stale && !this.#caller.nodes.mayHaveFresh(this.#failed)) return undefined;
+    return this.#purpose === 'write' ? 'refusal' : 'answer';
+  }
+
+  /** Returns whether a node is unready or stale while another node is healthy, or is unready after the deadline.
+   *  @type {(node: Node, deadline: number) => Promise<boolean>} */
+  async #shouldAbandon(node, deadline) {
+    const { nodes } = this.#caller, responds = !this.#asksAboutNode || await nodes.ping(node);
+    if (this.#asksAboutNode && responds && node.standing.stale) return false;
+    const ready = responds && await nodes.ready(node);
+    if (node.standing.stale) this.#caller.learn(); // The node may be the only one known.
+    else if (ready) return false;
+    const { current } = nodes;
+    if (current !== node && await nodes.healthy(current)) return true;
+    return await nodes.failOver(current) || (!ready && Date.now() > deadline);
+  }
+
+  /** Prepares the next attempt after `node` has turned out to be stale.
+   *  @param {Node} node */
+  async detour(node) {
+    const { nodes, options: { signal } } = this.#caller, wait = until(Infinity, signal);
+    if (++this.detours === MAX_DETOURS) node.standing.forgetFresh();
+    await Promise.race([nodes.leaveStale(node, this.#failed), aborted(wait.signal)]);
+    wait.abort();
+    signal?.throwIfAborted();
+  }
+
+  /** Forgets the attempts so far, once a stream has been accepted. */
+  restart() {
+    this.#failed = [];
+    this.detours = 0;
+  }
+
+  /** Avoids a node that could not serve the call, and returns whether another one is healthy.
+   *  @param {Node} node */
+  failOver(node) {
+    if (!node.standing.isProxy && !this.#failed.includes(node)) this.#failed.push(node);
+    return this.#caller.nodes.failOver(node);
+  }
+}
+
+/** Asks a stale node to refuse a request at once if the request would be repeated anyway.
+ *  @type {(connection: Connection, headers: Headers) => void} */
+function boundStaleness({ node, repeats }, headers) {
+  if (repeats && !wouldAddPreflight(node, headers)) headers.set('Kiss-Max-Stale', MAX_STALE);
+}
+
+/** Returns whether a custom header would make a browser send a CORS preflight that the request does not need yet.
+ *  @type {(node: Node, headers: Headers) => boolean} */
+function wouldAddPreflight({ url }, headers) {
+  const origin = globalThis.location?.origin;
+  if (origin === undefined || `${url}/`.startsWith(`${origin}/`)) return false;
+  return !['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
+}
+
+// Whether an endpoint responds, and whether it is stale.
+
+/** How many ms it takes until a response, or the lack of one, no longer tells anything about an endpoint. */
+const STANDING_LIFETIME = 10_000;
+
+/** Returns whether a response comes from a stale node.
+ *  @type {(headers: Pick<Headers, 'get'>) => boolean} */
+function isStale(headers) { return headers.get('Kiss-Stale') !== null; }
+
+/** What the latest responses of an endpoint have shown. The endpoint may be a proxy in front of several nodes. */
+class Standing {
+  /** The node that has responded last. */
+  #name = '';
+  #lastWasStale = false;
+  /** The last node that was not stale when it responded, unless it has been stale since. */
+  #freshName = '';
+  #freshAt = -Infinity;
+  #checkedAt = -Infinity;
+  /** Whether different nodes have responded. */
+  isProxy = false;
+  /** Whether the latest ping got no response, and no other request has got one since. */
+  silent = false;
+
+  /** Whether the latest response was stale. A proxy is not stale while another node behind it is known not to be. */
+  get stale() { return this.#lastWasStale && performance.now() - this.#freshAt > STANDING_LIFETIME; }
+
+  /** Whether the endpoint was stale or silent when it was last tried. */
+  get unfit() { return this.silent || this.stale; }
+
+  /** Whether the endpoint is worth trying in place of a stale node. */
+  get mayBeFresh() { return !this.unfit || performance.now() - this.#checkedAt > STANDING_LIFETIME; }
+
+  /** Records the response of a node.
+   *  @param {Pick<Headers, 'get'>} headers */
+  noteResponse(headers) {
+    const name = headers.get('Kiss-Node') ?? '';
+    this.isProxy ||= this.#name !== '' && name !== this.#name;
+    this.#name = name;
+    this.#lastWasStale = isStale(headers);
+    this.#checkedAt = performance.now();
+    this.silent = false;
+    if (!this.#lastWasStale) {
+      this.#freshName = name;
+      this.#freshAt = this.#checkedAt;
+    } else if (name === this.#freshName) {
+      this.forgetFresh();
+    }
+  }
+
+  /** Records a ping that no node has answered. */
+  noteSilence() {
+    this.#checkedAt = performance.now();
+    this.silent = true;
+  }
+
+  /** Stops expecting that a proxy leads to a node that is not stale. */
+  forgetFresh() { this.#freshAt = -Infinity; }
+}
+
 // A stray is an aborted write that may still take effect, because it is part of a shared request in flight.
 
 /** @typedef {{key: string, isPrefix?: boolean}} Target a key that a request may write, or the prefix of such keys */
@@ -951,6 +1150,9 @@ const MIN_CONTACT_ATTEMPTS = 3;
 const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 const MAX_BACKOFF = 1_000;
+
+/** The routes with which a node reports on itself. */
+const STATUS_PATHS = ['/v1/cluster', '/v1/metrics', '/v1/health'];
 
 /** Node.js error codes of a request that was certainly not sent. */
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
@@ -1078,38 +1280,38 @@ class Caller {
 
   /** Sends a request, with retries, and returns the result of `read` for the successful response.
    *  @type {<A extends Answer, T>(method: string, path: string, call: Call,
-   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
-  async send(method, path, call, fetcher, read) {
-    const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const timeout = statementTimeout(path, this.options.statement_timeout_ms);
-    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
+   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>, purpose?: Purpose)
+   *    => Promise<T>} */
+  async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
+    const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
+    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(route, !reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
-    // Reads are spread over the nodes, except for reads in an SQL transaction, whose unreplicated statements are on one
-    // node, and requests for a node's own status.
-    const spreads = reads && !call.step && path !== '/v1/cluster' && path !== '/v1/metrics';
-    for (let idempotencyKey = newKey(), failures = 0; ; failures++) {
-      const first = failures === 0, body = call.group?.body();
+    for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
+      const failures = attempts - route.detours, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
       }
-      const request = await this.request(method, path, call, idempotencyKey);
+      const request = await this.request(method, path, call, idempotencyKey, pinned);
       const { headers } = request.init;
-      if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
       // which decides which attempt counts.
-      if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
+      if (attempts === 0 && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
-      const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
+      const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
+      boundStaleness(connection, headers);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
         const code = error instanceof KissVDBError ? error.code : undefined;
-        if (first && !idempotency_key && code === 'idempotency_expired') {
+        if (error === STALE) {
+          connection.close();
+          await route.detour(connection.node);
+        } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
           call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
@@ -1131,8 +1333,11 @@ class Caller {
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
+   * @param {string} [pinned] the Authorization of an attempt that may have taken effect; it is sent again unless the
+   *   client has a credential of the same bearer
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept, uncompressed, step }, idempotencyKey) {
+  async request(method, path, call, idempotencyKey, pinned) {
+    const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -1142,7 +1347,13 @@ class Caller {
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
-    if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
+    try {
+      if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
+    } catch (error) {
+      if (!pinned) throw error;
+    }
+    const renewed = headers.get('Authorization');
+    if (pinned && !(renewed && sameBearer(pinned, renewed))) headers.set('Authorization', pinned);
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
@@ -1154,45 +1365,67 @@ class Caller {
   }
 
   /**
-   * Sends a request to a node once. It returns a successful response, and throws for any other.
+   * Sends a request to a node once. It returns a successful response, and throws for any other. It throws
+   * STALE if the connection asks to repeat the request.
    * @template {Answer} A
    * @param {Connection} connection
    * @param {{target: string, init: Omit<Init, 'signal'>}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    */
-  async attempt({ node, signal }, { target, init }, fetcher, step) {
+  async attempt({ node, signal, repeats }, { target, init }, fetcher, step) {
     const response = await fetcher(node.url + target, { ...init, signal });
-    const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
+    const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
-    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status);
+    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
+    this.nodes.noteResponse(node, headers);
     if (step) step.answer = headers;
-    // The offsets of another cluster do not carry over.
-    if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
-    this.session.cluster = cluster;
-    this.session.offset = Math.max(this.session.offset, Number(headers.get('Kiss-Offset')));
+    this.#advanceSession(headers);
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
+    if (response.ok || stale) this.learn();
+    if (stale && repeats === 'answer') {
+      response.body?.cancel().catch(() => {});
+      throw STALE;
+    }
+    if (response.ok) return response;
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
-    if (this.options.learn !== false && this.nodes.refreshDue()) this.#learn().catch(() => {});
-    return response;
+    const error = new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
+    throw stale && repeats && error.code === 'stale_read' ? STALE : error;
   }
 
-  /** Updates the known nodes. It fails if the token may not read the cluster. */
-  async #learn() {
-    const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
-    this.nodes.update(this.options.membership ?? await background.call('GET', '/v1/cluster'));
+  /** Records the offset of a response. A node that has not joined a cluster leaves the session as it is.
+   *  @param {Answer['headers']} headers */
+  #advanceSession(headers) {
+    const { session } = this, cluster = headers.get('Kiss-Cluster') || session.cluster;
+    // The offsets of another cluster do not carry over.
+    if (session.cluster && cluster !== session.cluster) session.offset = 0;
+    session.cluster = cluster;
+    session.offset = Math.max(session.offset, Number(headers.get('Kiss-Offset')));
+  }
+
+  /** Updates the known nodes in the background, if that is due and the token may read the cluster. */
+  learn() {
+    if (this.options.learn === false) return;
+    this.nodes.refresh(async () => this.options.membership ?? this.#fetchRoster());
+  }
+
+  #fetchRoster() {
+    const read = async (/** @type {Answer} */ response) => (
+      { ...JSON.parse(await response.text()), stale: isStale(response.headers) }
+    );
+    return this.with({ retry_ms: 0, signal: undefined }).send('GET', '/v1/cluster', {}, fetchWhole, read, 'discovery');
   }
 
   /**
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * Its result tells whether a write may have taken effect.
+   * @param {Route} route
    * @param {boolean} [writes]
    * @param {Patience} [patience]
    * @param {Call} [call]
    */
-  retryPolicy(writes = false, patience = new Patience(), call = {}) {
+  retryPolicy(route, writes = false, patience = new Patience(), call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -1210,7 +1443,7 @@ class Caller {
       const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
-        && await this.nodes.failOver(node);
+        && await route.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
         : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
       const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
@@ -1243,6 +1476,13 @@ function path(parts, ...names) {
     }
     return encodeURIComponent(name);
   }));
+}
+
+/** @type {(method: string, path: string, call: Call) => Purpose} */
+function purposeOf(method, path, { reads = method === 'GET', step }) {
+  if (!reads) return 'write';
+  if (STATUS_PATHS.includes(path)) return 'status';
+  return step ? 'pinned' : 'read'; // The unreplicated statements of an SQL transaction are on one node.
 }
 
 /** Returns the parts of `body` that are updates by filter, and so may contain `storeTime()`.
@@ -2365,6 +2605,9 @@ class Distance {
   /** The duration of the last successful probe. */
   probeTook = 0;
 
+  /** Whether a whole round of pings is known. The first ping includes the time to connect. */
+  get settled() { return this.#pings.length >= PINGS_PER_ROUND; }
+
   /** Records the duration of a ping, which is infinite if it has failed.
    *  @param {number} took */
   notePing(took) {
@@ -2415,26 +2658,42 @@ const MEASURE_AFTER = 1_000;
 const NEAR_ATTEMPTS = 2;
 /** How often the membership is refreshed. */
 const DISCOVERY_INTERVAL = 30_000;
+/** How soon a failed refresh is repeated. */
+const DISCOVERY_RETRY = 5_000;
 
 /**
  * @typedef {object} Node
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
- * @property {Promise<boolean>} [asked] the probe in progress
+ * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {Promise<boolean>} [pinged] the shared ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
- * @property {boolean} [up] whether it may get reads; it is unset until a discovered node is probed
+ * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
  * @property {Distance} distance
+ * @property {Standing} standing
  */
 
-/** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
+/**
+ * @typedef {object} Roster the members according to one node
+ * @property {string} cluster
+ * @property {{id: string, url?: string, urls?: string[]}[]} members
+ * @property {boolean} [stale] the node was stale, and so may not know all members
+ */
 
 /**
- * The known nodes of the cluster. Reads rotate among the nodes with the lowest latency. All other requests go to the
- * node `current`, until it fails or turns out to be distant.
+ * The known nodes of the cluster. Reads rotate among the usable nodes with the lowest latency. All other requests go to
+ * the node `current`, until it fails or turns out to be stale or distant.
+ *
+ * A client with a single endpoint sends all requests there while that node is usable and near. Clients with the same
+ * endpoint then see each other's writes.
  */
 class Nodes {
   /** @type {Node[]} */ #configured;
+  /** @type {Node | undefined} The endpoint, if there is only one. */
+  #home;
   /** @type {Node[]} */ #discovered = [];
+  /** @type {Promise<unknown> | undefined} Exists during the first refresh of the membership. */
+  #discovering;
   /** @type {Promise<boolean> | undefined} */ #failover;
   /** @type {Node[]} */ #near = [];
   #turn = 0;
@@ -2447,11 +2706,12 @@ class Nodes {
   /** @param {string[]} endpoints */
   constructor(endpoints) {
     this.#configured = endpoints.map(url => {
-      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url), up: true, distance: new Distance() };
+      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { ...newNode(trimmed(url)), up: true };
       throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
     });
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
+    if (endpoints.length === 1) this.#home = this.current;
   }
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
@@ -2460,32 +2720,52 @@ class Nodes {
   forRead(failures = 0) {
     const anywhere = failures >= NEAR_ATTEMPTS;
     // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
-    if (!anywhere && this.current.url === globalThis.location?.origin) return this.current;
-    const choice = anywhere ? this.#all.filter(node => node.up) : this.#near;
+    const stays = this.current === this.#home || this.current.url === globalThis.location?.origin;
+    if (stays && !anywhere) return this.current;
+    const choice = anywhere ? this.#all.filter(isUsable) : this.#near;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
-  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is distant. */
+  /** Returns the node to ask about its own status. A single endpoint is still asked while it is stale, because whoever
+   *  has named that node wants to see what is wrong with it. */
+  forStatus() {
+    const home = this.#home;
+    return home?.standing.stale && !home.standing.silent ? home : this.current;
+  }
+
+  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
-    const near = nearest(this.#all.filter(node => node.up));
+    const near = nearest(this.#all.filter(isUsable)), { current } = this;
     this.#near = near.filter(node => node === near.find(other => other.member === node.member));
-    if (near.length && !near.includes(this.current) && this.current.distance.latency < Infinity) {
+    const measured = current.distance.latency < Infinity && (current !== this.#home || current.distance.settled);
+    if (this.#home && near.includes(this.#home)) {
+      this.current = this.#home;
+    } else if (near.length && !near.includes(current) && (measured || current.standing.stale)) {
       this.current = near[Math.floor(Math.random() * near.length)];
     }
   }
 
+  /** Records that a node has responded to any request.
+   *  @type {(node: Node, headers: Pick<Headers, 'get'>) => void} */
+  noteResponse({ standing }, headers) {
+    const { unfit } = standing;
+    standing.noteResponse(headers);
+    if (unfit || standing.unfit) this.#rank();
+  }
+
   /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
-  #measure() {
+  measure() {
     const all = this.#all, now = performance.now();
-    if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#ping(node);
+    if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#pingRound(node);
   }
 
   /** @param {Node} node */
-  async #ping(node) {
+  async #pingRound(node) {
     const { distance } = node;
     distance.pingAt = Infinity;
     await unlessExiting();
-    if (!node.up) await this.#healthy(node, DISTANT_TIMEOUT);
+    // The ping tells an unready node, which may still be better than a stale one, from a node that is down.
+    if (!node.up) await Promise.all([this.ready(node, DISTANT_TIMEOUT), this.ping(node, DISTANT_TIMEOUT)]);
     for (let i = 0; i < PINGS_PER_ROUND; i++) {
       await unlessExiting();
       const start = performance.now(), answered = node.up && await this.#probe(node, '/v1/health', DISTANT_TIMEOUT);
@@ -2496,29 +2776,35 @@ class Nodes {
     distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL);
   }
 
-  /**
-   * Starts to watch a request to `node`, by probing the node every `interval` ms. The returned signal aborts when the
-   * signal `caller` does, or when the node is unhealthy and either another node is healthy or the deadline has passed.
-   * @type {(interval: number, deadline: number, caller?: AbortSignal, node?: Node) => Connection}
-   */
-  connect(interval, deadline, caller, node = this.current) {
-    this.#measure();
-    const controller = new AbortController();
-    const stop = () => controller.abort();
-    const timer = setInterval(async () => {
-      if (await this.#healthy(node)) return;
-      const { current } = this;
-      if ((current !== node && await this.#healthy(current)) || await this.failOver(current) || Date.now() > deadline) {
-        controller.abort(new Error('the node does not work any more'));
-      }
-    }, interval);
-    caller?.addEventListener('abort', stop);
-    if (caller?.aborted) stop();
-    const close = () => {
-      clearInterval(timer);
-      caller?.removeEventListener('abort', stop);
-    };
-    return { node, signal: controller.signal, close };
+  /** Returns whether there may be a node that is not stale, apart from those in `failed`.
+   *  @param {Node[]} failed */
+  mayHaveFresh(failed) {
+    return this.#discovering !== undefined || this.#all.some(node => isCandidate(node, failed));
+  }
+
+  /** Looks for a node to use in place of one that has turned out to be stale. It returns as soon as one responds. If
+   *  none does, `mayHaveFresh` is false afterwards, and requests go to the stale node.
+   *  @type {(stale: Node, failed: Node[]) => Promise<void>} */
+  async leaveStale(stale, failed) {
+    await this.#discovering;
+    if (!stale.standing.stale) return; // The node has caught up, or a proxy has other nodes behind it.
+    const search = async (/** @type {Node} */ node) => (await this.#provesFresh(node) ? node : Promise.reject(node));
+    // The stale node is asked too, because a second response may reveal that it is a proxy.
+    const candidates = this.#all.filter(node => node === stale || isCandidate(node, failed));
+    const found = await Promise.any(candidates.map(search)).catch(() => stale);
+    this.#rank();
+    if (this.current.standing.unfit || failed.includes(this.current)) this.current = found;
+  }
+
+  /** Pings a node, and returns whether it responds and is not stale. A proxy gets a round of pings.
+   *  @param {Node} node */
+  async #provesFresh(node) {
+    const timeout = node.standing.silent ? undefined : DISTANT_TIMEOUT;
+    for (let i = 0; i < PINGS_PER_ROUND && await this.ping(node, timeout); i++) {
+      if (!node.standing.stale) return true;
+      if (!node.standing.isProxy) break;
+    }
+    return false;
   }
 
   /** Returns whether all endpoints have failed and none has ever responded. In that case they are more likely
@@ -2541,7 +2827,7 @@ class Nodes {
     const all = this.#all, others = all.filter(node => node !== failed);
     try {
       const probes = others.map(async node => (
-        await this.#healthy(node, node.distance.probeTook ? undefined : DISTANT_TIMEOUT) ? node : Promise.reject(node)
+        await this.healthy(node, node.distance.probeTook ? undefined : DISTANT_TIMEOUT) ? node : Promise.reject(node)
       ));
       this.current = await Promise.any(probes);
       return true;
@@ -2558,9 +2844,20 @@ class Nodes {
     for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
   }
 
+  /** Returns whether a node is ready and not stale.
+   *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+  async healthy(node, timeout = this.#probeTimeout(node)) { return await this.ready(node, timeout) && !node.standing.stale; }
+
+  /** Returns whether a node responds. Concurrent callers share one ping.
+   *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+  ping(node, timeout = this.#probeTimeout(node)) {
+    node.pinged ??= this.#probe(node, '/v1/health', timeout).finally(() => { node.pinged = undefined; });
+    return node.pinged;
+  }
+
   /** Returns whether a node is ready. Concurrent callers share one probe.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
-  #healthy(node, timeout = this.#probeTimeout(node)) {
+  ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
@@ -2581,46 +2878,77 @@ class Nodes {
   /** Returns whether a node passes a check.
    *  @type {(node: Node, check: string, timeout?: number) => Promise<boolean>} */
   async #probe(node, check, timeout = this.#probeTimeout(node)) {
+    const response = await this.#ask(node, check, timeout).catch(() => undefined);
+    const fromNode = response !== undefined && response.headers.get('Kiss-Node') !== null;
+    if (fromNode) this.noteResponse(node, response.headers);
+    else if (check !== '/readyz') node.standing.noteSilence(); // A node without a leader is slow to answer /readyz.
+    return response?.ok ?? false;
+  }
+
+  /** Requests a check, and returns the response unless it comes from another server than the expected one.
+   *  @type {(node: Node, check: string, timeout: number) => Promise<Answer | undefined>} */
+  async #ask(node, check, timeout) {
     const signal = /** @type {any} */ (AbortSignal).timeout(timeout);
-    try {
-      // No credential is sent, because a discovered URL may lead to some other server.
-      const response = await fetchWhole(node.url + check, { method: 'GET', headers: new Headers(), signal });
-      this.reached = true;
-      await response.text();
-      const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
-      if (found !== (node.id ?? found)) return false;
-      if (response.headers.get('Kiss-Node') !== null) node.member = found;
-      return response.ok;
-    } catch {
-      return false;
-    }
+    // No credential is sent, because a discovered URL may lead to some other server.
+    const response = await fetchWhole(node.url + check, { method: 'GET', headers: new Headers(), signal });
+    this.reached = true;
+    await response.text();
+    const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
+    if (found !== (node.id ?? found)) return undefined;
+    if (response.headers.get('Kiss-Node') !== null) node.member = found;
+    return response;
   }
 
-  /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
-  refreshDue() {
-    if (Date.now() < this.#refreshAt) return false;
+  /** Refreshes the membership in the background, if that is due.
+   *  @param {() => Promise<Roster>} fetchRoster */
+  refresh(fetchRoster) {
+    if (Date.now() < this.#refreshAt) return;
+    const first = this.#refreshAt === 0;
     this.#refreshAt = Date.now() + DISCOVERY_INTERVAL;
-    return true;
+    const refreshed = fetchRoster().then(roster => this.#update(roster)).catch(error => {
+      if (error?.code !== 'forbidden') this.#refreshAt = Date.now() + DISCOVERY_RETRY;
+    });
+    if (!first) return;
+    const wait = until(performance.now() + DISTANT_TIMEOUT);
+    refreshed.then(() => wait.abort());
+    this.#discovering = aborted(wait.signal).then(() => { this.#discovering = undefined; });
   }
 
-  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored.
-   *  @param {{cluster: string, members: {id: string, url: string, urls?: string[]}[]}} view */
-  update({ cluster, members }) {
+  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored. A node is
+   *  forgotten only if the roster shows that its member has left or has other URLs.
+   *  @param {Roster} roster */
+  #update({ cluster, members, stale }) {
+    if (!members.length) return; // The node has not joined a cluster.
     const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
-    this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
-      urls.map(url => this.#discover(trimmed(url), `${cluster}/${id}`))
-    )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
+    const listed = members.flatMap(({ id, url = '', urls = [url] }) => {
+      const named = urls.filter(Boolean).map(url => this.#discover(trimmed(url), `${cluster}/${id}`));
+      return named.length ? named : this.#discovered.filter(node => node.id === `${cluster}/${id}`);
+    });
+    const kept = stale ? this.#discovered.filter(node => !listed.includes(node)) : [];
+    this.#discovered = [...listed, ...kept]
+      .filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
     this.#rank();
   }
 
   /** Returns the Node for a member's URL. An already known Node is reused, so that it keeps its measurements.
    *  @type {(url: string, id: string) => Node} */
   #discover(url, id) {
-    const distance = new Distance();
-    distance.endRound(MEASURE_AFTER);
-    return this.#discovered.find(node => node.url === url && node.id === id) ?? { url, id, distance };
+    const node = { ...newNode(url), id };
+    node.distance.endRound(MEASURE_AFTER);
+    return this.#discovered.find(known => known.url === url && known.id === id) ?? node;
   }
 }
+
+/** @type {(url: string) => Node} */
+function newNode(url) { return { url, distance: new Distance(), standing: new Standing() }; }
+
+/** Returns whether a node is ready, responds and is not stale, as far as is known.
+ *  @type {(node: Node) => boolean} */
+function isUsable(node) { return node.up === true && !node.standing.unfit; }
+
+/** Returns whether a node might replace a stale one, in a call that the nodes in `failed` could not serve.
+ *  @type {(node: Node, failed: Node[]) => boolean} */
+function isCandidate(node, failed) { return node.standing.mayBeFresh && !failed.includes(node); }
 
 /** Resolves soon, but does not keep a program alive that has nothing else to do. */
 function unlessExiting() {
@@ -2852,10 +3180,96 @@ class Waiters {
   }
 }
 
+// When and where a stream connects.
+
+/** How often the node of a stream is probed. All times are in ms. */
+const STREAM_CHECK_INTERVAL = 5_000;
+/** A connection to a stale node that lasts longer than this has not been broken off for staleness. */
+const STALE_CONNECTION = 4_000;
+/** The first and the longest pause while all nodes are stale, or while the token function fails. */
+const MIN_STREAM_PAUSE = 250, MAX_STREAM_PAUSE = 3_000;
+
+/** Opens the connections of one stream, and waits between them. */
+class Reconnector {
+  #caller;
+  #route;
+  #retry;
+  /** When the stream stops waiting for the token's limit on open streams, if no node has accepted it. */
+  #openBy;
+  #accepted = false;
+  /** When the current connection was accepted, if its node was stale. */
+  #staleSince = -Infinity;
+  /** The number of connections in a row that stale nodes have broken off. */
+  #breaks = 0;
+
+  /** @param {Caller} caller */
+  constructor(caller) {
+    this.#caller = caller;
+    this.#route = new Route(caller, 'pinned');
+    this.#retry = caller.retryPolicy(this.#route);
+    this.#openBy = Date.now() + (caller.options.retry_ms ?? 0);
+  }
+
+  /** Builds the request for the next connection.
+   *  @param {Record<string, any>} query */
+  async request(query) {
+    const key = await this.#credential();
+    return this.#caller.with({ key }).request('GET', '/v1/stream', { query });
+  }
+
+  /** Returns the API key or token. Once a node has accepted the stream, the token function is retried without limit,
+   *  unless it throws a KissVDBError that is not retryable. */
+  async #credential() {
+    const { key, signal } = this.#caller.options;
+    if (typeof key !== 'function') return key;
+    for (let attempts = 1; ; attempts++) {
+      try {
+        return await key();
+      } catch (error) {
+        if (error instanceof KissVDBError && !error.retryable) throw error;
+        if (!this.#accepted && attempts === MIN_CONTACT_ATTEMPTS) throw error;
+      }
+      await sleep(streamPause(attempts), signal);
+    }
+  }
+
+  connect() {
+    this.#staleSince = -Infinity;
+    return this.#route.connect(STREAM_CHECK_INTERVAL, Infinity);
+  }
+
+  /** Records that a node has accepted the stream.
+   *  @param {Headers} headers */
+  opened(headers) {
+    this.#accepted = true;
+    this.#route.restart();
+    if (isStale(headers)) this.#staleSince = performance.now();
+    else this.#breaks = 0;
+  }
+
+  /** Records that a connection has moved the stream's position, which resets the backoff after failures. */
+  advanced() { this.#retry = this.#caller.retryPolicy(this.#route); }
+
+  /** Waits until the next connection is due, or throws the error that ends the stream.
+   *  @type {(node: Node, error: unknown) => Promise<unknown>} */
+  async recover(node, error) {
+    if (error === STALE) return this.#route.detour(node);
+    const code = error instanceof KissVDBError ? error.code : undefined;
+    if (code === 'rate_limited' && !this.#accepted && Date.now() > this.#openBy) throw error;
+    // A stale node breaks off each connection after it has sent what it has. That is no failure of the node.
+    const brokenOff = !code && performance.now() - this.#staleSince < STALE_CONNECTION;
+    return brokenOff ? sleep(streamPause(++this.#breaks), this.#caller.options.signal) : this.#retry(node, error);
+  }
+}
+
+/** Returns the pause after a number of fruitless attempts in a row.
+ *  @type {(attempts: number) => number} */
+function streamPause(attempts) {
+  return Math.min(MIN_STREAM_PAUSE * 2 ** (attempts - 1), MAX_STREAM_PAUSE) * (0.5 + Math.random());
+}
+
 // The stream of events, and responses that consist of lines.
 
-/** How often the node of a stream is probed. */
-const STREAM_CHECK_INTERVAL = 5_000;
 /** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
 const IDLE_TIMEOUT = 25_000;
 
@@ -2896,17 +3310,17 @@ async function* streamEvents(caller, options) {
   const { since, cluster, snapshot, progress, ...selection } = checkValues(options);
   const { session } = caller, lastSeen = since ? session.cluster : undefined;
   const cursor = new StreamCursor({ since, snapshot, cluster: cluster || lastSeen || '' });
-  const openBy = Date.now() + (caller.options.retry_ms ?? 0);
-  for (let retry = caller.retryPolicy(); ;) {
+  for (const reconnector = new Reconnector(caller); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
-    const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-    const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
+    const request = await reconnector.request({ ...selection, ...start, progress: 1 });
+    const connection = reconnector.connect();
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(cursor.at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
       const response = await caller.attempt(connection, request, fetchStream);
+      reconnector.opened(response.headers);
       cursor.opened(response.headers, request.init.headers.get('Authorization') ?? '');
       for await (const frame of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
         if (frame.event === 'expired') {
@@ -2925,11 +3339,10 @@ async function* streamEvents(caller, options) {
       }
       throw new Error('the stream has ended');
     } catch (error) {
-      if (error === REOPEN) continue;
-      const limited = error instanceof KissVDBError && error.code === 'rate_limited';
-      if (limited && !cursor.connected && Date.now() > openBy) throw error;
-      if (cursor.at !== from) retry = caller.retryPolicy(); // The connection worked, so reset the backoff.
-      if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
+      connection.close();
+      if (cursor.at !== from) reconnector.advanced();
+      const reopens = error === REOPEN || (error === IDLE && idleTimeout() !== IDLE_TIMEOUT);
+      if (!reopens) await reconnector.recover(connection.node, error);
     } finally {
       connection.close();
     }
@@ -2948,7 +3361,7 @@ class StreamCursor {
   /** Whether the permissions have changed since the last snapshot. */
   #outdated = false;
   /** Whether a node has accepted the stream. */
-  connected = false;
+  #connected = false;
 
   /** @param {Start} start */
   constructor({ since, cluster, snapshot }) {
@@ -2963,14 +3376,14 @@ class StreamCursor {
    *  @type {(headers: Headers, credential: string) => void} */
   opened(headers, credential) {
     this.#responder = headers.get('Kiss-Cluster') ?? '';
-    if (this.at === 'now') { // A reconnect resumes from this offset.
+    if (this.at === 'now' && this.#responder) { // A reconnect resumes from this offset.
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
     const granted = grants(credential);
-    this.#outdated ||= this.connected && granted !== this.#grants;
+    this.#outdated ||= this.#connected && granted !== this.#grants;
     this.#grants = granted;
-    this.connected = true;
+    this.#connected = true;
   }
 
   /** Advances past a frame, and returns its event unless it is to be skipped.
@@ -2996,7 +3409,7 @@ class StreamCursor {
    *  @type {(hello: {cluster: string, oldest: number}) => Event | undefined} */
   #handleHello(hello) {
     const cluster = this.#responder || hello.cluster;
-    if (!cluster) throw new Error('the node has not joined a cluster yet');
+    if (!cluster || this.at === 'now') throw new Error('the node has not joined a cluster yet');
     const resumes = this.#resumesIn(cluster);
     this.cluster = cluster;
     if (!resumes) {
@@ -3041,8 +3454,9 @@ function grants(credential) {
 }
 
 /** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
- *  @type {(response: Response, signal?: AbortSignal, idleTimeout?: () => number) => AsyncGenerator<string, void>} */
-async function* linesOf({ body }, signal, idleTimeout = () => IDLE_TIMEOUT) {
+ *  @type {(response: Response, signal: AbortSignal | undefined, idleTimeout: () => number)
+ *    => AsyncGenerator<string, void>} */
+async function* linesOf({ body }, signal, idleTimeout) {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
   /** @type {Error | undefined} */ let stopped;
   const stop = (/** @type {any} */ reason) => {
@@ -3672,7 +4086,9 @@ export class KissVDB {
   async *lines(method, path, call = {}) {
     const lines = { ...call, accept: 'application/x-ndjson' };
     const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
-    for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
+    // A query may find no row for as long as it may run.
+    const silence = IDLE_TIMEOUT + statementTimeout(path, this.#options.statement_timeout_ms);
+    for await (const line of linesOf(response, this.#options.signal, () => silence)) yield this.#caller.parse(line);
   }
 }
 

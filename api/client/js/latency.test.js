@@ -22,7 +22,7 @@ globalThis.fetch = async url => {
   return { ok: !error, status: error ? 503 : 200, headers, text: async () => JSON.stringify(body) };
 };
 
-const db = new KissVDB('http://n1');
+let db = new KissVDB('http://n1');
 
 /** Repeats a call every 100 ms, and returns the number of requests by node. */
 async function count(times, call = () => db.get('k')) {
@@ -38,7 +38,7 @@ async function test() {
   equal((await count(100)).n3, undefined, 'no read pays for measuring');
 
   work = { n1: 2_000 };
-  deepEqual(await count(100), { n1: 50, n2: 50 }, 'slow calls leave a node near');
+  deepEqual(await count(100), { n1: 100 }, 'reads stay on a single endpoint, and slow calls leave it near');
   work = {};
   deepEqual(await count(2, () => db.transaction(tx => tx.query('SELECT 1'))), { n1: 6 }, 'drafts stay on one node');
 
@@ -49,6 +49,19 @@ async function test() {
 
   refusals = { n2: 'overloaded', n3: 'overloaded' };
   equal((await count(5)).n1, 5, 'reads fail over to a distant node');
+  refusals = {};
+
+  Object.assign(latency, { n1: NEARBY, n3: DISTANT });
+  await count(300);
+  deepEqual(await count(10, () => db.put('k', 1).then(() => db.get('k'))), { n1: 20 }, 'calls return to the endpoint');
+
+  db = new KissVDB(['http://n1', 'http://n2']);
+  await count(100);
+  work = { n1: 2_000 };
+  deepEqual(await count(100), { n1: 50, n2: 50 }, 'reads rotate among several endpoints, however slow the calls are');
+  work = {};
+  const drafters = Object.values(await count(2, () => db.transaction(tx => tx.query('SELECT 1'))));
+  deepEqual(drafters, [6], 'drafts stay on one of several nodes');
 }
 
 test().then(() => process.exit());

@@ -6,6 +6,8 @@ import { sameBearer } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
 import { Patience, statementTimeout } from './patience.js';
+import { Route, STALE, boundStaleness } from './route.js';
+import { isStale } from './standing.js';
 import { Strays, targetsOf } from './strays.js';
 import { uuid } from './uuid.js';
 import { sleep } from './wait.js';
@@ -13,20 +15,24 @@ import { sleep } from './wait.js';
 /** @typedef {import('./http.js').Answer} Answer */
 /** @typedef {import('./http.js').Init} Init */
 /** @typedef {import('./journal.js').Step} Step */
-/** @typedef {import('./nodes.js').Connection} Connection */
 /** @typedef {import('./nodes.js').Node} Node */
 /** @typedef {import('./nodes.js').Nodes} Nodes */
+/** @typedef {import('./route.js').Connection} Connection */
+/** @typedef {import('./route.js').Purpose} Purpose */
 
 /** How often the node of a pending request is probed. All times are in ms. */
 export const CHECK_INTERVAL = 500;
 /** How long a read waits for a lagging node to catch up before it tries another node. */
 const STALE_WAIT = 1_000;
 /** The minimum number of attempts if the client has never reached a node. It does not apply after a connect timeout. */
-const MIN_CONTACT_ATTEMPTS = 3;
+export const MIN_CONTACT_ATTEMPTS = 3;
 /** The number of attempts of a write on a full disk. A retry can succeed if a node with more space becomes leader. */
 const DISK_FULL_ATTEMPTS = 4;
 /** The longest pause between two attempts, unless a node asks for a longer one. */
 export const MAX_BACKOFF = 1_000;
+
+/** The routes with which a node reports on itself. */
+const STATUS_PATHS = ['/v1/cluster', '/v1/metrics', '/v1/health'];
 
 /** Node.js error codes of a request that was certainly not sent. */
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
@@ -154,38 +160,38 @@ export class Caller {
 
   /** Sends a request, with retries, and returns the result of `read` for the successful response.
    *  @type {<A extends Answer, T>(method: string, path: string, call: Call,
-   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
-  async send(method, path, call, fetcher, read) {
-    const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
-    const timeout = statementTimeout(path, this.options.statement_timeout_ms);
-    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(!reads, patience, call);
+   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>, purpose?: Purpose)
+   *    => Promise<T>} */
+  async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
+    const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
+    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(route, !reads, patience, call);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
-    // Reads are spread over the nodes, except for reads in an SQL transaction, whose unreplicated statements are on one
-    // node, and requests for a node's own status.
-    const spreads = reads && !call.step && path !== '/v1/cluster' && path !== '/v1/metrics';
-    for (let idempotencyKey = newKey(), failures = 0; ; failures++) {
-      const first = failures === 0, body = call.group?.body();
+    for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
+      const failures = attempts - route.detours, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
       }
-      const request = await this.request(method, path, call, idempotencyKey);
+      const request = await this.request(method, path, call, idempotencyKey, pinned);
       const { headers } = request.init;
-      if (pinned && !sameBearer(pinned, headers.get('Authorization') ?? '')) headers.set('Authorization', pinned);
       // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
       // which decides which attempt counts.
-      if (first && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
+      if (attempts === 0 && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
       if (timeout) headers.set('Kiss-Statement-Timeout', `${timeout}`);
       patience.sent = Date.now();
-      const node = spreads ? this.nodes.forRead(failures) : this.nodes.current;
-      const connection = this.nodes.connect(CHECK_INTERVAL, patience.deadline, signal, node);
+      const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
+      boundStaleness(connection, headers);
       try {
         return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
         const code = error instanceof KissVDBError ? error.code : undefined;
-        if (first && !idempotency_key && code === 'idempotency_expired') {
+        if (error === STALE) {
+          connection.close();
+          await route.detour(connection.node);
+        } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
           call.group?.retract();
         } else if (code === 'drafts_missing' && call.step?.redo) {
@@ -207,8 +213,11 @@ export class Caller {
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
+   * @param {string} [pinned] the Authorization of an attempt that may have taken effect; it is sent again unless the
+   *   client has a credential of the same bearer
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept, uncompressed, step }, idempotencyKey) {
+  async request(method, path, call, idempotencyKey, pinned) {
+    const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -218,7 +227,13 @@ export class Caller {
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
-    if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
+    try {
+      if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
+    } catch (error) {
+      if (!pinned) throw error;
+    }
+    const renewed = headers.get('Authorization');
+    if (pinned && !(renewed && sameBearer(pinned, renewed))) headers.set('Authorization', pinned);
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
@@ -230,45 +245,67 @@ export class Caller {
   }
 
   /**
-   * Sends a request to a node once. It returns a successful response, and throws for any other.
+   * Sends a request to a node once. It returns a successful response, and throws for any other. It throws
+   * STALE if the connection asks to repeat the request.
    * @template {Answer} A
    * @param {Connection} connection
    * @param {{target: string, init: Omit<Init, 'signal'>}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    */
-  async attempt({ node, signal }, { target, init }, fetcher, step) {
+  async attempt({ node, signal, repeats }, { target, init }, fetcher, step) {
     const response = await fetcher(node.url + target, { ...init, signal });
-    const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
+    const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
-    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status);
+    if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
+    this.nodes.noteResponse(node, headers);
     if (step) step.answer = headers;
-    // The offsets of another cluster do not carry over.
-    if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
-    this.session.cluster = cluster;
-    this.session.offset = Math.max(this.session.offset, Number(headers.get('Kiss-Offset')));
+    this.#advanceSession(headers);
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
+    if (response.ok || stale) this.learn();
+    if (stale && repeats === 'answer') {
+      response.body?.cancel().catch(() => {});
+      throw STALE;
+    }
+    if (response.ok) return response;
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
-    if (this.options.learn !== false && this.nodes.refreshDue()) this.#learn().catch(() => {});
-    return response;
+    const error = new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
+    throw stale && repeats && error.code === 'stale_read' ? STALE : error;
   }
 
-  /** Updates the known nodes. It fails if the token may not read the cluster. */
-  async #learn() {
-    const background = this.with({ retry_ms: 0, signal: undefined, parse: JSON.parse });
-    this.nodes.update(this.options.membership ?? await background.call('GET', '/v1/cluster'));
+  /** Records the offset of a response. A node that has not joined a cluster leaves the session as it is.
+   *  @param {Answer['headers']} headers */
+  #advanceSession(headers) {
+    const { session } = this, cluster = headers.get('Kiss-Cluster') || session.cluster;
+    // The offsets of another cluster do not carry over.
+    if (session.cluster && cluster !== session.cluster) session.offset = 0;
+    session.cluster = cluster;
+    session.offset = Math.max(session.offset, Number(headers.get('Kiss-Offset')));
+  }
+
+  /** Updates the known nodes in the background, if that is due and the token may read the cluster. */
+  learn() {
+    if (this.options.learn === false) return;
+    this.nodes.refresh(async () => this.options.membership ?? this.#fetchRoster());
+  }
+
+  #fetchRoster() {
+    const read = async (/** @type {Answer} */ response) => (
+      { ...JSON.parse(await response.text()), stale: isStale(response.headers) }
+    );
+    return this.with({ retry_ms: 0, signal: undefined }).send('GET', '/v1/cluster', {}, fetchWhole, read, 'discovery');
   }
 
   /**
    * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * Its result tells whether a write may have taken effect.
+   * @param {Route} route
    * @param {boolean} [writes]
    * @param {Patience} [patience]
    * @param {Call} [call]
    */
-  retryPolicy(writes = false, patience = new Patience(), call = {}) {
+  retryPolicy(route, writes = false, patience = new Patience(), call = {}) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -286,7 +323,7 @@ export class Caller {
       const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
-        && await this.nodes.failOver(node);
+        && await route.failOver(node);
       const usual = failedOver && attempts === 1 ? 0
         : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
       const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
@@ -319,6 +356,13 @@ export function path(parts, ...names) {
     }
     return encodeURIComponent(name);
   }));
+}
+
+/** @type {(method: string, path: string, call: Call) => Purpose} */
+function purposeOf(method, path, { reads = method === 'GET', step }) {
+  if (!reads) return 'write';
+  if (STATUS_PATHS.includes(path)) return 'status';
+  return step ? 'pinned' : 'read'; // The unreplicated statements of an SQL transaction are on one node.
 }
 
 /** Returns the parts of `body` that are updates by filter, and so may contain `storeTime()`.

@@ -10,11 +10,11 @@ import { CLAIMS } from './job.js';
 import { parseIntegers } from './json.js';
 import { Lock, MIN_LEASE } from './lock.js';
 import { Nodes } from './nodes.js';
-import { checkStatementTimeout } from './patience.js';
+import { checkStatementTimeout, statementTimeout } from './patience.js';
 import { Queue } from './queue.js';
 import { EXACT, SQL, Transaction, decodeRows, expectsRows } from './sql.js';
 import { MAX_PAGE, update } from './state.js';
-import { linesOf, streamEvents } from './stream.js';
+import { IDLE_TIMEOUT, linesOf, streamEvents } from './stream.js';
 import { Vectors } from './vectors.js';
 import { streamViews } from './view.js';
 import { shielded, waitOptions } from './wait.js';
@@ -358,7 +358,9 @@ export class KissVDB {
   async *lines(method, path, call = {}) {
     const lines = { ...call, accept: 'application/x-ndjson' };
     const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
-    for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
+    // A query may find no row for as long as it may run.
+    const silence = IDLE_TIMEOUT + statementTimeout(path, this.#options.statement_timeout_ms);
+    for await (const line of linesOf(response, this.#options.signal, () => silence)) yield this.#caller.parse(line);
   }
 }
 

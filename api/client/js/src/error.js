@@ -57,11 +57,14 @@ export class ProxyError extends KissVDBError {
   /**
    * @param {string} url
    * @param {number} status
+   * @param {string | null} type the Content-Type
    */
-  constructor(url, status) {
+  constructor(url, status, type) {
     const error = status === 413 ? 'payload_too_large' : 'unreachable';
     const message = `${url} answers ${status}, but not as a node of KissVDB`;
-    super({ error, message, retryable: PROXY_STATUSES.includes(status) }, { status });
+    // A proxy that reaches no node may answer with an empty stream, so that an EventSource reconnects.
+    const retryable = PROXY_STATUSES.includes(status) || (status === 200 && /^text\/event-stream/.test(type ?? ''));
+    super({ error, message, retryable }, { status });
     /** Whether the proxy certainly did not forward the request. */
     this.refused = status >= 400 && status < 500 && status !== 408 && status !== 499;
   }

@@ -21,7 +21,9 @@ const zlib = host.process?.getBuiltinModule?.('node:zlib');
 const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
 
 /** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
-/** @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>}} Answer */
+/**
+ * @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>, body?: Response['body']}} Answer
+ */
 
 /** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
  *  @type {(url: string, init: Init) => Promise<Response>} */

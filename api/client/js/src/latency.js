@@ -27,6 +27,9 @@ export class Distance {
   /** The duration of the last successful probe. */
   probeTook = 0;
 
+  /** Whether a whole round of pings is known. The first ping includes the time to connect. */
+  get settled() { return this.#pings.length >= PINGS_PER_ROUND; }
+
   /** Records the duration of a ping, which is infinite if it has failed.
    *  @param {number} took */
   notePing(took) {

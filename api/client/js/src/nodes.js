@@ -2,6 +2,10 @@
 
 import { fetchWhole } from './http.js';
 import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
+import { Standing } from './standing.js';
+import { aborted, until } from './wait.js';
+
+/** @typedef {import('./http.js').Answer} Answer */
 
 /** How long a probe may take beyond the expected network delay. */
 const PROBE_TIMEOUT = 1_000;
@@ -18,26 +22,42 @@ const MEASURE_AFTER = 1_000;
 const NEAR_ATTEMPTS = 2;
 /** How often the membership is refreshed. */
 const DISCOVERY_INTERVAL = 30_000;
+/** How soon a failed refresh is repeated. */
+const DISCOVERY_RETRY = 5_000;
 
 /**
  * @typedef {object} Node
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
- * @property {Promise<boolean>} [asked] the probe in progress
+ * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {Promise<boolean>} [pinged] the shared ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
- * @property {boolean} [up] whether it may get reads; it is unset until a discovered node is probed
+ * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
  * @property {Distance} distance
+ * @property {Standing} standing
  */
 
-/** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
+/**
+ * @typedef {object} Roster the members according to one node
+ * @property {string} cluster
+ * @property {{id: string, url?: string, urls?: string[]}[]} members
+ * @property {boolean} [stale] the node was stale, and so may not know all members
+ */
 
 /**
- * The known nodes of the cluster. Reads rotate among the nodes with the lowest latency. All other requests go to the
- * node `current`, until it fails or turns out to be distant.
+ * The known nodes of the cluster. Reads rotate among the usable nodes with the lowest latency. All other requests go to
+ * the node `current`, until it fails or turns out to be stale or distant.
+ *
+ * A client with a single endpoint sends all requests there while that node is usable and near. Clients with the same
+ * endpoint then see each other's writes.
  */
 export class Nodes {
   /** @type {Node[]} */ #configured;
+  /** @type {Node | undefined} The endpoint, if there is only one. */
+  #home;
   /** @type {Node[]} */ #discovered = [];
+  /** @type {Promise<unknown> | undefined} Exists during the first refresh of the membership. */
+  #discovering;
   /** @type {Promise<boolean> | undefined} */ #failover;
   /** @type {Node[]} */ #near = [];
   #turn = 0;
@@ -50,11 +70,12 @@ export class Nodes {
   /** @param {string[]} endpoints */
   constructor(endpoints) {
     this.#configured = endpoints.map(url => {
-      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url), up: true, distance: new Distance() };
+      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { ...newNode(trimmed(url)), up: true };
       throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
     });
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
+    if (endpoints.length === 1) this.#home = this.current;
   }
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
@@ -63,32 +84,52 @@ export class Nodes {
   forRead(failures = 0) {
     const anywhere = failures >= NEAR_ATTEMPTS;
     // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
-    if (!anywhere && this.current.url === globalThis.location?.origin) return this.current;
-    const choice = anywhere ? this.#all.filter(node => node.up) : this.#near;
+    const stays = this.current === this.#home || this.current.url === globalThis.location?.origin;
+    if (stays && !anywhere) return this.current;
+    const choice = anywhere ? this.#all.filter(isUsable) : this.#near;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
-  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is distant. */
+  /** Returns the node to ask about its own status. A single endpoint is still asked while it is stale, because whoever
+   *  has named that node wants to see what is wrong with it. */
+  forStatus() {
+    const home = this.#home;
+    return home?.standing.stale && !home.standing.silent ? home : this.current;
+  }
+
+  /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
-    const near = nearest(this.#all.filter(node => node.up));
+    const near = nearest(this.#all.filter(isUsable)), { current } = this;
     this.#near = near.filter(node => node === near.find(other => other.member === node.member));
-    if (near.length && !near.includes(this.current) && this.current.distance.latency < Infinity) {
+    const measured = current.distance.latency < Infinity && (current !== this.#home || current.distance.settled);
+    if (this.#home && near.includes(this.#home)) {
+      this.current = this.#home;
+    } else if (near.length && !near.includes(current) && (measured || current.standing.stale)) {
       this.current = near[Math.floor(Math.random() * near.length)];
     }
   }
 
+  /** Records that a node has responded to any request.
+   *  @type {(node: Node, headers: Pick<Headers, 'get'>) => void} */
+  noteResponse({ standing }, headers) {
+    const { unfit } = standing;
+    standing.noteResponse(headers);
+    if (unfit || standing.unfit) this.#rank();
+  }
+
   /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
-  #measure() {
+  measure() {
     const all = this.#all, now = performance.now();
-    if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#ping(node);
+    if (all.length > 1) for (const node of all) if (node.distance.pingAt <= now) this.#pingRound(node);
   }
 
   /** @param {Node} node */
-  async #ping(node) {
+  async #pingRound(node) {
     const { distance } = node;
     distance.pingAt = Infinity;
     await unlessExiting();
-    if (!node.up) await this.#healthy(node, DISTANT_TIMEOUT);
+    // The ping tells an unready node, which may still be better than a stale one, from a node that is down.
+    if (!node.up) await Promise.all([this.ready(node, DISTANT_TIMEOUT), this.ping(node, DISTANT_TIMEOUT)]);
     for (let i = 0; i < PINGS_PER_ROUND; i++) {
       await unlessExiting();
       const start = performance.now(), answered = node.up && await this.#probe(node, '/v1/health', DISTANT_TIMEOUT);
@@ -99,29 +140,35 @@ export class Nodes {
     distance.endRound(node.member ? undefined : DISCOVERY_INTERVAL);
   }
 
-  /**
-   * Starts to watch a request to `node`, by probing the node every `interval` ms. The returned signal aborts when the
-   * signal `caller` does, or when the node is unhealthy and either another node is healthy or the deadline has passed.
-   * @type {(interval: number, deadline: number, caller?: AbortSignal, node?: Node) => Connection}
-   */
-  connect(interval, deadline, caller, node = this.current) {
-    this.#measure();
-    const controller = new AbortController();
-    const stop = () => controller.abort();
-    const timer = setInterval(async () => {
-      if (await this.#healthy(node)) return;
-      const { current } = this;
-      if ((current !== node && await this.#healthy(current)) || await this.failOver(current) || Date.now() > deadline) {
-        controller.abort(new Error('the node does not work any more'));
-      }
-    }, interval);
-    caller?.addEventListener('abort', stop);
-    if (caller?.aborted) stop();
-    const close = () => {
-      clearInterval(timer);
-      caller?.removeEventListener('abort', stop);
-    };
-    return { node, signal: controller.signal, close };
+  /** Returns whether there may be a node that is not stale, apart from those in `failed`.
+   *  @param {Node[]} failed */
+  mayHaveFresh(failed) {
+    return this.#discovering !== undefined || this.#all.some(node => isCandidate(node, failed));
+  }
+
+  /** Looks for a node to use in place of one that has turned out to be stale. It returns as soon as one responds. If
+   *  none does, `mayHaveFresh` is false afterwards, and requests go to the stale node.
+   *  @type {(stale: Node, failed: Node[]) => Promise<void>} */
+  async leaveStale(stale, failed) {
+    await this.#discovering;
+    if (!stale.standing.stale) return; // The node has caught up, or a proxy has other nodes behind it.
+    const search = async (/** @type {Node} */ node) => (await this.#provesFresh(node) ? node : Promise.reject(node));
+    // The stale node is asked too, because a second response may reveal that it is a proxy.
+    const candidates = this.#all.filter(node => node === stale || isCandidate(node, failed));
+    const found = await Promise.any(candidates.map(search)).catch(() => stale);
+    this.#rank();
+    if (this.current.standing.unfit || failed.includes(this.current)) this.current = found;
+  }
+
+  /** Pings a node, and returns whether it responds and is not stale. A proxy gets a round of pings.
+   *  @param {Node} node */
+  async #provesFresh(node) {
+    const timeout = node.standing.silent ? undefined : DISTANT_TIMEOUT;
+    for (let i = 0; i < PINGS_PER_ROUND && await this.ping(node, timeout); i++) {
+      if (!node.standing.stale) return true;
+      if (!node.standing.isProxy) break;
+    }
+    return false;
   }
 
   /** Returns whether all endpoints have failed and none has ever responded. In that case they are more likely
@@ -144,7 +191,7 @@ export class Nodes {
     const all = this.#all, others = all.filter(node => node !== failed);
     try {
       const probes = others.map(async node => (
-        await this.#healthy(node, node.distance.probeTook ? undefined : DISTANT_TIMEOUT) ? node : Promise.reject(node)
+        await this.healthy(node, node.distance.probeTook ? undefined : DISTANT_TIMEOUT) ? node : Promise.reject(node)
       ));
       this.current = await Promise.any(probes);
       return true;
@@ -161,9 +208,20 @@ export class Nodes {
     for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
   }
 
+  /** Returns whether a node is ready and not stale.
+   *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+  async healthy(node, timeout = this.#probeTimeout(node)) { return await this.ready(node, timeout) && !node.standing.stale; }
+
+  /** Returns whether a node responds. Concurrent callers share one ping.
+   *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+  ping(node, timeout = this.#probeTimeout(node)) {
+    node.pinged ??= this.#probe(node, '/v1/health', timeout).finally(() => { node.pinged = undefined; });
+    return node.pinged;
+  }
+
   /** Returns whether a node is ready. Concurrent callers share one probe.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
-  #healthy(node, timeout = this.#probeTimeout(node)) {
+  ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
@@ -184,46 +242,77 @@ export class Nodes {
   /** Returns whether a node passes a check.
    *  @type {(node: Node, check: string, timeout?: number) => Promise<boolean>} */
   async #probe(node, check, timeout = this.#probeTimeout(node)) {
+    const response = await this.#ask(node, check, timeout).catch(() => undefined);
+    const fromNode = response !== undefined && response.headers.get('Kiss-Node') !== null;
+    if (fromNode) this.noteResponse(node, response.headers);
+    else if (check !== '/readyz') node.standing.noteSilence(); // A node without a leader is slow to answer /readyz.
+    return response?.ok ?? false;
+  }
+
+  /** Requests a check, and returns the response unless it comes from another server than the expected one.
+   *  @type {(node: Node, check: string, timeout: number) => Promise<Answer | undefined>} */
+  async #ask(node, check, timeout) {
     const signal = /** @type {any} */ (AbortSignal).timeout(timeout);
-    try {
-      // No credential is sent, because a discovered URL may lead to some other server.
-      const response = await fetchWhole(node.url + check, { method: 'GET', headers: new Headers(), signal });
-      this.reached = true;
-      await response.text();
-      const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
-      if (found !== (node.id ?? found)) return false;
-      if (response.headers.get('Kiss-Node') !== null) node.member = found;
-      return response.ok;
-    } catch {
-      return false;
-    }
+    // No credential is sent, because a discovered URL may lead to some other server.
+    const response = await fetchWhole(node.url + check, { method: 'GET', headers: new Headers(), signal });
+    this.reached = true;
+    await response.text();
+    const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
+    if (found !== (node.id ?? found)) return undefined;
+    if (response.headers.get('Kiss-Node') !== null) node.member = found;
+    return response;
   }
 
-  /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
-  refreshDue() {
-    if (Date.now() < this.#refreshAt) return false;
+  /** Refreshes the membership in the background, if that is due.
+   *  @param {() => Promise<Roster>} fetchRoster */
+  refresh(fetchRoster) {
+    if (Date.now() < this.#refreshAt) return;
+    const first = this.#refreshAt === 0;
     this.#refreshAt = Date.now() + DISCOVERY_INTERVAL;
-    return true;
+    const refreshed = fetchRoster().then(roster => this.#update(roster)).catch(error => {
+      if (error?.code !== 'forbidden') this.#refreshAt = Date.now() + DISCOVERY_RETRY;
+    });
+    if (!first) return;
+    const wait = until(performance.now() + DISTANT_TIMEOUT);
+    refreshed.then(() => wait.abort());
+    this.#discovering = aborted(wait.signal).then(() => { this.#discovering = undefined; });
   }
 
-  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored.
-   *  @param {{cluster: string, members: {id: string, url: string, urls?: string[]}[]}} view */
-  update({ cluster, members }) {
+  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored. A node is
+   *  forgotten only if the roster shows that its member has left or has other URLs.
+   *  @param {Roster} roster */
+  #update({ cluster, members, stale }) {
+    if (!members.length) return; // The node has not joined a cluster.
     const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
-    this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
-      urls.map(url => this.#discover(trimmed(url), `${cluster}/${id}`))
-    )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
+    const listed = members.flatMap(({ id, url = '', urls = [url] }) => {
+      const named = urls.filter(Boolean).map(url => this.#discover(trimmed(url), `${cluster}/${id}`));
+      return named.length ? named : this.#discovered.filter(node => node.id === `${cluster}/${id}`);
+    });
+    const kept = stale ? this.#discovered.filter(node => !listed.includes(node)) : [];
+    this.#discovered = [...listed, ...kept]
+      .filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
     this.#rank();
   }
 
   /** Returns the Node for a member's URL. An already known Node is reused, so that it keeps its measurements.
    *  @type {(url: string, id: string) => Node} */
   #discover(url, id) {
-    const distance = new Distance();
-    distance.endRound(MEASURE_AFTER);
-    return this.#discovered.find(node => node.url === url && node.id === id) ?? { url, id, distance };
+    const node = { ...newNode(url), id };
+    node.distance.endRound(MEASURE_AFTER);
+    return this.#discovered.find(known => known.url === url && known.id === id) ?? node;
   }
 }
+
+/** @type {(url: string) => Node} */
+function newNode(url) { return { url, distance: new Distance(), standing: new Standing() }; }
+
+/** Returns whether a node is ready, responds and is not stale, as far as is known.
+ *  @type {(node: Node) => boolean} */
+function isUsable(node) { return node.up === true && !node.standing.unfit; }
+
+/** Returns whether a node might replace a stale one, in a call that the nodes in `failed` could not serve.
+ *  @type {(node: Node, failed: Node[]) => boolean} */
+function isCandidate(node, failed) { return node.standing.mayBeFresh && !failed.includes(node); }
 
 /** Resolves soon, but does not keep a program alive that has nothing else to do. */
 function unlessExiting() {

@@ -4,14 +4,13 @@ import { CHECK_INTERVAL } from './call.js';
 import { checkValues } from './check.js';
 import { KissVDBError } from './error.js';
 import { fetchStream } from './http.js';
+import { Reconnector } from './reconnector.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./filter.js').Filter} Filter */
 
-/** How often the node of a stream is probed. */
-const STREAM_CHECK_INTERVAL = 5_000;
 /** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
-const IDLE_TIMEOUT = 25_000;
+export const IDLE_TIMEOUT = 25_000;
 
 const IDLE = new Error('the node was silent for too long');
 /** Ends a connection without marking its node as failed. */
@@ -50,17 +49,17 @@ export async function* streamEvents(caller, options) {
   const { since, cluster, snapshot, progress, ...selection } = checkValues(options);
   const { session } = caller, lastSeen = since ? session.cluster : undefined;
   const cursor = new StreamCursor({ since, snapshot, cluster: cluster || lastSeen || '' });
-  const openBy = Date.now() + (caller.options.retry_ms ?? 0);
-  for (let retry = caller.retryPolicy(); ;) {
+  for (const reconnector = new Reconnector(caller); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
-    const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-    const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
+    const request = await reconnector.request({ ...selection, ...start, progress: 1 });
+    const connection = reconnector.connect();
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(cursor.at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
       const response = await caller.attempt(connection, request, fetchStream);
+      reconnector.opened(response.headers);
       cursor.opened(response.headers, request.init.headers.get('Authorization') ?? '');
       for await (const frame of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
         if (frame.event === 'expired') {
@@ -79,11 +78,10 @@ export async function* streamEvents(caller, options) {
       }
       throw new Error('the stream has ended');
     } catch (error) {
-      if (error === REOPEN) continue;
-      const limited = error instanceof KissVDBError && error.code === 'rate_limited';
-      if (limited && !cursor.connected && Date.now() > openBy) throw error;
-      if (cursor.at !== from) retry = caller.retryPolicy(); // The connection worked, so reset the backoff.
-      if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
+      connection.close();
+      if (cursor.at !== from) reconnector.advanced();
+      const reopens = error === REOPEN || (error === IDLE && idleTimeout() !== IDLE_TIMEOUT);
+      if (!reopens) await reconnector.recover(connection.node, error);
     } finally {
       connection.close();
     }
@@ -102,7 +100,7 @@ class StreamCursor {
   /** Whether the permissions have changed since the last snapshot. */
   #outdated = false;
   /** Whether a node has accepted the stream. */
-  connected = false;
+  #connected = false;
 
   /** @param {Start} start */
   constructor({ since, cluster, snapshot }) {
@@ -117,14 +115,14 @@ class StreamCursor {
    *  @type {(headers: Headers, credential: string) => void} */
   opened(headers, credential) {
     this.#responder = headers.get('Kiss-Cluster') ?? '';
-    if (this.at === 'now') { // A reconnect resumes from this offset.
+    if (this.at === 'now' && this.#responder) { // A reconnect resumes from this offset.
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
     const granted = grants(credential);
-    this.#outdated ||= this.connected && granted !== this.#grants;
+    this.#outdated ||= this.#connected && granted !== this.#grants;
     this.#grants = granted;
-    this.connected = true;
+    this.#connected = true;
   }
 
   /** Advances past a frame, and returns its event unless it is to be skipped.
@@ -150,7 +148,7 @@ class StreamCursor {
    *  @type {(hello: {cluster: string, oldest: number}) => Event | undefined} */
   #handleHello(hello) {
     const cluster = this.#responder || hello.cluster;
-    if (!cluster) throw new Error('the node has not joined a cluster yet');
+    if (!cluster || this.at === 'now') throw new Error('the node has not joined a cluster yet');
     const resumes = this.#resumesIn(cluster);
     this.cluster = cluster;
     if (!resumes) {
@@ -195,8 +193,9 @@ function grants(credential) {
 }
 
 /** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
- *  @type {(response: Response, signal?: AbortSignal, idleTimeout?: () => number) => AsyncGenerator<string, void>} */
-export async function* linesOf({ body }, signal, idleTimeout = () => IDLE_TIMEOUT) {
+ *  @type {(response: Response, signal: AbortSignal | undefined, idleTimeout: () => number)
+ *    => AsyncGenerator<string, void>} */
+export async function* linesOf({ body }, signal, idleTimeout) {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
   /** @type {Error | undefined} */ let stopped;
   const stop = (/** @type {any} */ reason) => {

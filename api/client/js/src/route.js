@@ -1,0 +1,139 @@
+// The choice of a node for each attempt of a call, and the watch over that attempt.
+
+import { aborted, until } from './wait.js';
+
+/** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./nodes.js').Node} Node */
+
+/** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
+const MAX_STALE = '10000';
+/** How often a call is repeated because a node is stale. Only a proxy leads to a stale node again and again. */
+const MAX_DETOURS = 8;
+
+/** Ends an attempt that has met a stale node and has had no effect. The caller continues with `Route.detour`. */
+export const STALE = new Error('the node is stale');
+
+/**
+ * @typedef {'read' | 'pinned' | 'write' | 'status' | 'discovery'} Purpose A `read` is spread over the nodes, whereas a
+ *   `pinned` read goes where the writes go. `status` and `discovery` ask a node about itself and the members, which a
+ *   stale node can answer too.
+ */
+
+/**
+ * @typedef {object} Connection
+ * @property {Node} node
+ * @property {AbortSignal} signal
+ * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
+ *   refusal that Kiss-Max-Stale causes
+ * @property {() => void} close
+ */
+
+/**
+ * Chooses the nodes for the attempts of one call. An attempt accepts a stale node only if no other node may be fresh.
+ * Leaving a stale node is a detour: it does not count as a failure, so it needs no time for retries.
+ */
+export class Route {
+  #caller;
+  #purpose;
+  /** @type {Node[]} The nodes that could not serve this call, and so cannot replace a stale node. */
+  #failed = [];
+  /** The number of attempts that have ended with STALE. */
+  detours = 0;
+
+  /**
+   * @param {Caller} caller
+   * @param {Purpose} purpose
+   */
+  constructor(caller, purpose) {
+    this.#caller = caller;
+    this.#purpose = purpose;
+  }
+
+  get #asksAboutNode() { return this.#purpose === 'status' || this.#purpose === 'discovery'; }
+
+  /**
+   * Chooses a node and starts to watch a request to it, by probing the node every `interval` ms. The returned signal
+   * aborts when the caller's does, or when the request should be abandoned.
+   * @type {(interval: number, deadline: number, failures?: number) => Connection}
+   */
+  connect(interval, deadline, failures = 0) {
+    const { nodes, options: { signal } } = this.#caller, node = this.#choose(failures);
+    nodes.measure();
+    const controller = new AbortController();
+    const stop = () => controller.abort();
+    const timer = setInterval(async () => {
+      if (await this.#shouldAbandon(node, deadline)) controller.abort(new Error('the node does not work any more'));
+    }, interval);
+    signal?.addEventListener('abort', stop);
+    if (signal?.aborted) stop();
+    const close = () => {
+      clearInterval(timer);
+      signal?.removeEventListener('abort', stop);
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), close };
+  }
+
+  /** @param {number} failures */
+  #choose(failures) {
+    const { nodes } = this.#caller;
+    if (this.#purpose === 'read') return nodes.forRead(failures);
+    return this.#purpose === 'status' && failures === 0 ? nodes.forStatus() : nodes.current;
+  }
+
+  /** @type {(node: Node) => Connection['repeats']} */
+  #repeats(node) {
+    if (this.#asksAboutNode || this.detours >= MAX_DETOURS) return undefined;
+    if (node.standing.stale && !this.#caller.nodes.mayHaveFresh(this.#failed)) return undefined;
+    return this.#purpose === 'write' ? 'refusal' : 'answer';
+  }
+
+  /** Returns whether a node is unready or stale while another node is healthy, or is unready after the deadline.
+   *  @type {(node: Node, deadline: number) => Promise<boolean>} */
+  async #shouldAbandon(node, deadline) {
+    const { nodes } = this.#caller, responds = !this.#asksAboutNode || await nodes.ping(node);
+    if (this.#asksAboutNode && responds && node.standing.stale) return false;
+    const ready = responds && await nodes.ready(node);
+    if (node.standing.stale) this.#caller.learn(); // The node may be the only one known.
+    else if (ready) return false;
+    const { current } = nodes;
+    if (current !== node && await nodes.healthy(current)) return true;
+    return await nodes.failOver(current) || (!ready && Date.now() > deadline);
+  }
+
+  /** Prepares the next attempt after `node` has turned out to be stale.
+   *  @param {Node} node */
+  async detour(node) {
+    const { nodes, options: { signal } } = this.#caller, wait = until(Infinity, signal);
+    if (++this.detours === MAX_DETOURS) node.standing.forgetFresh();
+    await Promise.race([nodes.leaveStale(node, this.#failed), aborted(wait.signal)]);
+    wait.abort();
+    signal?.throwIfAborted();
+  }
+
+  /** Forgets the attempts so far, once a stream has been accepted. */
+  restart() {
+    this.#failed = [];
+    this.detours = 0;
+  }
+
+  /** Avoids a node that could not serve the call, and returns whether another one is healthy.
+   *  @param {Node} node */
+  failOver(node) {
+    if (!node.standing.isProxy && !this.#failed.includes(node)) this.#failed.push(node);
+    return this.#caller.nodes.failOver(node);
+  }
+}
+
+/** Asks a stale node to refuse a request at once if the request would be repeated anyway.
+ *  @type {(connection: Connection, headers: Headers) => void} */
+export function boundStaleness({ node, repeats }, headers) {
+  if (repeats && !wouldAddPreflight(node, headers)) headers.set('Kiss-Max-Stale', MAX_STALE);
+}
+
+/** Returns whether a custom header would make a browser send a CORS preflight that the request does not need yet.
+ *  @type {(node: Node, headers: Headers) => boolean} */
+function wouldAddPreflight({ url }, headers) {
+  const origin = globalThis.location?.origin;
+  if (origin === undefined || `${url}/`.startsWith(`${origin}/`)) return false;
+  return !['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
+}
