@@ -44,6 +44,8 @@ func (n *Network) carry(r route, dst io.WriteCloser, src io.Reader) {
 	go n.send(r, flight, src)
 	for c := range flight {
 		n.waitUntil(c.arrival)
+		n.waitWhileCut(r.from)
+		n.waitWhileCut(r.to)
 		if len(c.data) > 0 {
 			_, _ = dst.Write(c.data) // If dst is broken, the opposite direction ends and closes src.
 		}

@@ -27,6 +27,8 @@ type Network struct {
 	shape Shape
 	nodes map[string]string   // the id of each node, by the address of its proxy
 	free  map[route]time.Time // when each link will have sent all queued data
+	// healed has a channel for each node that is cut off, which Heal closes.
+	healed map[string]chan struct{}
 }
 
 // Shape describes all links of a network. The zero value adds no delay and no limit.
@@ -39,7 +41,10 @@ type Shape struct {
 // New returns a network without nodes. The caller must close it.
 func New(shape Shape) *Network {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Network{ctx: ctx, cancel: cancel, shape: shape, nodes: map[string]string{}, free: map[route]time.Time{}}
+	return &Network{
+		ctx: ctx, cancel: cancel, shape: shape,
+		nodes: map[string]string{}, free: map[route]time.Time{}, healed: map[string]chan struct{}{},
+	}
 }
 
 // SetShape changes the links for all data that is sent from now on.
@@ -47,6 +52,39 @@ func (n *Network) SetShape(shape Shape) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.shape = shape
+}
+
+// Cut holds back all data from and to a node until Heal is called. Its connections stay open.
+func (n *Network) Cut(id string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.healed[id] == nil {
+		n.healed[id] = make(chan struct{})
+	}
+}
+
+// Heal undoes Cut.
+func (n *Network) Heal(id string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if healed := n.healed[id]; healed != nil {
+		close(healed)
+		delete(n.healed, id)
+	}
+}
+
+// waitWhileCut returns when the node is not cut off, or when the network is closed.
+func (n *Network) waitWhileCut(id string) {
+	n.mu.Lock()
+	healed := n.healed[id]
+	n.mu.Unlock()
+	if healed == nil {
+		return
+	}
+	select {
+	case <-healed:
+	case <-n.ctx.Done():
+	}
 }
 
 func (n *Network) currentShape() Shape {

@@ -56,6 +56,25 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// TestCut checks that data from and to a node that is cut off arrives only after Heal.
+func TestCut(t *testing.T) {
+	for r, want := range map[route]time.Duration{{"a", "b"}: time.Minute, {"b", "a"}: time.Minute, {"b", "c"}: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			n := New(Shape{})
+			defer n.Close()
+			n.Cut("a")
+			defer time.AfterFunc(time.Minute, func() { n.Heal("a") }).Stop()
+			start := time.Now()
+			received, dst := io.Pipe()
+			go n.carry(r, dst, strings.NewReader("data"))
+			got, err := io.ReadAll(received)
+			if took := time.Since(start); err != nil || string(got) != "data" || took != want {
+				t.Errorf("%v: got %q after %s, want it after %s: %v", r, got, took, want, err)
+			}
+		})
+	}
+}
+
 func TestDialer(t *testing.T) {
 	n := &Network{nodes: map[string]string{"127.0.0.1:2380": "n3"}}
 	preface := "KISSPEER\x00\x01\x01\x00\x2e" + strings.Repeat("\x00", 40)
