@@ -13,8 +13,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,7 +29,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-var withProxies = flag.Bool("proxies", false, "also test behind nginx, HAProxy and Varnish, and in Chromium; proxies.sh does")
+var withProxies = flag.Bool("proxies", false, "also test behind the proxies of the manual, and in browsers; proxies.sh does")
 
 // proxyKinds lists the proxies in docs/PROXIES.md, each with the language tag of its configuration block
 // and the command that starts it. The test adds a cache to nginx; Varnish always has one.
@@ -39,29 +37,28 @@ var proxyKinds = []struct {
 	name, language string
 	// secure is set if the proxy serves HTTPS.
 	secure bool
-	// checks is set if the proxy polls /readyz.
-	checks bool
 	// repeats is the size in bytes up to which the proxy retries a write when a node fails. Zero means that
 	// it never retries writes.
 	repeats int
 	command func(dir, config, address string) []string
 }{
-	{"nginx", "nginx", true, false, 1_000_000, func(dir, config, _ string) []string {
+	{"nginx", "nginx", true, 1_000_000, func(dir, config, _ string) []string {
 		main := fmt.Sprintf(`daemon off; pid %[1]s/pid; error_log stderr; user root; events {}
 http { access_log off; client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/f; uwsgi_temp_path %[1]s/u; scgi_temp_path %[1]s/s;
 proxy_cache_path %[1]s/cache keys_zone=all:1m; proxy_cache all; proxy_cache_valid 200 1m;
-include /etc/nginx/mime.types; gzip on; include %[2]s; }`, dir, config)
+include %[3]s; gzip on; include %[2]s; }`, dir, config, packagedFile("nginx", "etc/nginx/mime.types"))
 		path := filepath.Join(dir, "nginx.conf")
 		if err := os.WriteFile(path, []byte(main), 0o600); err != nil {
 			return []string{"false"}
 		}
 		return []string{"nginx", "-p", dir, "-c", path}
 	}},
-	{"haproxy", "haproxy", true, true, 60_000, func(_, config, _ string) []string { return []string{"haproxy", "-db", "-f", config} }},
-	{"varnish", "vcl", false, true, 1_000_000, func(dir, config, address string) []string {
-		return []string{"varnishd", "-F", "-n", filepath.Join(dir, "varnish"), "-f", config, "-a", address, "-s", "malloc,64m", "-j", "none"}
+	{"haproxy", "haproxy", true, 60_000, func(_, config, _ string) []string { return []string{"haproxy", "-db", "-f", config} }},
+	{"varnish", "vcl", false, 1_000_000, func(dir, config, address string) []string {
+		return []string{"varnishd", "-F", "-n", filepath.Join(dir, "varnish"), "-f", config, "-a", address, "-s", "malloc,64m", "-j", "none",
+			"-p", "vmod_path=" + packagedFile("varnishd", "usr/lib/*/varnish/vmods")}
 	}},
-	{"caddy", "caddyfile", true, true, 0, func(dir, config, _ string) []string {
+	{"caddy", "caddyfile", true, 0, func(dir, config, _ string) []string {
 		global := fmt.Sprintf("{\n admin off\n auto_https disable_redirects\n storage file_system %s\n servers {\n protocols h1 h2\n }\n}\nimport %s\n", dir, config)
 		path := filepath.Join(dir, "Caddyfile")
 		if err := os.WriteFile(path, []byte(global), 0o600); err != nil {
@@ -69,6 +66,17 @@ include /etc/nginx/mime.types; gzip on; include %[2]s; }`, dir, config)
 		}
 		return []string{"caddy", "run", "--config", path, "--adapter", "caddyfile"}
 	}},
+}
+
+// packagedFile finds a file relative to the root under which the package of a program is installed or unpacked.
+// It returns the pattern if there is no such file, so that the program reports it.
+func packagedFile(program, pattern string) string {
+	path, _ := exec.LookPath(program)
+	root, _, _ := strings.Cut(path, "/usr/")
+	if found, _ := filepath.Glob(root + "/" + pattern); len(found) > 0 {
+		return found[0]
+	}
+	return pattern
 }
 
 // TestProxies runs each proxy configuration from the manual in front of a cluster, and checks that reads,
@@ -85,6 +93,7 @@ func TestProxies(t *testing.T) {
 			t.Run("keys", func(t *testing.T) { testProxiedKeys(t, p) })
 			t.Run("events at once", func(t *testing.T) { testEventsUnbuffered(t, p) })
 			t.Run("pages", func(t *testing.T) { testProxiedPages(t, p) })
+			t.Run("overload", func(t *testing.T) { testOverloadPasses(t, c, kind.name) })
 			if kind.repeats > 0 {
 				t.Run("lost answers", func(t *testing.T) { testLostResponses(t, c, kind.name, kind.repeats) })
 			}
@@ -94,9 +103,7 @@ func TestProxies(t *testing.T) {
 			t.Run("rolling restart", func(t *testing.T) {
 				testProxiedWrites(t, c, p, true, func(node *Process) {
 					node.Signal(syscall.SIGTERM)
-					if kind.checks {
-						waitDrained(t, p, node)
-					}
+					waitDrained(t, p, node)
 					if err := node.Wait(requestTimeout); err != nil {
 						t.Errorf("%s ended with %v", node.ID, err)
 					}
@@ -177,9 +184,11 @@ func manualConfig(t *testing.T, nodes []string, language, dir, address string) s
 		t.Fatalf("the manual has %d configurations in %s", len(blocks), language)
 	}
 	cert, both := writeCertificate(t, dir)
+	_, innerPort, _ := strings.Cut(ports.Addresses(t, 1)[0], ":")
 	config := "\n" + string(blocks[0][1]) + "\n"
 	replace := []string{"/etc/ssl/kissvdb/cert.pem", cert, "/etc/ssl/kissvdb/key.pem", both, "/etc/haproxy/kissvdb.pem", both,
-		"listen 443", "listen " + address, "bind :443", "bind " + address, "\n:443 {", "\n" + address + " {"}
+		"listen 443", "listen " + address, "bind :443", "bind " + address, "\n:443 {", "\n" + address + " {",
+		"/var/cache/nginx-kissvdb", filepath.Join(dir, "ready"), ":9916", ":" + innerPort}
 	for i, node := range nodes {
 		host, port, _ := strings.Cut(strings.TrimPrefix(node, "http://"), ":")
 		replace = append(replace, fmt.Sprintf("db%d:9917", i+1), host+":"+port,
@@ -342,47 +351,20 @@ func testProxiedPages(t *testing.T, p *Client) {
 func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	ctx := requestContext(t)
 	var losing atomic.Bool
-	var fronts []string
-	for _, node := range c.urls() {
-		to, err := url.Parse(node)
-		if err != nil {
-			t.Fatal(err)
+	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if strings.HasPrefix(r.URL.Path, "/v1/") && r.URL.Path != "/v1/health" && losing.CompareAndSwap(true, false) {
+			node.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
 		}
-		forward := httputil.NewSingleHostReverseProxy(to)
-		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if strings.HasPrefix(r.URL.Path, "/v1/") && losing.CompareAndSwap(true, false) {
-				forward.ServeHTTP(httptest.NewRecorder(), r)
-				panic(http.ErrAbortHandler)
-			}
-			forward.ServeHTTP(w, r)
-		}))
-		t.Cleanup(front.Close)
-		fronts = append(fronts, front.URL)
-	}
-	p := startProxy(t, proxy, fronts)
+		node.ServeHTTP(w, r)
+	}))
 	if _, err := p.Do(ctx, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "CREATE TABLE IF NOT EXISTS " + proxy + " (n INTEGER)"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	zero := uint64(0)
-	// everyNode checks that the proxy uses all nodes. A proxy avoids a node for a moment after a broken
-	// connection.
-	everyNode := func() error {
-		asked := map[string]bool{}
-		for range 20 {
-			resp, err := p.HTTP.Get(p.URL + "/v1/state/lost")
-			if err != nil {
-				return err
-			}
-			resp.Body.Close()
-			asked[resp.Header.Get("Kiss-Node")] = true
-		}
-		if len(asked) < len(fronts) {
-			return errNotYet
-		}
-		return nil
-	}
 	for i, size := range []int{1, most / 10, most} {
-		clienttest.WaitFor(t, "the proxy to ask every node", everyNode)
+		// A proxy avoids a node for a moment after a broken connection.
+		waitUsesNodes(t, p, c.nodes...)
 		losing.Store(true)
 		value := []byte(strconv.Quote(strings.Repeat("v", size)))
 		if item, _, err := p.Put(ctx, fmt.Sprintf("%s-lost-%d", proxy, i), Put{Value: value, IfRevision: &zero}); err != nil || item.Revision != 1 || losing.Load() {

@@ -202,7 +202,7 @@ func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writer
 
 // separate routes the traffic between the nodes over simulated links with the delay and bandwidth of shape.
 // It must be called before the nodes start.
-func (c *Processes) separate(shape wan.Shape) {
+func (c *Processes) separate(shape wan.Shape) *wan.Network {
 	c.t.Helper()
 	bound := ports.Addresses(c.t, len(c.nodes))
 	network := wan.New(shape)
@@ -213,6 +213,7 @@ func (c *Processes) separate(shape wan.Shape) {
 			c.t.Fatal(err)
 		}
 	}
+	return network
 }
 
 // checkNeverRebuilt fails t if a node has replaced its data with a copy from another node, because that

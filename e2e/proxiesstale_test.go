@@ -1,0 +1,188 @@
+package e2e
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/wan"
+)
+
+// fronts starts a server in front of each node, and returns their URLs. The servers pass each request to
+// serve, together with a handler that forwards it to the node.
+func (c *Processes) fronts(t *testing.T, serve func(w http.ResponseWriter, r *http.Request, node http.Handler)) (urls []string) {
+	t.Helper()
+	for _, p := range c.nodes {
+		to, err := url.Parse(p.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := httputil.NewSingleHostReverseProxy(to)
+		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(w, r, node) }))
+		t.Cleanup(front.Close)
+		urls = append(urls, front.URL)
+	}
+	return urls
+}
+
+// waitUsesNodes waits until the proxy sends requests to each of the nodes, and no longer to a node that is down.
+func waitUsesNodes(t *testing.T, p *Client, nodes ...*Process) {
+	t.Helper()
+	clienttest.WaitFor(t, "the proxy to use the nodes", func() error {
+		asked := map[string]bool{}
+		for range 20 {
+			resp, err := p.HTTP.Get(p.URL + "/v1/state/any")
+			if err != nil {
+				return err
+			}
+			resp.Body.Close()
+			asked[resp.Header.Get("Kiss-Node")] = true
+		}
+		if asked[""] || slices.ContainsFunc(nodes, func(node *Process) bool { return !asked[node.ID] }) {
+			return fmt.Errorf("it uses %v", asked)
+		}
+		return nil
+	})
+}
+
+// testOverloadPasses lets one node refuse a key with 503 overloaded. Each refusal must reach the client, and
+// the proxy must keep sending requests to that node.
+func testOverloadPasses(t *testing.T, c *Processes, proxy string) {
+	const message = "database is locked"
+	var refusals atomic.Int64
+	var busy atomic.Value // the address of the node that refuses
+	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Path == "/v1/state/busy" {
+			address := r.Context().Value(http.LocalAddrContextKey).(fmt.Stringer).String()
+			busy.CompareAndSwap(nil, address)
+			if busy.Load() == address {
+				refusals.Add(1)
+				w.Header().Set("Retry-After", "1")
+				w.WriteHeader(http.StatusServiceUnavailable)
+				fmt.Fprintf(w, `{"error":"overloaded","message":%q,"retryable":true}`, message)
+				return
+			}
+		}
+		node.ServeHTTP(w, r)
+	}))
+	waitUsesNodes(t, p, c.nodes...)
+	ctx := requestContext(t)
+	if _, _, err := c.Leader().Set(ctx, "busy", "v"); err != nil {
+		t.Fatal(err)
+	}
+	for method, body := range map[string]any{http.MethodGet: nil, http.MethodPut: Put{Value: []byte("1")}} {
+		// If the proxy avoided the node even for a second after a refusal, this would exceed the deadline of ctx.
+		for want := refusals.Load() + 100; refusals.Load() < want; {
+			before := refusals.Load()
+			_, err := p.Do(ctx, method, "/v1/state/busy?consistency=linearizable", body, nil)
+			refused := refusals.Load() - before
+			failure, _ := errors.AsType[*Failure](err)
+			passed := failure != nil && failure.Status == http.StatusServiceUnavailable && failure.Message == message
+			if (refused != 0 || err != nil) && (refused != 1 || !passed) {
+				t.Fatalf("%s was refused %d times, and the client got: %v", method, refused, err)
+			}
+		}
+	}
+}
+
+// TestProxiesWithoutMajority checks that reads and live views work through each proxy while all nodes are
+// stale, and then while only one of them is left.
+func TestProxiesWithoutMajority(t *testing.T) {
+	if !*withProxies {
+		t.Skip("needs -proxies")
+	}
+	c := newProcesses(t, 3)
+	network := c.separate(wan.Shape{})
+	c.start()
+	t.Cleanup(c.end) // The nodes cannot be compared.
+	_, offset, err := c.Leader().Set(requestContext(t), "k", "v")
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxies := map[string]*Client{}
+	for _, kind := range proxyKinds {
+		proxies[kind.name] = startProxy(t, kind.name, c.urls())
+	}
+	for _, p := range c.nodes {
+		if _, _, err := p.Get(requestContext(t), "k", atLeast(offset)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	readAll := func() {
+		t.Helper()
+		for name, p := range proxies {
+			if err := readAndView(requestContext(t), p); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+	}
+	for _, p := range c.nodes {
+		network.Cut(p.ID)
+	}
+	for _, p := range c.nodes {
+		clienttest.WaitFor(t, p.ID+" to be stale", func() error {
+			readAll()
+			return p.checkStale(requestContext(t))
+		})
+	}
+	for range 10 {
+		readAll()
+	}
+
+	c.nodes[0].Kill()
+	c.nodes[1].Kill()
+	for _, p := range proxies {
+		waitUsesNodes(t, p, c.nodes[2])
+	}
+	for range 10 {
+		readAll()
+	}
+}
+
+// readAndView checks that a get and a live view return the key k.
+func readAndView(ctx context.Context, p *Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if _, _, err := p.Get(ctx, "k", ""); err != nil {
+		return fmt.Errorf("get: %w", err)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+"/kiss/v1/stream?snapshot=1", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := p.HTTP.Do(req)
+	if err != nil {
+		return fmt.Errorf("view: %w", err)
+	}
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		if strings.Contains(lines.Text(), `"key":"k"`) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the view has ended without the key, with status %d", resp.StatusCode)
+}
+
+// checkStale returns an error unless the node reports that it is stale.
+func (p *Process) checkStale(ctx context.Context) error {
+	var header http.Header
+	probe := &Client{URL: p.URL, HTTP: p.HTTP, Received: &header}
+	if _, err := probe.Do(ctx, http.MethodGet, "/v1/health", nil, nil); err != nil {
+		return err
+	}
+	if header.Get("Kiss-Stale") == "" {
+		return fmt.Errorf("%s is not stale", p.ID)
+	}
+	return nil
+}
