@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs the configurations of docs/PROXIES.md in front of three nodes, which are
-# killed and restarted, and has a browser and other programs follow the stream
-# through them. It needs the Debian packages listed below, and does not install them.
+# killed, restarted and made to fall behind, and has browsers and other programs follow
+# the stream through them. It needs root and the Debian packages listed below, and does
+# not install them; `bash .ci/extended proxies` does.
 #
-#   bash e2e/proxies.sh               all tests, which take a few minutes
+#   bash e2e/proxies.sh               all tests, which take about 15 minutes
 #   bash e2e/proxies.sh -run TestProxies/nginx
 set -euo pipefail
 
@@ -19,10 +20,13 @@ need haproxy haproxy -v
 need varnish varnishd -V
 need caddy caddy version
 need chromium chromium --version
+need firefox-esr firefox-esr --version
+need nodejs node --version
 need python3-requests python3 -c 'import requests'
 if [ ${#missing[@]} -gt 0 ]; then
   echo "missing: apt-get install ${missing[*]}" >&2
   exit 1
 fi
+unshare --mount true || { echo "the full disk of TestBehind needs the right to mount" >&2; exit 1; }
 
-go test ./e2e -count=1 -timeout 20m -run 'TestProxies|TestStreamsOverAnOutage|TestBoard' "$@" -proxies
+go test ./e2e -count=1 -timeout 40m -run 'TestProxies|TestBehind|TestBrowsers|TestStreamsOverAnOutage|TestBoard' "$@" -proxies
