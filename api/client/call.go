@@ -44,6 +44,10 @@ type call struct {
 	// unresponsive lists the endpoints that have not responded to this call, with one element per failed
 	// attempt. Failures are recorded only until the client reaches a node for the first time.
 	unresponsive []*endpoint
+	// insists is set if the last attempt accepted only a node that is not stale.
+	insists bool
+	// staleAttempts counts the attempts that have ended because their node was stale.
+	staleAttempts int
 }
 
 // do sends r, with retries, and unmarshals the response body into the last argument unless that argument is
@@ -113,14 +117,14 @@ func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*
 // openAt makes a single attempt for openBody: it sends the request to e, and returns a successful response
 // with its body unread.
 func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*http.Response, error) {
-	header := k.header()
+	header := k.header(e)
 	maps.Copy(header, extra)
 	res, err := k.core.roundTrip(ctx, e, k.withConsistency(), header)
 	if err != nil {
 		return nil, err
 	}
 	head, err := checkStreamed(res)
-	if err != nil {
+	if err := k.rejectStale(res.Header, err); err != nil {
 		res.Body.Close()
 		return nil, err
 	}
@@ -141,6 +145,10 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		err := attempt(e)
 		if err == nil {
 			return nil
+		}
+		if leftStale(err) {
+			k.avoidStale(ctx, e)
+			continue
 		}
 		if k.request.sql.wasRunning(k.attempts, sent, err) {
 			start = time.Now()
@@ -185,21 +193,12 @@ func (c *Client) pick(to destination, failures int) (*endpoint, bool) {
 		return c.only, false
 	}
 	c.core.firstDiscovery.Do(c.core.discoverNow)
-	select {
-	case c.core.used <- struct{}{}:
-	default:
-	}
+	c.core.measureNow()
 	return c.core.nodes.pick(to, failures)
 }
 
 // canFailOver reports whether there is a healthy node to try next.
-func (c *Client) canFailOver() bool {
-	if c.only != nil {
-		return false
-	}
-	_, healthy := c.core.nodes.pick(toNear, 0)
-	return healthy
-}
+func (c *Client) canFailOver() bool { return c.only == nil && c.core.nodes.hasHealthy() }
 
 // attempt sends the request to e once. An unsuccessful response is returned as an *Error.
 func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
@@ -210,7 +209,7 @@ func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 	}
 	r := *k.withConsistency()
 	r.credential = k.credential
-	res, err := k.core.exchange(watched, e, &r, k.header())
+	res, err := k.core.exchange(watched, e, &r, k.header(e))
 	if err != nil {
 		if cause := context.Cause(watched); errors.Is(cause, errNodeFailed) {
 			return nil, fmt.Errorf("%s: %w", e.url, cause)
@@ -222,7 +221,10 @@ func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 		k.session.observe(res.header.Get("Kiss-Cluster"), res.offset)
 	}
 	if res.status != http.StatusOK || res.node == "" {
-		return nil, responseError(res)
+		err = responseError(res)
+	}
+	if err := k.rejectStale(res.header, err); err != nil {
+		return nil, err
 	}
 	if k.only == nil {
 		k.core.nodes.markUp(e, res.node, res.header.Get("Kiss-Cluster"))
@@ -253,8 +255,9 @@ func (c *Client) requiredOffset() uint64 {
 	return max(c.minOffset, c.session.highest())
 }
 
-func (k *call) header() http.Header {
-	header := http.Header{}
+// header returns the headers for the next attempt, which goes to e.
+func (k *call) header(e *endpoint) http.Header {
+	header := k.staleHeader(e)
 	k.request.sql.addHeaders(header, k.attempts)
 	switch k.request.kind {
 	case read:
@@ -399,13 +402,19 @@ func (k *call) backoff(err error, healthy bool) time.Duration {
 	if k.attempts == 1 && healthy && !errors.Is(err, ErrRateLimited) {
 		return 0
 	}
-	wait := min(minBackoff<<min(k.attempts-1, 10), maxBackoff)
-	wait = wait/2 + rand.N(wait)
+	wait := doubling(minBackoff, maxBackoff, k.attempts)
 	var refused *Error
 	if errors.As(err, &refused) && refused.retryAfter > 0 {
 		wait = refused.retryAfter + rand.N(refused.retryAfter/4)
 	}
 	return wait
+}
+
+// doubling returns the nth of a series of delays that double from first up to limit. It varies each delay at
+// random by up to half.
+func doubling(first, limit time.Duration, n int) time.Duration {
+	wait := min(first<<min(n-1, 10), limit)
+	return wait/2 + rand.N(wait)
 }
 
 // finalError wraps err, the error of the last attempt, in the error that the call returns.

@@ -9,10 +9,10 @@
 //	err = item.Decode(&job)
 //
 // One endpoint is enough: the client discovers the other nodes from it. It sends writes
-// to the leader, spreads reads over the nearest nodes, and fails over to any node, so a
-// node failure causes a slow call rather than an error. Every write carries an
-// idempotency key: the client can retry it after a lost response, and it still takes
-// effect only once.
+// to the leader and reads to the nearest nodes, avoids nodes that have stopped following
+// the cluster, and fails over to any node, so a node failure causes a slow call rather
+// than an error. Every write carries an idempotency key: the client can retry it after a
+// lost response, and it still takes effect only once.
 //
 // # Operations
 //
@@ -84,7 +84,8 @@ type Config struct {
 
 	// Token, if set, is used instead of APIKey and returns the current token. It is called
 	// for each request, possibly concurrently. When a token expires, streams reconnect with
-	// the new one.
+	// the new one. If Token cannot get a token, it should return an empty string. Calls then
+	// fail with ErrUnauthorized, but streams that were open keep trying to reconnect.
 	Token func() string
 
 	// HTTP, if set, is the HTTP client that sends all requests. The TLS field is then ignored. Note that
@@ -294,7 +295,7 @@ func (c *Client) WithKey(key string) *Client {
 }
 
 // At returns a client that sends all requests to url, a node or a load balancer, without
-// failover. If url is invalid, every call fails.
+// failover, even if the node is stale. If url is invalid, every call fails.
 func (c *Client) At(url string) *Client {
 	s := *c
 	s.only = newEndpoint(strings.TrimSuffix(url, "/"))

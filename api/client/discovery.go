@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -26,6 +27,9 @@ const (
 	// probeTTL is how long the result of a successful probe is reused.
 	probeTTL = 250 * time.Millisecond
 )
+
+// errNoAnswer is the cause with which a health check times out.
+var errNoAnswer = errors.New("the node has not answered a health check in time")
 
 // discover keeps the endpoints up to date: which have recovered, which node leads, and
 // which members are new. It idles until the first request, and returns when ctx is done.
@@ -72,7 +76,7 @@ func (c *core) probeUnverified(ctx context.Context) {
 // probe checks whether e is ready for requests. Concurrent callers share a successful
 // result.
 func (c *core) probe(ctx context.Context, e *endpoint) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errNoAnswer)
 	defer cancel()
 	select {
 	case e.probing <- struct{}{}:
@@ -84,7 +88,7 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 		return nil
 	}
 	start := time.Now()
-	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/readyz", anonymous: !e.configured}, nil)
+	res, err := c.check(ctx, e, &request{method: http.MethodGet, path: "/readyz", anonymous: !e.configured})
 	if err != nil {
 		return err
 	}
@@ -99,29 +103,46 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 	return nil
 }
 
-// refreshMembers fetches the membership from a healthy node. It returns false if discovery should be repeated
-// soon, because the request failed or the cluster has no leader. If the token is not allowed to read the
-// membership, it returns true, because repeating the request would not help.
+// check sends a health check to e. If there is no response, it marks e as silent, unless the caller has lost
+// interest first.
+func (c *core) check(ctx context.Context, e *endpoint, r *request) (*response, error) {
+	res, err := c.exchange(ctx, e, r, nil)
+	if err != nil && (ctx.Err() == nil || errors.Is(context.Cause(ctx), errNoAnswer)) {
+		c.nodes.markSilent(e)
+	}
+	return res, err
+}
+
+// refreshMembers fetches the membership from a healthy node, or else from a stale one. It returns false if
+// discovery should be repeated soon, because the request failed, the node is stale or the cluster has no leader.
+// If the token is not allowed to read the membership, that alone is no reason to repeat the request.
 func (c *core) refreshMembers(ctx context.Context) bool {
 	// Passing nearAttempts turns off the preference for near nodes. A distant node will do, because this
-	// request runs in the background.
+	// request usually runs in the background.
 	e, healthy := c.nodes.pick(toNear, nearAttempts)
-	if !healthy {
+	header := http.Header{}
+	if c.nodes.respondsStale(e) {
+		dropConnection(header)
+	} else if !healthy {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/v1/cluster"}, nil)
-	if err != nil || res.status != http.StatusOK {
-		return err == nil && res.status == http.StatusForbidden
+	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/v1/cluster"}, header)
+	if err != nil {
+		return false
+	}
+	stale := isStale(res.header)
+	if res.status != http.StatusOK {
+		return res.status == http.StatusForbidden && !stale
 	}
 	c.updateSkew(res.header)
 	var view Cluster
 	if json.Unmarshal(res.body, &view) != nil {
 		return false
 	}
-	c.nodes.update(&view)
-	return view.Leader != ""
+	c.nodes.update(&view, stale)
+	return view.Leader != "" && !stale
 }
 
 // updateSkew estimates the clock skew from the Date header of a response.

@@ -97,6 +97,7 @@ type Error struct {
 
 	retryAfter time.Duration
 	date       time.Time // the Date header of the response
+	stale      bool      // whether the error comes from rejectStale
 }
 
 // Error implements error.

@@ -144,6 +144,7 @@ func (c *core) roundTrip(ctx context.Context, e *endpoint, r *request, header ht
 		return nil, err
 	}
 	c.reached.Store(true)
+	c.nodes.observe(e, res.Header)
 	if res.Request == nil { // A custom transport may leave res.Request unset.
 		res.Request = req
 	}

@@ -57,13 +57,21 @@ func (c *core) measure(ctx context.Context) {
 	}
 }
 
+// measureNow starts the rounds of pings that are due, in the background.
+func (c *core) measureNow() {
+	select {
+	case c.used <- struct{}{}:
+	default:
+	}
+}
+
 // ping returns how long e takes to answer a trivial request. If the request fails, it returns the constant
 // "unanswered". It sends no credential, so it does not count toward a token's rate limit.
 func (c *core) ping(ctx context.Context, e *endpoint) time.Duration {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errNoAnswer)
 	defer cancel()
 	start := time.Now()
-	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/v1/health", anonymous: true}, nil)
+	res, err := c.check(ctx, e, &request{method: http.MethodGet, path: "/v1/health", anonymous: true})
 	if err != nil || res.node == "" {
 		return unanswered
 	}
@@ -113,11 +121,11 @@ func (n *nodes) noteProbe(e *endpoint, took time.Duration) {
 	e.probeTook = took
 }
 
-// nearLimit returns the highest latency at which a node counts as near, or zero if no healthy node has been
-// measured. n.mu must be held.
-func (n *nodes) nearLimit() (limit time.Duration) {
+// nearLimit returns the highest latency at which a node of the given rank counts as near, or zero if no such
+// node has been measured. n.mu must be held.
+func (n *nodes) nearLimit(among rank) (limit time.Duration) {
 	for _, e := range n.all {
-		if own := e.median*3/2 + nearMargin; !e.down && e.latency > 0 && (limit == 0 || own < limit) {
+		if own := e.median*3/2 + nearMargin; e.rank() == among && e.latency > 0 && (limit == 0 || own < limit) {
 			limit = own
 		}
 	}

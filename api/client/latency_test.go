@@ -32,16 +32,17 @@ type regions struct {
 	pings    int
 }
 
-// inRegions runs test in simulated time, with a client whose only configured endpoint is n1.
-func inRegions(t *testing.T, test func(*regions)) {
+// inRegions runs test in simulated time, with a client whose configured endpoints are n1 and n2.
+func inRegions(t *testing.T, test func(*regions)) { inRegionsAt(t, test, "http://n1", "http://n2") }
+
+func inRegionsAt(t *testing.T, test func(*regions), endpoints ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &regions{t: t, latency: map[string]time.Duration{"n1": nearby, "n2": 3 * nearby, "n3": distant}}
 		var err error
-		if r.c, err = Open(Config{Endpoints: []string{"http://n1"}, APIKey: "key", HTTP: &http.Client{Transport: r}}); err != nil {
+		if r.c, err = Open(Config{Endpoints: endpoints, APIKey: "key", HTTP: &http.Client{Transport: r}}); err != nil {
 			t.Fatal(err)
 		}
 		defer r.c.Close()
-		r.want(1, r.get, map[string]int{"n1": 1})
 		if calls := r.count(2000, r.get); calls["n3"] > 0 {
 			t.Fatalf("the first reads went to %v", calls)
 		}
@@ -123,6 +124,17 @@ func TestSlowCallsLeaveANodeNear(t *testing.T) {
 	})
 }
 
+func TestReadsStayOnTheOnlyEndpointWhileItIsNear(t *testing.T) {
+	inRegionsAt(t, func(r *regions) {
+		r.want(100, r.get, map[string]int{"n1": 100})
+		r.change(func() { r.latency["n1"], r.latency["n3"] = distant, nearby })
+		for start := time.Now(); time.Since(start) < 30*time.Second; {
+			r.count(1, r.get)
+		}
+		r.want(100, r.get, map[string]int{"n2": 50, "n3": 50})
+	}, "http://n1")
+}
+
 func TestReadsFollowLatency(t *testing.T) {
 	inRegions(t, func(r *regions) {
 		r.change(func() { r.latency["n1"], r.latency["n3"] = distant, nearby })
@@ -191,7 +203,7 @@ func TestLuckyPingExcludesNoNode(t *testing.T) {
 			n.notePing(n.all[i], time.Duration(took)*time.Millisecond, false)
 		}
 	}
-	if !n.all[1].isNear(n.nearLimit()) {
+	if !n.all[1].isNear(n.nearLimit(rankCurrent)) {
 		t.Error("n2 counts as distant")
 	}
 }

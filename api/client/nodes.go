@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,9 @@ type endpoint struct {
 	id       string // the member id, or empty if it is not known yet
 	down     bool   // whether the endpoint has failed or awaits its first probe
 	verified bool   // whether the URL is in Config.Endpoints, or the expected member has responded there
+	stale    bool   // whether the latest response came from a stale node
+	silent   bool   // whether a health check has gone unanswered since the latest response
+	proxy    bool   // whether different members have responded at this URL
 	distance
 }
 
@@ -38,12 +42,19 @@ type nodes struct {
 	leader   string // the leader's member id, or empty if unknown
 	next     int    // the round-robin index into the slice of all endpoints
 	nextNear int    // the round-robin index for calls that prefer near nodes
+	// given is the configured endpoint if there is only one, and nil otherwise.
+	given *endpoint
+	// allStale is set while calls accept stale nodes. See mayHaveCurrent.
+	allStale bool
 }
 
 func newNodes(urls []string) *nodes {
 	n := &nodes{}
 	for _, url := range urls {
 		n.all = append(n.all, newEndpoint(url))
+	}
+	if len(n.all) == 1 {
+		n.given = n.all[0]
 	}
 	return n
 }
@@ -52,7 +63,8 @@ func newNodes(urls []string) *nodes {
 type destination int
 
 const (
-	// toNear rotates among the nodes with the lowest latency.
+	// toNear rotates among the nodes with the lowest latency. If one of them is the only configured endpoint, it
+	// prefers that one, so that clients with the same endpoint read from the same node.
 	toNear destination = iota
 	// toLeader prefers the leader. It acts like toNear if the leader is unknown.
 	toLeader
@@ -65,45 +77,57 @@ const (
 // overloaded.
 const nearAttempts = 2
 
-// pick returns the endpoint for the next attempt of a call, given its number of failures so far. It returns
-// an endpoint that suits the destination, or else the next healthy endpoint. If no endpoint is healthy, it
-// returns a verified endpoint and false.
+// pick returns the endpoint for the next attempt of a call, given its number of failures so far, and whether the
+// endpoint is healthy. Among the endpoints with the best rank, it returns one that suits the destination, or else
+// the next in turn.
 func (n *nodes) pick(to destination, failures int) (picked *endpoint, healthy bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	limit, anywhere := n.nearLimit(), failures >= nearAttempts
+	best := n.bestRank()
+	limit, anywhere := n.nearLimit(best), failures >= nearAttempts
+	eligible := func(e *endpoint) bool { return e.rank() == best }
+	near := func(e *endpoint) bool { return eligible(e) && e.isNear(limit) }
 	if to != toNear && n.leader != "" {
 		for _, e := range n.all {
-			if e.id == n.leader && !e.down && (to == toLeader || anywhere || e.isNear(limit)) {
+			if e.id == n.leader && !e.down && eligible(e) && (to == toLeader || anywhere || near(e)) {
 				return e, true
 			}
 		}
 	}
-	first := slices.IndexFunc(n.all, func(e *endpoint) bool { return e.isNear(limit) })
-	if first >= 0 && !anywhere {
-		if to == toHome {
-			return n.all[first], true
-		}
-		for {
-			n.nextNear = (n.nextNear + 1) % len(n.all)
-			if e := n.all[n.nextNear]; e.isNear(limit) {
-				return e, true
-			}
+	switch first := slices.IndexFunc(n.all, near); {
+	case first < 0 || anywhere:
+		picked = n.rotate(&n.next, eligible)
+	case to == toHome || n.all[first] == n.given && failures == 0:
+		picked = n.all[first]
+	default:
+		picked = n.rotate(&n.nextNear, near)
+	}
+	return picked, !picked.down
+}
+
+// rotate advances a round-robin index to the next endpoint that matches, and returns that endpoint. One must
+// exist. n.mu must be held.
+func (n *nodes) rotate(index *int, matches func(*endpoint) bool) *endpoint {
+	for {
+		*index = (*index + 1) % len(n.all)
+		if e := n.all[*index]; matches(e) {
+			return e
 		}
 	}
-	for range n.all {
-		n.next = (n.next + 1) % len(n.all)
-		if e := n.all[n.next]; !e.down {
-			return e, true
-		}
-	}
-	for range n.all { // This finds an endpoint, because configured endpoints are always verified.
-		n.next = (n.next + 1) % len(n.all)
-		if n.all[n.next].verified {
-			break
-		}
-	}
-	return n.all[n.next], false
+}
+
+// hasHealthy reports whether any endpoint is healthy.
+func (n *nodes) hasHealthy() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(n.all, func(e *endpoint) bool { return !e.down })
+}
+
+// knowsMembers reports whether a member has reported the membership.
+func (n *nodes) knowsMembers() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.cluster != ""
 }
 
 // markUp records that e has responded with the given member id and cluster id. It returns false if e is a
@@ -120,10 +144,10 @@ func (n *nodes) markUp(e *endpoint, id, cluster string) (ok bool) {
 	return true
 }
 
-// redundant reports whether e's member is already reachable at another URL. n.mu must be
-// held.
+// redundant reports whether e's member is already reachable at another URL, other than through a proxy.
+// n.mu must be held.
 func (n *nodes) redundant(e *endpoint) bool {
-	return slices.ContainsFunc(n.all, func(o *endpoint) bool { return o != e && o.id == e.id && !o.down })
+	return slices.ContainsFunc(n.all, func(o *endpoint) bool { return o != e && o.id == e.id && !o.down && !o.proxy })
 }
 
 // markDown excludes e from requests until it responds again.
@@ -154,18 +178,25 @@ func (n *nodes) others(except *endpoint) []*endpoint {
 
 // update applies a node's view of the cluster: the leader, the members and their URLs. A new URL is marked
 // as down until a probe succeeds, so a URL that this client cannot reach never delays a request.
-func (n *nodes) update(view *Cluster) {
+//
+// The view of a node that is stale or has not joined a cluster can only add URLs, because it may be incomplete.
+func (n *nodes) update(view *Cluster, stale bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cluster, n.leader = view.ID, view.Leader
-	kept := slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool {
-		same := func(m Member) bool { return m.ID == e.id && m.hasURL(e.url) }
-		return !e.configured && !slices.ContainsFunc(view.Members, same)
-	})
+	kept := slices.Clone(n.all)
+	if stale || view.ID == "" {
+		n.cluster = cmp.Or(n.cluster, view.ID)
+	} else {
+		n.cluster, n.leader = view.ID, view.Leader
+		kept = slices.DeleteFunc(kept, func(e *endpoint) bool {
+			same := func(m Member) bool { return m.ID == e.id && m.hasURL(e.url) }
+			return !e.configured && !slices.ContainsFunc(view.Members, same)
+		})
+	}
 	for _, m := range view.Members {
 		for _, url := range m.urls() {
 			known := func(e *endpoint) bool {
-				return e.url == url && (e.configured || e.id == m.ID) || e.configured && e.id == m.ID
+				return e.url == url && (e.configured || e.id == m.ID) || e.configured && e.id == m.ID && !e.proxy
 			}
 			if !slices.ContainsFunc(kept, known) && n.safe(url) {
 				e := newEndpoint(url)

@@ -18,7 +18,7 @@ func TestUpdateNodes(t *testing.T) {
 		{ID: "n1", URL: "https://one.internal:9917"}, {ID: "n2", URL: "https://two:9917/"}, {ID: "n3", URL: "http://three:9917"}, {ID: "n4"}}}
 	n := newNodes([]string{"https://one:9917"})
 	n.markUp(n.all[0], "n1", "c")
-	n.update(view)
+	n.update(view, false)
 	if got := n.urls(); !slices.Equal(got, []string{"https://one:9917", "https://two:9917"}) {
 		t.Errorf("learned %v: n1 is known, n3 would get the key in clear, n4 has no address", got)
 	}
@@ -36,7 +36,7 @@ func TestUpdateNodes(t *testing.T) {
 		}
 	}
 	view.Members = view.Members[2:]
-	n.update(view)
+	n.update(view, false)
 	if got := n.urls(); !slices.Equal(got, []string{"https://one:9917"}) {
 		t.Errorf("after n2 was removed: %v; what was given stays", got)
 	}
@@ -53,7 +53,7 @@ func TestSeveralURLs(t *testing.T) {
 	view := &Cluster{ID: "c", Leader: "n2", Members: []Member{member("n1", "9917"), member("n2", "9927")}}
 	n := newNodes([]string{"http://n1:9917"})
 	n.markUp(n.all[0], "n1", "c")
-	n.update(view)
+	n.update(view, false)
 	if got := n.urls(); !slices.Equal(got, []string{"http://n1:9917", "http://127.0.0.1:9927", "http://n2:9917"}) {
 		t.Fatalf("learned %v", got)
 	}
@@ -82,9 +82,27 @@ func TestSeveralURLs(t *testing.T) {
 	// list, the URLs that are missing from the list must be dropped.
 	for _, urls := range [][]string{nil, {"http://127.0.0.1:9927"}} {
 		view.Members[1].lists = &memberLists{URLs: urls}
-		n.update(view)
+		n.update(view, false)
 		if got := len(n.urls()); got != 3-len(urls) {
 			t.Errorf("%v advertised: %v", urls, n.urls())
+		}
+	}
+}
+
+func TestIncompleteViewsRemoveNoNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		view  Cluster
+		stale bool
+	}{
+		"a member without a URL": {view: Cluster{ID: "c", Members: []Member{{ID: "n1"}, {ID: "n2"}}}},
+		"a wiped node":           {},
+		"a stale node":           {view: Cluster{ID: "c", Members: []Member{{ID: "n1"}}}, stale: true},
+	} {
+		n := newNodes([]string{"http://n1"})
+		n.update(&Cluster{ID: "c", Members: []Member{{ID: "n2", URL: "http://n2"}}}, false)
+		n.update(&c.view, c.stale)
+		if got := n.urls(); len(got) != 2 || n.cluster != "c" {
+			t.Errorf("%s: left %v of cluster %q", name, got, n.cluster)
 		}
 	}
 }

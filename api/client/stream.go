@@ -14,6 +14,8 @@ import (
 	"time"
 )
 
+const streamPath = "/v1/stream"
+
 // streamIdleTimeout is how long a stream may receive nothing. Nodes send a keepalive
 // every 15 s.
 const streamIdleTimeout = 25 * time.Second
@@ -25,6 +27,8 @@ var (
 	// errNoCluster ends a connection to a node that reports no cluster id, because its offsets could belong
 	// to any cluster.
 	errNoCluster = errors.New("the node has not joined a cluster yet")
+	// errNoToken ends an attempt to reconnect for which Config.Token has returned no token.
+	errNoToken = errors.New("the function Config.Token has returned no token")
 )
 
 // Events selects the events of a stream. The zero value selects all.
@@ -76,7 +80,7 @@ func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 //		last, cluster = event.Offset, event.Cluster // store them together with the event's effects
 //	}
 //
-// If a node fails, the stream resumes on another after the last event, without losing or
+// If a node fails or is stale, the stream resumes on another after the last event, without losing or
 // repeating any. Events that are no longer retained are reported as a [Gap]. A read made
 // after an event reflects that event. The stream ends only with an error: the error of ctx, an error
 // that every node would return, or [ErrRateLimited] if it cannot be opened within Config.RetryFor.
@@ -112,47 +116,14 @@ type stream struct {
 	grants string
 	// txEnd is the last offset of the newest transaction seen on this connection.
 	txEnd uint64
+	// stale is set if the node was stale when it accepted this connection.
+	stale bool
+	// pauses counts the consecutive connections that have ended because of a stale node or a missing token.
+	pauses int
 }
 
 // errStopped unwinds an iterator after its consumer has left the loop.
 var errStopped = errors.New("client: the loop has ended")
-
-// run follows the stream, failing over from node to node, until an error is final.
-func (s *stream) run(ctx context.Context) error {
-	r, err := s.request()
-	if err != nil {
-		return err
-	}
-	k := &call{Client: s.Client, request: r}
-	openBy := time.Now().Add(s.core.cfg.RetryFor)
-	for {
-		e, healthy := k.pick(toNear)
-		k.attempts++
-		if s.want.Snapshot && s.want.ordered() {
-			s.position = 0 // A sorted stream cannot be resumed, so request a new snapshot.
-		}
-		start, from := time.Now(), s.position
-		err := s.follow(ctx, e)
-		if errors.Is(err, errStopped) || errors.Is(err, errFrame) {
-			return err
-		}
-		if errors.Is(err, errReopen) {
-			continue
-		}
-		if s.position != from || time.Since(start) > maxBackoff {
-			k.attempts = 1 // The connection worked, so reset the backoff.
-		}
-		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.canFailOver()) {
-			return k.finalError(ctx, err)
-		}
-		if errors.Is(err, ErrRateLimited) && !s.connected && time.Now().After(openBy) {
-			return err
-		}
-		if !sleep(ctx, k.backoff(err, healthy)) {
-			return k.finalError(ctx, err)
-		}
-	}
-}
 
 // request returns the request for a stream from the current position.
 func (s *stream) request() (*request, error) {
@@ -199,18 +170,18 @@ func (s *stream) request() (*request, error) {
 	if s.want.Limit != 0 {
 		query.Set("limit", strconv.Itoa(s.want.Limit))
 	}
-	return &request{method: http.MethodGet, path: "/v1/stream", query: query}, nil
+	return &request{method: http.MethodGet, path: streamPath, query: query}, nil
 }
 
 // follow yields the events of a node until the connection ends, and returns the reason.
-func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
-	ctx, stop := s.watchdog(ctx, longCheckInterval, e)
+func (s *stream) follow(ctx context.Context, k *call, e *endpoint) (err error) {
+	ctx, stop := k.watchdog(ctx, longCheckInterval, e)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(streamIdleTimeout, func() { cancel(errIdle) })
 	defer idle.Stop()
-	s.txEnd = 0
+	s.txEnd, s.stale = 0, false
 	defer func() {
 		switch cause := context.Cause(ctx); {
 		case errors.Is(err, errStopped):
@@ -226,12 +197,12 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	if err != nil {
 		return err
 	}
-	res, err := s.core.roundTrip(ctx, e, r, nil)
+	res, err := s.core.roundTrip(ctx, e, r, k.staleHeader(e))
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
-	if err := s.opened(e, res); err != nil {
+	if err := s.opened(k, e, res); err != nil {
 		return err
 	}
 	frames := newFrameReader(res.Body, func() { idle.Reset(s.idleTimeout()) })
@@ -266,18 +237,27 @@ func (s *stream) idleTimeout() time.Duration {
 }
 
 // opened checks the response header of a new connection.
-func (s *stream) opened(e *endpoint, res *http.Response) error {
+func (s *stream) opened(k *call, e *endpoint, res *http.Response) error {
+	authorization := res.Request.Header.Get("Authorization")
 	head, err := checkStreamed(res)
-	if err != nil {
+	if errors.Is(err, ErrUnauthorized) && s.connected && s.core.cfg.Token != nil && authorization == "" {
+		return errNoToken
+	}
+	if err := k.rejectStale(res.Header, err); err != nil {
 		return err
 	}
+	cluster := head.header.Get("Kiss-Cluster")
 	if s.only == nil {
-		s.core.nodes.markUp(e, head.node, head.header.Get("Kiss-Cluster"))
+		s.core.nodes.markUp(e, head.node, cluster)
 	}
 	if s.position == Now {
-		s.position, s.cluster = head.offset, head.header.Get("Kiss-Cluster") // A reconnect resumes from this offset.
+		if cluster == "" {
+			return errNoCluster
+		}
+		s.position, s.cluster = head.offset, cluster // A reconnect resumes from this offset.
 	}
-	granted := grants(res.Request.Header.Get("Authorization"))
+	s.stale = isStale(head.header)
+	granted := grants(authorization)
 	changed := s.connected && granted != s.grants
 	s.connected, s.grants = true, granted
 	if changed && s.want.Snapshot && s.position != 0 {

@@ -29,21 +29,22 @@ func (k kind) checkInterval() time.Duration {
 }
 
 // watchdog returns a context for a request to e. While the request is pending, watchdog probes e at the given
-// interval. If e is unhealthy and another node is healthy, it cancels the context with errNodeFailed. The
-// caller must call stop when the request has ended.
+// interval. If e is unhealthy and another node is healthy, it cancels the context with errNodeFailed. For a
+// local read, any node that responds is better than a silent one. The caller must call stop when the request has
+// ended.
 //
 // A fixed timeout would also interrupt requests that no other node could serve faster, such as a slow search on
 // a healthy node or a write during an election.
-func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
-	if c.only != nil {
+func (k *call) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
+	if k.only != nil {
 		return ctx, func() {} // There is no node to fail over to.
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	done := make(chan struct{})
+	done, local := make(chan struct{}), k.readsLocally()
 	timer := time.AfterFunc(interval, func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			if c.core.shouldFailOver(ctx, e) {
+			if k.core.shouldFailOver(ctx, e) || local && k.core.nodes.silentAmongOthers(e) {
 				cancel(errNodeFailed)
 				return
 			}
@@ -103,6 +104,7 @@ func (c *core) shouldFailOver(ctx context.Context, e *endpoint) bool {
 
 // anyOtherReady reports whether a node other than e is ready.
 func (c *core) anyOtherReady(ctx context.Context, e *endpoint) bool {
+	c.measureNow() // If no node is ready, the pings show which of them still respond.
 	others := c.nodes.others(e)
 	results := make(chan error, len(others))
 	ctx, cancel := context.WithCancel(ctx)
