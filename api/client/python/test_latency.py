@@ -15,7 +15,7 @@ NEARBY, DISTANT = 0.001, 0.35
 
 
 class LatencyTest(unittest.TestCase):
-    """The client is configured with n1. n1 and n2 are near, and the leader n3 is distant."""
+    """The client is configured with n1 and n2, which are near. The leader n3 is distant."""
 
     def setUp(self):
         self.now, self.work, self.overloaded = 1.0, {}, ()
@@ -23,9 +23,12 @@ class LatencyTest(unittest.TestCase):
         clock = patch("kissvdb.core.time", Mock(monotonic=lambda: self.now))
         clock.start()
         self.addCleanup(clock.stop)
+        self.connect("http://n1", "http://n2")
+
+    def connect(self, *urls):
         net = BlockingNet()
         net.spawn, net.sleep = run, self.advance
-        self.core = Core(net, ["http://n1"], "", None)
+        self.core = Core(net, list(urls), "", None)
         self.core.open, self.core.release = self.answer, lambda connection: None
         self.sql = Statements(self.core, Options(Session(), 60, ""))
         self.assertNotIn("n3", self.count(20))
@@ -71,6 +74,11 @@ class LatencyTest(unittest.TestCase):
     def test_slow_calls_leave_a_node_near(self):
         self.work = {"n1": 1}
         self.assert_spread("n1", "n2")
+
+    def test_reads_stay_on_the_only_endpoint_while_it_is_near(self):
+        self.connect("http://n1")
+        self.assertEqual(self.count(100), {"n1": 100})
+        self.test_reads_follow_latency()
 
     def test_reads_follow_latency(self):
         self.latency.update(n1=DISTANT, n3=NEARBY)

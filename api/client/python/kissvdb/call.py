@@ -38,9 +38,10 @@ from .credential import APIKey, bearer, current
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
-from .nodes import Destination, Endpoint
+from .nodes import Destination, Endpoint, is_stale
 from .process import ForkSafe
 from .request import Kind, Request, as_text
+from .stale import Insistence, StaleNode
 
 T = TypeVar("T")
 
@@ -169,6 +170,9 @@ class Call:
         self.attempts = 0
         self.offset = 0  #: the offset of the last response
         self.deadline = time.monotonic() + options.timeout
+        self.insistence = Insistence(core, request, pinned=options.only is not None)
+        #: Whether a node answers the call from its own data, however old that data is.
+        self.local = request.kind is Kind.READ and options.consistency != "linearizable"
         self._statement_timeout = request.statement_timeout(options.statement_timeout)
         # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
         self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
@@ -192,6 +196,7 @@ class Call:
         response = await self._retry(self._open)
         if self._watchdog:
             self._watchdog.deadline, self._watchdog.interval = FOREVER, LONG_CHECK_INTERVAL
+            self._watchdog.local = False  # No other node can continue the body.
         try:
             async for part in response.parts():
                 yield part
@@ -211,6 +216,9 @@ class Call:
             sent = time.monotonic()
             try:
                 return await attempt(e)
+            except StaleNode:
+                await self.insistence.avoid(e, self.options.api_key, self.deadline)
+                continue
             except (Error, OSError) as error:
                 self._renew_deadline(sent, error)
                 failure = await self._repair(error)
@@ -251,8 +259,8 @@ class Call:
         interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
         probed = None if self.options.only else e
         deadline = self._last_deadline if self._statement_timeout else self.deadline
-        self._watchdog = Watchdog(self.core, probed, deadline, interval)
-        request, headers = self._with_consistency(), self._attempt_headers()
+        self._watchdog = Watchdog(self.core, probed, deadline, interval, local=self.local)
+        request, headers = self._with_consistency(), self._attempt_headers(e)
         fresh = self.options.credential()
         if not self._unknown or bearer(fresh) == bearer(self._credential):
             # A write that may have taken effect is retried only with the same subject and
@@ -282,9 +290,16 @@ class Call:
         if node:
             self.offset = int(response.headers.get("kiss-offset", 0))
             self.options.session.observe(response.headers.get("kiss-cluster", ""), self.offset)
+        error = None
         if response.status != 200 or not node:
             self.core.skew = clock_skew(response.headers) or self.core.skew
-            raise response_error(response.status, response.headers, await response.read())
+            error = response_error(response.status, response.headers, await response.read())
+        refused = error is not None and error.code == "stale_read"
+        if self.insistence.active and is_stale(response.headers) and (refused or self.local):
+            self._headers = {}  # Its Retry-After does not apply to other nodes.
+            raise StaleNode(node)
+        if error:
+            raise error
         if self.options.only is None:
             self.core.nodes.mark_up(e, response.headers)
 
@@ -303,8 +318,9 @@ class Call:
             query["consistency"] = "linearizable"
         return replace(r, query=query)
 
-    def _attempt_headers(self) -> Dict[str, str]:
+    def _attempt_headers(self, e: Endpoint) -> Dict[str, str]:
         headers = self.request.sql.headers(self.attempts) if self.request.sql else {}
+        headers.update(self.insistence.headers(e))
         if self._statement_timeout:
             headers["Kiss-Statement-Timeout"] = str(max(round(self._statement_timeout * 1000), 1))
         if self.request.kind is Kind.WRITE:
@@ -434,7 +450,7 @@ class Call:
             self.core.discover(self.options.api_key, now=True)
 
     def _can_fail_over(self) -> bool:
-        return self.options.only is None and self.core.nodes.pick(Destination.NEAR)[1]
+        return self.options.only is None and self.core.nodes.has_healthy()
 
     def _backoff(self, healthy: bool) -> float:
         """Return the delay before the next attempt.
@@ -447,8 +463,12 @@ class Call:
         after = headers.get("retry-after", "")
         if after.isdecimal() and int(after) > 0:
             return int(after) * random.uniform(1, 1.25)
-        delay = min(MIN_BACKOFF * 2.0 ** min(self.attempts - 1, 10), MAX_BACKOFF)
-        return delay * random.uniform(0.5, 1.5)
+        return doubling(MIN_BACKOFF, MAX_BACKOFF, self.attempts)
+
+
+def doubling(first: float, limit: float, n: int) -> float:
+    """Return the nth of the delays that double from `first` up to `limit`, varied at random."""
+    return min(first * 2.0 ** min(n - 1, 10), limit) * random.uniform(0.5, 1.5)
 
 
 def deadline_after(timeout: Optional[TTL]) -> float:

@@ -189,7 +189,7 @@ class Claim:
         while not (self.settled or self.lost or await done.wait(timeout / EXTENSIONS)):
             try:
                 await self.update(due_after(timeout))
-            except Error as error:
+            except Exception as error:  # The token function may raise anything.
                 log.info("job %s of %s was not extended: %s", self.id, self.jobs.name, error)
 
     def loss(self) -> Conflict:

@@ -12,10 +12,10 @@ from typing import Dict, List, Mapping, Optional, Set, Tuple
 from urllib.parse import urlencode
 from weakref import WeakSet
 
-from .credential import APIKey, current
+from .credential import APIKey, try_current
 from .http import Address, Connection, Response, UnexpectedEOF
 from .latency import PINGS_PER_ROUND, UNANSWERED
-from .nodes import Destination, Endpoint, Nodes
+from .nodes import Destination, Endpoint, Nodes, is_stale
 from .process import CannotStart, ForkSafe
 from .request import Kind, Request, as_text, query_values
 from .strays import Strays
@@ -36,6 +36,10 @@ DISCOVERY_TIMEOUT = 5.0  # This allows for the node querying its peers before it
 DISCOVERY_LEASE = 25.0
 PROBE_TIMEOUT = 3.0  # This allows for connecting to a distant node, which consults its peers.
 PROBE_TTL = 0.25  # how long a successful probe is reused
+
+# These headers make a request the last one on its connection. A proxy that balances connections
+# rather than requests can then choose another node.
+DROP_CONNECTION = {"Connection": "close"}
 
 # Errors of a request on an idle connection that the node has closed.
 STALE_CONNECTION = (UnexpectedEOF, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
@@ -67,6 +71,8 @@ class Watchdog:
     deadline: float
     interval: float = CHECK_INTERVAL  #: idle time after which the node is probed
     max_idle: float = float("inf")  #: idle time after which the request fails
+    #: Whether the request is a local read, for which any node that responds beats a silent one.
+    local: bool = False
 
     def capped(self, seconds: float) -> float:
         """Return `seconds`, capped at the time left until the deadline."""
@@ -82,6 +88,8 @@ class Watchdog:
             raise ConnectionError("the stream was silent for too long")
         if self.endpoint and await self.core.should_fail_over(self.endpoint, self):
             raise ConnectionError("the node is unhealthy and another node is ready")
+        if self.endpoint and self.local and self.core.nodes.silent_among_others(self.endpoint):
+            raise ConnectionError("the node is silent and another node responds")
 
 
 class Core(ForkSafe):
@@ -198,6 +206,7 @@ class Core(ForkSafe):
                 response = await connection.round_trip(request, watchdog)
                 response.resent = sent
                 self.wait_for_nodes = True
+                self.nodes.observe(e, response.headers)
                 return response
             except BaseException as error:
                 self.release(connection)
@@ -249,10 +258,12 @@ class Core(ForkSafe):
         self, e: Endpoint, path: str, timeout: float, api_key: APIKey = ""
     ) -> Tuple[Optional[BufferedResponse], float]:
         """Return the response to a health check, if there is one, and how long it has taken."""
+        request, start = Request("GET", path, credential=try_current(api_key)), time.monotonic()
         try:
-            request, start = Request("GET", path, credential=current(api_key)), time.monotonic()
             response = await self.exchange(e, request, {}, Watchdog(self, None, start + timeout))
         except (OSError, ValueError):
+            if timeout >= PROBE_TIMEOUT:  # After a shorter wait, the node may just be slow.
+                e.silent = True
             return None, UNANSWERED
         return response, time.monotonic() - start
 
@@ -277,10 +288,22 @@ class Core(ForkSafe):
         patience = min(watchdog.interval + self.nodes.travel_time(e), PROBE_TIMEOUT)
         if await self.probe(e, watchdog.capped(patience)):
             return False
+        return await self._any_other_ready(e, watchdog)
+
+    async def _any_other_ready(self, e: Endpoint, watchdog: Watchdog) -> bool:
+        self.measure()  # If no node is ready, the pings show which of them still respond.
         for other in self.nodes.others(e):
             if await self.probe(other, watchdog.capped(PROBE_TIMEOUT)):
                 return True
         return False
+
+    async def find_ready(self, e: Endpoint, api_key: APIKey, deadline: float) -> None:
+        """Probe the members other than the one at `e`, until one is ready or `deadline` passes."""
+        watchdog = Watchdog(self, None, deadline)
+        if not self.nodes.knows_members():
+            timeout = watchdog.capped(DISCOVERY_TIMEOUT)
+            await self._refresh_members(self._api_key or api_key, timeout)
+        await self._any_other_ready(e, watchdog)
 
     def discover(self, api_key: APIKey, now: bool = False) -> None:
         """Start a round of discovery in the background, if one is due or `now` is set.
@@ -313,22 +336,25 @@ class Core(ForkSafe):
         for e in self.nodes.unverified():
             await self.probe(e)
 
-    async def _refresh_members(self, api_key: APIKey) -> bool:
-        """Fetch the membership from a healthy node, and report whether the cluster is healthy."""
+    async def _refresh_members(self, api_key: APIKey, timeout: float = DISCOVERY_TIMEOUT) -> bool:
+        """Fetch the membership from a healthy or stale node, and report whether all is well."""
         e, healthy = self.nodes.pick(Destination.NEAR)
-        if not healthy:
+        if not healthy and not e.responds_stale():
             return False
-        watchdog = Watchdog(self, None, time.monotonic() + DISCOVERY_TIMEOUT)
+        headers = DROP_CONNECTION if e.responds_stale() else {}
+        request = Request("GET", "/v1/cluster", credential=try_current(api_key))
+        watchdog = Watchdog(self, None, time.monotonic() + timeout)
         try:
-            request = Request("GET", "/v1/cluster", credential=current(api_key))
-            response = await self.exchange(e, request, {}, watchdog)
+            response = await self.exchange(e, request, headers, watchdog)
+            stale = is_stale(response.headers)
             if response.status != 200:
                 # If the token may not read the membership, retrying sooner would not help.
-                return response.status == 403
+                return response.status == 403 and not stale
             self.skew = clock_skew(response.headers) or self.skew
             view = json.loads(response.body)
-            self.nodes.update(view)
-            return bool(view["leader"]) and all(m["reachable"] for m in view["members"])
+            self.nodes.update(view, stale)
+            reachable = all(m["reachable"] for m in view["members"])
+            return bool(view["leader"]) and reachable and not stale
         except (OSError, ValueError, KeyError):
             return False
 

@@ -17,6 +17,17 @@ def current(api_key: APIKey) -> str:
     return api_key() if callable(api_key) else api_key
 
 
+def try_current(api_key: APIKey) -> str:
+    """Return the credential for a health check or discovery, or "" if the token function fails.
+
+    These requests do without, because their failure would be blamed on the node.
+    """
+    try:
+        return current(api_key)
+    except Exception:
+        return ""
+
+
 def is_token(text: str) -> bool:
     """Report whether a string has the form of a JSON Web Token."""
     try:

@@ -81,10 +81,9 @@ class Lease:
                 self._renewed = sent
             except NotFound:
                 self._end()
-            except Error as error:
+            except Exception as error:  # The token function may raise anything.
                 log.info("lock %r was not renewed: %s", self._name, error)
-                lasting = isinstance(error, (AccessDenied, InvalidRequest))
-                self.refusal = error if lasting else None
+                self.refusal = error if isinstance(error, (AccessDenied, InvalidRequest)) else None
 
     async def wait_ended(self, deadline: float) -> bool:
         """Wait until the lease is lost or released. Return False if `deadline` comes first."""

@@ -9,13 +9,14 @@ from base64 import urlsafe_b64decode
 from dataclasses import replace
 from typing import Any, AsyncGenerator, Dict, List, Optional, Sequence, Tuple, Union
 
-from .call import FOREVER, MAX_BACKOFF, Call, Options
+from .call import FOREVER, Options
 from .core import CHECK_INTERVAL, LONG_CHECK_INTERVAL, Core, DeadlineExceeded, Watchdog
 from .errors import AccessDenied, Error
 from .http import Connection, split
 from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
 from .nodes import Destination
-from .request import Request, as_text
+from .reconnect import StreamCall
+from .request import as_text
 
 IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
 
@@ -88,25 +89,22 @@ async def stream(
     if after and not cluster:
         cluster = options.session.cluster
     cursor, stop = Cursor(after, snapshot, cluster), stop or Stop()
-    request = Request("GET", "/v1/stream")
-    call = Call(core, replace(options, timeout=FOREVER), request)
-    # If the token's rate limit keeps the stream from opening, give up at this time.
-    open_by = time.monotonic() + options.timeout
-    while not stop.requested:
+    call = StreamCall(core, options)
+    while not stop.requested and not core.closed:
+        credential = await call.credential()
+        if credential is None:
+            continue
         e, healthy = call.pick(Destination.NEAR)
-        opened_at, start = time.monotonic(), cursor.at
+        start, min_offset = cursor.at, options.required_offset()
         probed = None if options.only else e
-        watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT)
+        watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT, local=True)
         try:
-            credential = options.credential()
-            min_offset = options.required_offset()
             query = {"progress": "1", **wanted, **cursor.query(min_offset)}
-            attempt = replace(request, query=query, credential=credential)
-            response = await core.open(e, attempt, {}, watchdog)
+            attempt = replace(call.request, query=query, credential=credential)
+            response = await core.open(e, attempt, call.insistence.headers(e), watchdog)
             try:
                 stop.attach(response.connection)
                 await call.check(e, response)
-                open_by = FOREVER
                 cursor.opened(call.offset, response.headers.get("kiss-cluster", ""), credential)
                 if options.required_offset() < min_offset:
                     # min_offset belongs to another cluster, so the node must not wait for it.
@@ -134,12 +132,7 @@ async def stream(
         except (Error, OSError) as error:
             if core.closed or stop.requested:
                 return
-            if getattr(error, "code", "") == "rate_limited" and time.monotonic() > open_by:
-                raise
-            if cursor.at != start or time.monotonic() - opened_at > MAX_BACKOFF:
-                call.attempts = 1  # The connection worked, so reset the backoff.
-            delay = call.retry_delay(e, healthy, error)
-        await core.net.sleep(delay)
+            await call.recover(e, healthy, error, advanced=cursor.at != start)
 
 
 class Cursor:
@@ -169,6 +162,8 @@ class Cursor:
     def opened(self, offset: int, cluster: str, credential: str) -> None:
         """Record the offset, the cluster and the credential of a new connection."""
         if self.at == "now":
+            if not cluster:
+                raise ConnectionError("the node has not joined a cluster yet")
             self.at, self._cluster = offset, cluster  # A reconnect resumes from this offset.
         self._responder = cluster
         before, self._grants = self._grants, grants(credential)

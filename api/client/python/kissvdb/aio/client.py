@@ -85,7 +85,7 @@ class AsyncClient(AsyncCaller):
     """A client of a cluster.
 
     One endpoint is enough: the client discovers the other nodes from it. It sends writes to the
-    leader, spreads reads over the nearest nodes, and fails over when a node is lost, so a node
+    leader and reads to the nearest nodes, and fails over when a node is lost or stale, so a node
     failure causes a slow call rather than an error. It reads its own writes, and its reads are
     monotonic. A write that is retried after a lost response takes effect once.
 

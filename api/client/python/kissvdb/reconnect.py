@@ -1,0 +1,92 @@
+"""When and where a stream reconnects."""
+
+from __future__ import annotations
+
+import logging
+import time
+from dataclasses import replace
+from typing import Optional, Tuple, Union
+
+from .call import FOREVER, MAX_BACKOFF, Call, Options, doubling
+from .core import Core
+from .errors import Error
+from .http import Response
+from .nodes import Destination, Endpoint, is_stale
+from .request import Request
+from .stale import StaleNode
+
+log = logging.getLogger("kissvdb")
+
+# A stream pauses before it reconnects if all nodes are stale, or if it has no token. The pause
+# doubles within these bounds.
+MIN_PAUSE, MAX_PAUSE = 0.25, 2.0
+# A stale node breaks off a stream within this time. If a connection lasts longer, its node is
+# assumed to have caught up.
+STALE_STREAM_LIFE = 10.0
+
+
+class StreamCall(Call):
+    """The request of a stream, and the state of its reconnects."""
+
+    def __init__(self, core: Core, options: Options) -> None:
+        super().__init__(core, replace(options, timeout=FOREVER), Request("GET", "/v1/stream"))
+        self.local = True
+        # If a rate limit or a missing token keeps the stream from opening, give up at this time.
+        self._open_by = time.monotonic() + options.timeout
+        self._connected = False  # whether any node has accepted the stream
+        self._picked_at = 0.0  # when the last attempt began
+        self._stale = False  # whether the node was stale when it accepted the last attempt
+        self._pauses = 0  # the number of consecutive pauses
+
+    async def credential(self) -> Optional[str]:
+        """Return the credential for the next attempt, or pause and return None if there is none.
+
+        An error of the token function never ends a stream that has been open. Before that, only
+        network errors are retried, so that a mistake in the function shows at once.
+        """
+        try:
+            return self.options.credential()
+        except Exception as error:
+            temporary = isinstance(error, OSError) and time.monotonic() < self._open_by
+            if not self._connected and not temporary:
+                raise
+            log.warning("a stream cannot connect, because the token function failed: %r", error)
+        await self._pause()
+        return None
+
+    def pick(self, to: Destination) -> Tuple[Endpoint, bool]:
+        self._picked_at, self._stale = time.monotonic(), False
+        return super().pick(to)
+
+    async def check(self, e: Endpoint, response: Response) -> None:
+        await super().check(e, response)
+        self._connected, self._stale = True, is_stale(response.headers)
+
+    async def recover(
+        self, e: Endpoint, healthy: bool, error: Union[Error, OSError], advanced: bool
+    ) -> None:
+        """Wait for the next attempt after one has failed, or raise the final error.
+
+        `advanced` says whether the failed attempt has delivered events.
+        """
+        if isinstance(error, StaleNode):
+            await self.insistence.avoid(e, self.options.api_key, FOREVER)
+            return
+        self.insistence.attempts = 0
+        now = time.monotonic()
+        limited = isinstance(error, Error) and error.code == "rate_limited"
+        if limited and not self._connected and now > self._open_by:
+            raise error
+        lasted = now - self._picked_at
+        if advanced or lasted > MAX_BACKOFF:
+            self.attempts = 1  # The connection worked, so reset the backoff.
+        # Events do not reset the pause, because a stale node sends some on every connection.
+        if self._stale and lasted < STALE_STREAM_LIFE and isinstance(error, OSError):
+            await self._pause()
+            return
+        self._pauses = 0
+        await self.core.net.sleep(self.retry_delay(e, healthy, error))
+
+    async def _pause(self) -> None:
+        self._pauses += 1
+        await self.core.net.sleep(doubling(MIN_PAUSE, MAX_PAUSE, self._pauses))
