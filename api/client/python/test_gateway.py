@@ -109,6 +109,11 @@ class GatewayTest(unittest.TestCase):
     def tokens(self) -> Set[str]:
         return {exchange.token for exchange in self.gateway.seen}
 
+    def test_write_in_doubt_outlasts_an_error_of_the_token_function(self) -> None:
+        tokens = [token("ann", 1)]
+        self.gateway.script(LOSE)
+        self.assertEqual(self.client(tokens.pop).put("token-error", 1).revision, 1)
+
     def expiring_token(self, successor: str = "ann") -> Callable[[], str]:
         """Lose the response to the first shared or begin request, and expire Ann's token."""
         expired, lost = token("ann", 1), threading.Event()

@@ -34,7 +34,7 @@ from .core import (
     Watchdog,
     clock_skew,
 )
-from .credential import APIKey, bearer, current
+from .credential import APIKey, bearer, current, try_current
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
@@ -261,11 +261,7 @@ class Call:
         deadline = self._last_deadline if self._statement_timeout else self.deadline
         self._watchdog = Watchdog(self.core, probed, deadline, interval, local=self.local)
         request, headers = self._with_consistency(), self._attempt_headers(e)
-        fresh = self.options.credential()
-        if not self._unknown or bearer(fresh) == bearer(self._credential):
-            # A write that may have taken effect is retried only with the same subject and
-            # permissions. With other credentials, it could take effect twice.
-            self._credential = fresh
+        self._renew_credential()
         if self._credential:
             request = replace(request, credential=self._credential)
         response = await self.core.open(e, request, headers, self._watchdog)
@@ -275,6 +271,20 @@ class Call:
             self.core.release(response.connection)
             raise
         return response
+
+    def _renew_credential(self) -> None:
+        """Choose the credential of the next attempt.
+
+        A write that may have taken effect is retried only with the same subject and permissions,
+        because it could otherwise take effect twice. It keeps its credential if the token function
+        fails, because that error would hide the unknown outcome.
+        """
+        if not self._unknown:
+            self._credential = self.options.credential()
+            return
+        fresh = try_current(self.options.api_key)
+        if fresh and bearer(fresh) == bearer(self._credential):
+            self._credential = fresh
 
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""

@@ -258,6 +258,7 @@ class Core(ForkSafe):
         self, e: Endpoint, path: str, timeout: float, api_key: APIKey = ""
     ) -> Tuple[Optional[BufferedResponse], float]:
         """Return the response to a health check, if there is one, and how long it has taken."""
+        # An error of the token function says nothing about the node, so the check goes on without.
         request, start = Request("GET", path, credential=try_current(api_key)), time.monotonic()
         try:
             response = await self.exchange(e, request, {}, Watchdog(self, None, start + timeout))

@@ -18,10 +18,7 @@ def current(api_key: APIKey) -> str:
 
 
 def try_current(api_key: APIKey) -> str:
-    """Return the credential for a health check or discovery, or "" if the token function fails.
-
-    These requests do without, because their failure would be blamed on the node.
-    """
+    """Like `current`, but return an empty string if the token function fails."""
     try:
         return current(api_key)
     except Exception:
