@@ -129,10 +129,10 @@ func TestStaleResponses(t *testing.T) {
 // clients where the other members are.
 func TestStaleAfterRestart(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: quicklyStale})
+	c := Start(t, 3, Options{Hooks: quicklyStale, Node: func(cfg *node.Config) { cfg.Priority = 7 }})
 	_, followers := c.Roles()
 	m := followers[0]
-	clienttest.WaitFor(t, "the saved addresses", func() error { return m.hasSavedURLs(len(c.members) - 1) })
+	clienttest.WaitFor(t, "the saved contacts", func() error { return m.hasSavedContacts(len(c.members) - 1) })
 	c.Partition(m)
 	m.Stop()
 	m.Restart()
@@ -141,6 +141,9 @@ func TestStaleAfterRestart(t *testing.T) {
 		t.Errorf("%d %s, Kiss-Stale %q", res.StatusCode, res.text, res.Header.Get("Kiss-Stale"))
 	}
 	view := m.succeed("GET", "/v1/cluster", "").text
+	if strings.Count(view, `"priority":7`) != len(c.members) {
+		t.Errorf("a priority is missing from %s", view)
+	}
 	for _, other := range c.members {
 		if !strings.Contains(view, `"url":"`+other.URL+`"`) {
 			t.Errorf("the URL of %s is missing from %s", other.ID, view)
@@ -148,9 +151,9 @@ func TestStaleAfterRestart(t *testing.T) {
 	}
 }
 
-func (m *Member) hasSavedURLs(want int) error {
-	saved, err := os.ReadFile(filepath.Join(m.Config.Dir, "URLS"))
-	if err == nil && strings.Count(string(saved), "http://") != want {
+func (m *Member) hasSavedContacts(want int) error {
+	saved, err := os.ReadFile(filepath.Join(m.Config.Dir, "CONTACTS"))
+	if err == nil && strings.Count(string(saved), `"url":`) != want {
 		return fmt.Errorf("the file holds %s", saved)
 	}
 	return err

@@ -289,7 +289,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.State, n.Docs, n.Vectors, n.SQL = &State{n, b.memory}, &Docs{n}, &Vectors{n}, &SQL{n}
 	members := cluster.NewMembers(cfg.ID, replica, log)
 	if b.dir != nil {
-		members.LoadURLs(cfg.Dir)
+		members.LoadContacts(cfg.Dir)
 	}
 	n.Members = members
 	n.formats = &formats{
@@ -356,8 +356,8 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	}
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
-	collectURLs := func(ctx context.Context) { n.Members.CollectURLs(ctx, b.cfg.Dir) }
+	collectContacts := func(ctx context.Context) { n.Members.CollectContacts(ctx, b.cfg.Dir) }
 	loops = append(loops, n.Reserves.Clean, n.Reserves.React, n.Reserves.ReclaimSQL)
-	loops = append(loops, n.Backups.Run, runClock, followPriorities, collectURLs)
+	loops = append(loops, n.Backups.Run, runClock, followPriorities, collectContacts)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.fsm, n.replica.Snapshots))
 }

@@ -64,9 +64,8 @@ type Members struct {
 	log     *slog.Logger
 
 	mu    sync.Mutex
-	infos map[string]Info // the last Info that each member reported, keyed by id
-	// savedURLs is the content of urlsFile. The map is replaced, but never modified.
-	savedURLs map[string][]string
+	infos map[string]Info    // the last Info that each member reported, keyed by id
+	saved map[string]contact // the content of contactsFile
 }
 
 // NewMembers returns the members as node self sees them.
@@ -146,7 +145,8 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 		}
 		i := DecodeInfo(m.Info)
 		if !m.Reachable {
-			i = ms.lastSettings(m.ID)
+			last, _ := ms.lastContact(m.ID)
+			i = Info{URL: last.URL, URLs: last.URLs, Priority: last.Priority}
 		}
 		c.Members = append(c.Members, Member{
 			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
@@ -165,20 +165,6 @@ func (ms *Members) Cluster(ctx context.Context) (View, error) {
 		}
 	}
 	return c, nil
-}
-
-// lastSettings returns the parts of a member's last Info that remain valid while the member cannot be reached.
-func (ms *Members) lastSettings(id string) Info {
-	last, _ := ms.LastInfo(id)
-	i := Info{Priority: last.Priority}
-	urls := ms.lastURLs(id)
-	if len(urls) > 0 {
-		i.URL = urls[0]
-	}
-	if len(urls) > 1 {
-		i.URLs = urls
-	}
-	return i
 }
 
 // Add adds the node id to the cluster. address is its peer address, at which the node need not be listening yet.
