@@ -59,7 +59,7 @@ func (h *pointHandlers) list(w *response, r *request) error {
 	err = h.policy.download(w, r, ndjsonType, func(body io.Writer) error {
 		out := bufio.NewWriterSize(body, chunkSize)
 		for _, id := range ids {
-			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{Scope: r.level.Scope})
+			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{Scope: r.level.Scope, Continues: true})
 			if err == nil {
 				_, err = out.Write(append(wire.Append(out.AvailableBuffer(), newPointResult(&p)), '\n'))
 			}

@@ -195,6 +195,9 @@ func TestStaleNodeHidesExpiredItems(t *testing.T) {
 			t.Errorf("%v returned %s", r, text)
 		}
 	}
+	if _, _, err := stale.Node.Vectors.Get(c.ctx(), "v", "brief", node.Read{Continues: true}); err != nil {
+		t.Errorf("a list that began before the node was stale would omit a point: %v", err)
+	}
 	if view := stale.succeed("GET", "/v1/stream?snapshot=1", "").text; strings.Count(view, "brief") < 3 {
 		t.Errorf("a live view lacks items that may have been renewed: %s", view)
 	}

@@ -76,7 +76,7 @@ func mayWrite(op record.Record, match func(value string) bool) bool {
 func (l *legacyCheck) anyDocument(ctx context.Context, collection string, match func(value string) bool) (bool, error) {
 	q := doc.Query{Limit: record.MaxDocDelete}
 	for {
-		page, err := l.docs.Find(ctx, collection, &q, false, Read{Linearizable: q.After == ""})
+		page, err := l.docs.Find(ctx, collection, &q, false, Read{Linearizable: q.After == "", Continues: q.After != ""})
 		for _, item := range page.Items {
 			if match(item.Value()) {
 				return true, nil

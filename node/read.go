@@ -32,6 +32,10 @@ type Read struct {
 	Scope *filter.Scope
 	// Meter is optional. The read calls its BeginScan, and the caller must call EndScan.
 	Meter Meter
+	// Continues marks a read that continues an earlier read of the same request. It never hides items by a stale
+	// node's estimate of the time, because the earlier read may have been linearizable, and has already told the
+	// client whether the node is stale.
+	Continues bool
 	// Observed is optional. The read stores in it how stale its data may be.
 	Observed *Observed
 }
@@ -76,7 +80,7 @@ func (n *Node) beginRead(ctx context.Context, r Read) (readClock, error) {
 	if r.Observed != nil {
 		*r.Observed = Observed{Set: true, Staleness: staleness}
 	}
-	if staleness == 0 || r.Linearizable {
+	if staleness == 0 || r.Linearizable || r.Continues {
 		return 0, nil
 	}
 	return readClock(n.fsm.Estimate()), nil
