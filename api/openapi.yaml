@@ -1764,8 +1764,8 @@ paths:
         the query has the parameter `strict`, in which case the id precedes `hello`.
 
         With `since=now`, the response waits like a read: until the node satisfies `min_offset` and `consistency`, and has applied its log
-        after a restart. It fails with 503 after `wait_ms` (by default 5000). With `progress=1`, a `min_offset` that the whole cluster has
-        not reached by then is taken to come from another cluster, and is ignored. Every other stream responds with 200 at once and then
+        after a restart. It fails with 503 after `wait_ms` (by default 5000). With `progress=1`, a `min_offset` that the leader has not
+        reached either is taken to come from another cluster, and is ignored. Every other stream responds with 200 at once and then
         waits. Its connection is dropped if the wait exceeds `wait_ms` (by default REQUEST_TIMEOUT_SECS).
 
         The connection is also dropped when the node stops, and when a stale node has sent the events that it has. The client should then

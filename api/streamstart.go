@@ -86,23 +86,27 @@ func isEventSource(r *http.Request) bool { return r.Header.Get("Accept") == "tex
 // must have applied again what it had applied before it restarted. The caller sends the response header only
 // afterwards, because clients resume from the offset in that header.
 func (s *stream) awaitNow(ctx context.Context, from streamStart, level node.Read) error {
-	if own := s.source.ClusterID(); own != "" && from.isFromOtherCluster(own) {
-		level.MinOffset = 0
-	}
 	wait, cancel := context.WithTimeout(ctx, cmp.Or(level.Wait, defaultWait))
 	defer cancel()
-	err := s.source.Await(wait, level)
-	if err == nil || !s.progress || level.MinOffset == 0 {
-		return err
+	if s.isForeignOffset(wait, from, level.MinOffset) {
+		level.MinOffset = 0
 	}
-	// An offset that the cluster has still not reached comes from another cluster. The client libraries only find
-	// that out from the "hello" event, so the stream must start.
-	wait, cancel = s.withStaleCheck(ctx, headTimeout)
-	defer cancel()
-	if head, unknown := s.source.LeaderHead(wait); unknown != nil || head >= level.MinOffset {
-		return err
+	return s.source.Await(wait, level)
+}
+
+// isForeignOffset reports whether the minimum offset of a stream with since=now comes from another cluster.
+//
+// The client libraries do not name their cluster, and only learn from the "hello" event that it has changed. For
+// streams with that event, an offset therefore also counts as foreign if the leader has not reached it.
+func (s *stream) isForeignOffset(ctx context.Context, from streamStart, offset uint64) bool {
+	if own := s.source.ClusterID(); own != "" && from.isFromOtherCluster(own) {
+		return true
 	}
-	return nil
+	if !s.progress || offset <= s.log.Head() {
+		return false
+	}
+	head, err := s.source.LeaderHead(ctx)
+	return err == nil && head < offset
 }
 
 // isFromOtherCluster reports whether the client has named a cluster that is neither the cluster with the id own, nor

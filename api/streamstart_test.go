@@ -59,10 +59,11 @@ func TestStreamNowInFirefox(t *testing.T) {
 func TestStreamNowWithUnknownOffset(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	const path = "/v1/stream?since=now&min_offset=9&wait_ms=1"
-	f.get(path).contains(t, "stale_read")
-	// A client library learns from "hello" that its offset belongs to another cluster.
-	f.listen(path+"&progress=1", nil).want("hello:0", "caught_up")
+	const path = "/v1/stream?since=now&min_offset=9"
+	f.get(path+"&wait_ms=1").contains(t, "stale_read")
+	// A client library learns from "hello" that its offset belongs to another cluster. The stream must not wait for
+	// that offset, because it would skip the events in the meantime.
+	f.listen(path+"&progress=1&wait_ms=30000", nil).want("hello:0", "caught_up")
 	f.listen(path, headers{"Kiss-Cluster": strings.Repeat("a", 32)}).wantPosition("0")
 }
 
