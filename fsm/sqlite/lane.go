@@ -269,6 +269,7 @@ func (l *Lane) run(n int) error {
 		l.fail(err)
 		l.fileFailed.Store(s.w.c.host.ioErr != nil)
 	}
+	s.w.reportRefusal(&o)
 	l.update(func() {
 		l.took += time.Since(began)
 		// Discard the outcome if the lane has failed or was closed, because the step may have been

@@ -44,7 +44,10 @@ type Config struct {
 	// OnWrite is called with each table that a statement of a record is about to create or may change, even if the
 	// statement turns out to change nothing. It may be nil, and is also called by a Lane's goroutine.
 	OnWrite func(table string)
-	Logger  *slog.Logger
+	// OnRefusedStep is called when a step in a Lane is refused. OnWrite has then missed the step's remaining
+	// statements. It may be nil.
+	OnRefusedStep func()
+	Logger        *slog.Logger
 }
 
 // Store is the SQL database of a node.
@@ -136,7 +139,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
-	w.meterScale, w.onWrite = s.cfg.MeterScale, s.cfg.OnWrite
+	w.meterScale, w.onWrite, w.onRefusedStep = s.cfg.MeterScale, s.cfg.OnWrite, s.cfg.OnRefusedStep
 	newest, err := w.lastPosition()
 	if err != nil {
 		return errors.Join(err, w.close())

@@ -148,6 +148,16 @@ func (w *writer) reportWrites(s *statement) {
 	}
 }
 
+// reportRefusal calls Config.OnRefusedStep if o is the outcome of a refused step.
+func (w *writer) reportRefusal(o *Outcome) {
+	if w.onRefusedStep == nil {
+		return
+	}
+	if res, err := record.DecodeResult(o.Result); err == nil && res.Fault != nil {
+		w.onRefusedStep()
+	}
+}
+
 // account charges the work of the finished statement s to the given budget. If a limit is exceeded, it
 // returns the error for that limit. Otherwise it returns err, the statement's own error.
 func (w *writer) account(s *statement, left *budget, err error) error {

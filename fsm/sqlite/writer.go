@@ -61,6 +61,7 @@ type writer struct {
 	approved       bool               // true while liftLimits is in effect
 	meterScale     func() float64     // see Config.MeterScale
 	onWrite        func(table string) // see Config.OnWrite
+	onRefusedStep  func()             // see Config.OnRefusedStep
 
 	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
 	trusted     bool

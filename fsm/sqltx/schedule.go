@@ -139,7 +139,7 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 	}
 	verdict := s.turns.left[0].Verdict
 	s.turns.left = s.turns.left[1:]
-	diverged := s.Audit != nil && s.Audit.Diverged
+	diverged := s.diverged()
 	if verdict == record.VerdictSlow {
 		reached := s.db.Decline(run)
 		if diverged {
@@ -160,6 +160,29 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 		s.DropSchedule()
 	}
 	return res, true, err
+}
+
+// diverged reports whether this is a restore whose data is known to differ from the original cluster's data.
+func (s *Scheduler) diverged() bool { return s.Audit != nil && s.Audit.Diverged }
+
+// missedTurn returns nil unless the data has diverged. It then returns the waiting request that is next in the
+// schedule, wherever it is in the queue. The cluster has run that request, so no later schedule will list it.
+func (s *Scheduler) missedTurn() *request {
+	if !s.diverged() || !s.HasSchedule() {
+		return nil
+	}
+	return s.queue.find(func(r *request) bool { return r.waiters[0] == s.turns.left[0].Waiter })
+}
+
+// clearWayForSchedule rolls back a transaction that holds the write lock only because the data has diverged. The
+// leader schedules requests only while the lock is free, so the cluster must have refused that transaction's writes.
+func (s *Scheduler) clearWayForSchedule() error {
+	t := s.Table.holder
+	if t == nil || t.request != nil || s.missedTurn() == nil {
+		return nil
+	}
+	s.Audit.Unpredicted = true
+	return s.Table.rollback(t)
 }
 
 // Abort stages a record.SQLAbort, which stops a request that is running in the background. From

@@ -18,6 +18,7 @@
 package sqltx
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -236,6 +237,9 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 	for _, r := range s.queue.expire(now) {
 		s.Waiters.stage(c, r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
 	}
+	if err := s.clearWayForSchedule(); err != nil {
+		return err
+	}
 	for r := s.next(); r != nil && more(); r = s.next() {
 		s.queue.remove(r)
 		res, complete, err := s.run(c, index, r)
@@ -257,7 +261,7 @@ func (s *Scheduler) next() *request {
 	if len(s.queue.waiting) == 0 {
 		return nil
 	}
-	first := s.queue.waiting[0]
+	first := cmp.Or(s.missedTurn(), s.queue.waiting[0])
 	if first.execs && s.db.EntryIsFull() || !s.hasTurn(first) {
 		return nil
 	}

@@ -40,8 +40,11 @@ type acceptance struct {
 	inSnapshot bool // true if the snapshot already contains the first difference
 	shifted    bool // true if the replay has had another offset than a stamp
 
-	mu     sync.Mutex // guards tables, to which SQL in the background adds
+	mu     sync.Mutex // guards the following fields, which SQL in the background also sets
 	tables map[string]bool
+	// refusedStep is true if the replay has refused a request within a transaction. The log does not tell whether
+	// the cluster has refused it too.
+	refusedStep bool
 }
 
 // acceptable returns the acceptance of err, or nil unless err is a stamp that does not match.
@@ -66,7 +69,8 @@ func (r *restore) accept(a *acceptance) error {
 	r.probing = true
 	// The next replay reports any error of the source, if it gets that far.
 	_ = r.play(replay.New(&scheduleReader{restore: r, found: a}))
-	r.accepted, r.sql.OnWrite = a, a.noteTable
+	r.accepted = a
+	r.sql.OnWrite, r.sql.OnRefusedStep = a.noteTable, a.noteRefusedStep
 	r.cutIndex, r.cutRequests = 0, 0
 	return errors.Join(r.ctx.Err(), r.Close())
 }
@@ -101,10 +105,23 @@ func (a *acceptance) noteTable(name string) {
 	a.tables[name] = true
 }
 
+func (a *acceptance) noteRefusedStep() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refusedStep = true
+}
+
+func (a *acceptance) hasRefusedStep() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.refusedStep
+}
+
 func (a *acceptance) forgetTables() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.tables)
+	a.refusedStep = false
 }
 
 // differences returns nil unless the replay has continued past a mismatch.
@@ -115,7 +132,7 @@ func (r *restore) differences() (*Differences, error) {
 	}
 	otherOutcomes := a.shifted || r.audit.Unpredicted
 	// A request that fails only in the replay does not reveal the tables of its remaining statements.
-	if (otherOutcomes || a.inSnapshot) && r.SQL().FileBytes() > 0 {
+	if (otherOutcomes || a.inSnapshot || a.hasRefusedStep()) && r.SQL().FileBytes() > 0 {
 		all, err := tableNames(r.ctx, r.FSM)
 		if err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,22 +35,35 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 	return m.FSM.Apply(index, term, bytes.ReplaceAll(entry, []byte("good"), []byte("evil")))
 }
 
+func statements(texts ...string) (e record.SQLExec) {
+	for _, sql := range texts {
+		e.Statements = append(e.Statements, record.SQLStatement{SQL: []byte(sql)})
+	}
+	return e
+}
+
 func execSQL(t *testing.T, n *node.Node, sql string) error {
-	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}, nil)
+	_, err := n.SQL.Exec(t.Context(), statements(sql), nil)
 	return err
+}
+
+// openFaulty opens a node with a faultyMachine and a continuous backup.
+func openFaulty(t *testing.T, shared *atomic.Int64) (n *node.Node, dir, backups string) {
+	dir, backups = t.TempDir(), t.TempDir()
+	n = nodetest.Open(t, func(cfg *nodetest.Settings) {
+		cfg.Dir, cfg.SQL.Open, cfg.SQL.RehearsalTime = dir, true, time.Minute
+		cfg.Backup.To.Name, cfg.Backup.Interval = backups, time.Hour
+		cfg.Machine = func(store *fsm.FSM) replication.StateMachine { return faultyMachine{store, shared} }
+	})
+	testenv.Eventually(t, "the first full backup is done", func() bool { return n.Backups.Progress().Index > 0 })
+	return n, dir, backups
 }
 
 // spoiledLog writes a log whose replay differs from offset 7 on. It returns the node's data directory, its
 // continuous backup, and the number of rows that it has added to the table kept.
 func spoiledLog(t *testing.T) (dir, backups string, kept int) {
-	dir, backups = t.TempDir(), t.TempDir()
 	var shared atomic.Int64
-	n := nodetest.Open(t, func(cfg *nodetest.Settings) {
-		cfg.Dir, cfg.SQL.Open, cfg.SQL.RehearsalTime = dir, true, time.Minute
-		cfg.Backup.To.Name, cfg.Backup.Interval = backups, time.Hour
-		cfg.Machine = func(store *fsm.FSM) replication.StateMachine { return faultyMachine{store, &shared} }
-	})
-	testenv.Eventually(t, "the first full backup is done", func() bool { return n.Backups.Progress().Index > 0 })
+	n, dir, backups := openFaulty(t, &shared)
 	mustExec := func(sql string) {
 		if err := execSQL(t, n, sql); err != nil {
 			t.Error(err)
@@ -119,5 +133,59 @@ func TestAcceptDifferences(t *testing.T) {
 				t.Errorf("the restore to offset %d reports %+v, %v", to, r, err)
 			}
 		}
+	}
+}
+
+// TestAcceptDifferencesInTransactions covers transactions whose requests have other outcomes in the replay.
+func TestAcceptDifferencesInTransactions(t *testing.T) {
+	t.Parallel()
+	const failsInReplay = "INSERT INTO r SELECT max(a) FROM t WHERE a = 'evil'"
+	must := func(t *testing.T, errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, transact := range map[string]func(*testing.T, *node.Node){
+		"only the replay gives the lock to the transaction": func(t *testing.T, n *node.Node) {
+			tx, _, err := n.SQL.Begin(t.Context(), nil, record.SQLDeferred, time.Minute, nil)
+			must(t, err)
+			_, _, err = tx.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT * FROM t")}, false)
+			must(t, err, execSQL(t, n, failsInReplay))
+			if _, err := tx.Exec(t.Context(), statements("INSERT INTO r VALUES(5)"), &node.Write{}); err == nil {
+				t.Fatal("an outdated transaction has written")
+			}
+			must(t, execSQL(t, n, "INSERT INTO kept VALUES(1)"))
+			_, err = tx.Rollback(t.Context(), &node.Write{})
+			must(t, err)
+		},
+		"only the replay refuses a request of the transaction": func(t *testing.T, n *node.Node) {
+			tx, _, err := n.SQL.Begin(t.Context(), nil, record.SQLImmediate, time.Minute, nil)
+			must(t, err)
+			_, first := tx.Exec(t.Context(), statements("INSERT INTO kept VALUES(1)"), &node.Write{})
+			_, second := tx.Exec(t.Context(), statements(failsInReplay, "INSERT INTO lost VALUES(1)"), &node.Write{})
+			_, err = tx.Commit(t.Context(), &node.Write{})
+			must(t, first, second, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, _, backups := openFaulty(t, new(atomic.Int64))
+			for _, table := range []string{"t", "r", "kept", "lost"} {
+				must(t, execSQL(t, n, "CREATE TABLE "+table+"(a NOT NULL)"))
+			}
+			must(t, execSQL(t, n, "INSERT INTO t VALUES('good')"))
+			transact(t, n)
+			must(t, execSQL(t, n, "INSERT INTO kept VALUES(2)"), n.Close(nodetest.Timeout(t)))
+
+			cfg := offline.Config{Dir: t.TempDir(), AcceptDifferences: true}
+			r, err := offline.Restore(t.Context(), cfg, archive.Target{Name: backups}, offline.RestorePoint{})
+			must(t, err)
+			c, err := offline.Inspect(t.Context(), offline.Config{Dir: t.TempDir()}, archive.Target{Name: cfg.Dir}, offline.RestorePoint{})
+			must(t, err)
+			if c.Tables["kept"] != 2 || !slices.Contains(r.Differences.Tables, "lost") {
+				t.Errorf("the restore has the rows %v, and reports %+v", c.Tables, r.Differences)
+			}
+		})
 	}
 }
