@@ -134,7 +134,7 @@ var floorPlan = map[string][]string{
 		"fsm", "fsm/record", "internal/fault", "internal/task", "node/archive", "node/host", "replication",
 		"replication/logpart",
 	},
-	"node/cluster": {"fsm", "internal/fault", "internal/task", "node/backup", "replication"},
+	"node/cluster": {"fsm", "internal/durable", "internal/fault", "internal/task", "node/backup", "replication"},
 	"node/host":    {"internal/durable", "internal/fault"},
 	"node/integrity": {
 		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",

@@ -243,8 +243,8 @@ var mutations = []mutation{
 		name:   "no-wait-index",
 		breaks: "a linearizable read waits until the node has applied what was committed",
 		file:   "replication/read/index.go",
-		old:    "err = x.cfg.Applied.Wait(ctx, at.Index)",
-		new:    "err = x.cfg.Applied.Wait(ctx, at.Index&0)",
+		old:    "x.cfg.Applied.Wait(ctx, p.index)",
+		new:    "x.cfg.Applied.Wait(ctx, p.index&0)",
 		by:     chaos("kill,pause"), says: stale,
 	},
 	{
