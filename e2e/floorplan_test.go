@@ -165,7 +165,8 @@ var floorPlan = map[string][]string{
 	},
 	"replication/election": {},
 	"replication/failover": {
-		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/peer",
+		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/machine",
+		"replication/peer", "replication/session",
 	},
 	"replication/failpoint": {},
 	"replication/identity":  {"replication/peer", "replication/storage"},

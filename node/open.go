@@ -192,6 +192,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		LogEnds:        b.store.LogEnds,
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
+		Rank:           cluster.Rank,
 		Settle:         b.settle,
 		StaleAfter:     h.StaleAfter,
 		Network: replication.Network{
@@ -210,7 +211,6 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Urgency:    reserve.UrgencyOf,
 			NearlyFull: b.disk.NeedsCleanup,
 			Full:       b.disk.Full,
-			ApplyWait:  b.store.SQL().WaitedForRoom,
 			FreeSpace:  b.disk.FreeSpace,
 		},
 		Retention: replication.Retention{

@@ -66,6 +66,9 @@ type Config struct {
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the
 	// limit is unknown.
 	MemoryLimit func() uint64
+	// Rank interprets the Cluster.Info of a voter for a leader that chooses a successor. It returns the voter's
+	// priority, and whether the voter should avoid the leadership. If Rank is nil, all voters rank equally.
+	Rank func(info []byte) (priority int, unfit bool)
 	// Settle is called on the leader before it chooses a read index, and may be nil. It lets the application commit
 	// entries that are overdue, so that the read includes them. It must return well within Timeouts.Probe.
 	Settle func(context.Context)
@@ -112,10 +115,6 @@ type Disk struct {
 	NearlyFull func() bool
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
-	// ApplyWait returns how long the state machine has been waiting for disk space. A long wait makes a
-	// leader transfer its leadership, as a stalled log write does. Nil means that the state machine never
-	// waits.
-	ApplyWait func() time.Duration
 	// FreeSpace returns how many bytes can still be written to a directory.
 	FreeSpace func(dir string) (uint64, error)
 }
@@ -143,8 +142,8 @@ func (c Config) withDefaults() Config {
 	if c.MemoryLimit == nil {
 		c.MemoryLimit = func() uint64 { return 0 }
 	}
-	if c.Disk.ApplyWait == nil {
-		c.Disk.ApplyWait = func() time.Duration { return 0 }
+	if c.Rank == nil {
+		c.Rank = func([]byte) (int, bool) { return 0, false }
 	}
 	c.Network.Bind = cmp.Or(c.Network.Bind, c.Network.Address)
 	return c

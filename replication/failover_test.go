@@ -305,21 +305,3 @@ func TestStalledDiskLosesTheLeadership(t *testing.T) {
 	close(moves)
 	c.sameTapes(2)
 }
-
-func TestLeaderThatWaitsForRoomHandsOver(t *testing.T) {
-	var full atomic.Value
-	tune := func(cfg *Config) {
-		cfg.Disk.ApplyWait = func() time.Duration {
-			if full.Load() == cfg.ID {
-				return time.Minute
-			}
-			return 0
-		}
-	}
-	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
-		c.found()
-		first := c.leader()
-		full.Store(first.id)
-		testenv.Eventually(t, "another leader", func() bool { return c.leader() != first })
-	})
-}

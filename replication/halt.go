@@ -162,7 +162,7 @@ func (h *Halter) serveHalted(_ context.Context, from string, _ struct{}) (struct
 		ctx, cancel := context.WithTimeout(h.tasks, h.r.cfg.Timeouts.Request)
 		defer cancel()
 		// A timeout is ignored, because a snapshot of an earlier state is better than no snapshot.
-		_ = h.r.machine.Applied.Wait(ctx, h.r.raft.CommitIndex())
+		_ = h.r.machine.Applied.Wait(ctx, h.r.raft.KnownCommit())
 		if err := h.r.Snapshots.Take(h.tasks); err != nil && h.tasks.Err() == nil && h.Err() == nil {
 			h.r.cfg.Logger.Error("cannot take the snapshot", "error", err)
 		}

@@ -39,6 +39,7 @@ func (r *Replica) serve() {
 		peer.MethodAdmin:            r.membersOnly(peer.ServeJSON(r.Members.ServeAdmin)),
 		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
 		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
+		peer.MethodLinks:            r.membersOnly(peer.ServeJSON(r.handover.ServeLinks)),
 		peer.MethodCopy:             r.membersOnly(peer.ServeJSON(r.Gossip.ServeCopy)),
 		peer.MethodHalted:           r.membersOnly(peer.ServeJSON(r.Halter.serveHalted)),
 		peer.MethodRebuild:          r.membersOnly(peer.ServeJSON(r.Halter.serveRebuild)),

@@ -138,6 +138,7 @@ func (r *Replica) takePart() error {
 	}
 	r.Snapshots.Start()
 	r.tasks.Go(r.monitor.Run)
+	r.tasks.Go(r.handover.Run)
 	r.tasks.Go(r.index.Run)
 	r.tasks.Go(func() { r.survivor.Run(r.tasks) })
 	r.tasks.Go(r.writer.Run)
@@ -226,7 +227,7 @@ func (r *Replica) wire(reroute task.Signal) {
 	cfg, log, applied := &r.cfg, r.cfg.Logger, &r.machine.Applied
 	r.raft = consensus.New(consensus.Config{
 		ID: cfg.ID, Storage: r.storage, Machine: r.machine, Port: r.port,
-		Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs,
+		Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs, LogBytes: cfg.Retention.LogBytes,
 		ClusterID: r.identity.Cluster, Confirmed: r.Self.Confirmed, DiskFull: cfg.Disk.Full,
 		OnLeaderChange: reroute.Notify,
 		Tasks:          r.tasks, Logger: log, Failpoint: cfg.Failpoint,
@@ -235,11 +236,11 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	elections := &failover.Config{
 		ID: cfg.ID, Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Timeouts: cfg.Timeouts,
-		Confirmed: r.Self.Confirmed, Tasks: r.tasks, Logger: log,
-		PendingWrite: func() time.Duration { return max(r.storage.Log.PendingWrite(), cfg.Disk.ApplyWait()) },
+		Machine: r.machine, Confirmed: r.Self.Confirmed, PendingWrite: r.storage.Log.PendingWrite,
+		Progress: r.progressOf, Tasks: r.tasks, Logger: log,
 	}
 	r.handover = failover.NewHandover(elections)
-	r.monitor = failover.NewMonitor(elections, r.handover)
+	r.monitor = failover.NewMonitor(elections)
 
 	members := &membership.Config{
 		Settings: cfg.Cluster, ID: cfg.ID, Address: r.port.Address(), Timeouts: cfg.Timeouts,
@@ -321,10 +322,6 @@ func (r *Replica) Leaderless() bool { return r.survivor.Leaderless() }
 // Leadership returns a channel that receives true when this node has become the leader, and false when it has lost
 // the leadership. Only the latest value is kept.
 func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() }
-
-// StepDown transfers the leadership if this node leads. A process should call it before it stops
-// serving, so that no write is refused.
-func (r *Replica) StepDown(ctx context.Context) error { return r.handover.StepDown(ctx) }
 
 // Resign demotes this node to a non-voter if it is a transient member of an elastic cluster, that is, a node that
 // is a member only while it runs. A process should call Resign before it stops. See membership.Joiner.Resign.

@@ -36,7 +36,7 @@ func (r *Replica) Status() Status {
 		Joining:      r.Self.Joining(),
 		Settled:      r.joiner.Settled(),
 		AppliedIndex: r.machine.Applied.Index(),
-		CommitIndex:  r.raft.CommitIndex(),
+		CommitIndex:  r.raft.KnownCommit(),
 		LastIndex:    r.raft.LastIndex(),
 	}
 	if c := r.identity.Cluster(); c.Known() {

@@ -80,7 +80,6 @@ type Store struct {
 	laneTime    time.Duration   // the running time of the background SQL that ended last
 	waiting     context.Context // canceled by StopWaiting
 	stopWaiting context.CancelFunc
-	noRoomSince atomic.Pointer[time.Time] // when apply began to wait for disk space, or nil
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 

@@ -109,27 +109,15 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 // node. It runs the transaction again without cost limits. If the disk is too full for that, it retries
 // with backoff.
 func (s *Store) overcomeExcess() error {
-	defer s.noRoomSince.Store(nil)
 	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
-		if pause > 0 {
-			s.noRoomSince.CompareAndSwap(nil, new(time.Now()))
-			if !task.Sleep(s.waiting, pause) {
-				return errStopped
-			}
+		if pause > 0 && !task.Sleep(s.waiting, pause) {
+			return errStopped
 		}
 		if err := s.rerunApproved(); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// WaitedForRoom returns how long apply has been waiting for disk space, or 0. It is safe for concurrent use.
-func (s *Store) WaitedForRoom() time.Duration {
-	if since := s.noRoomSince.Load(); since != nil {
-		return time.Since(*since)
-	}
-	return 0
 }
 
 // closeLane closes the lane, if there is one. It returns the session, if the lane was started.

@@ -2,31 +2,29 @@ package cluster
 
 import "context"
 
-// HandOver transfers the leadership to the most up-to-date voter that is reachable, has enough disk space
-// and has no damaged files. If there is no such voter, this node remains the leader.
-func (ms *Members) HandOver(ctx context.Context, reason string) {
-	ctx, cancel := ms.WithTimeout(ctx)
-	defer cancel()
-	var best string
-	var bestOffset uint64
-	for _, m := range ms.Poll(ctx) {
-		info := DecodeInfo(m.Info)
-		if m.ID == ms.self || !m.Voter || !m.Reachable || !info.canLead() {
-			continue
-		}
-		if best == "" || info.Offset > bestOffset {
-			best, bestOffset = m.ID, info.Offset
-		}
-	}
-	if best != "" {
-		ms.handOverTo(ctx, best, reason)
-	}
+// Rank returns the priority of the member that has reported the given encoded Info, and whether it should avoid the
+// leadership. It serves as replication.Config.Rank.
+func Rank(info []byte) (priority int, unfit bool) {
+	i := DecodeInfo(info)
+	return i.Priority, !i.canLead()
 }
 
-func (ms *Members) handOverTo(ctx context.Context, id, reason string) {
-	if err := ms.replica.Members.TransferLeadership(ctx, id); err != nil {
-		ms.log.Warn("cannot hand over leadership", "reason", reason, "to", id, "error", err)
-		return
+// HandOver transfers the leadership to the best voter that is up to date, reaches all members that this node
+// reaches, has enough disk space and has no damaged files. If there is no such voter, this node remains the leader.
+func (ms *Members) HandOver(ctx context.Context, reason string) { ms.handOver(ctx, nil, reason) }
+
+// handOver is like HandOver, but considers only the voters in among, unless among is empty. It returns the id of the
+// voter that it has asked to take over, or "".
+func (ms *Members) handOver(ctx context.Context, among []string, reason string) string {
+	ctx, cancel := ms.WithTimeout(ctx)
+	defer cancel()
+	to, err := ms.replica.HandOver(ctx, among)
+	switch {
+	case to == "":
+	case err != nil:
+		ms.log.Warn("cannot hand over leadership", "reason", reason, "to", to, "error", err)
+	default:
+		ms.log.Info("leadership handed over", "reason", reason, "to", to)
 	}
-	ms.log.Info("leadership handed over", "reason", reason, "to", id)
+	return to
 }

@@ -60,10 +60,9 @@ type contest struct {
 	contenders map[string]*contender
 }
 
-// winner returns the voter that should lead instead of this node, or "". applied is the leader's applied index
-// as of the previous poll. A voter counts as caught up if it has reached that index.
-func (c *contest) winner(members []replication.MemberStatus, applied uint64, now time.Time) (id string) {
-	highest := c.priority
+// winners returns the voters that should lead rather than this node. applied is the leader's applied index as of
+// the previous poll. A voter counts as caught up if it has reached that index.
+func (c *contest) winners(members []replication.MemberStatus, applied uint64, now time.Time) (ids []string) {
 	for _, m := range members {
 		if c.contenders[m.ID] == nil {
 			c.contenders[m.ID] = &contender{}
@@ -72,16 +71,18 @@ func (c *contest) winner(members []replication.MemberStatus, applied uint64, now
 		fit := m.Voter && m.Reachable && m.Applied >= applied && info.canLead() && info.MemoryLow == ""
 		// m.Start is zero if the member runs an older version. Such a member is never chosen, because it could
 		// not hand the leadership back.
-		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > highest {
-			id, highest = m.ID, info.Priority
+		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > c.priority {
+			ids = append(ids, m.ID)
 		}
 	}
-	if id != "" {
-		c.contenders[id].handovers++
-		c.contenders[id].handedOver = now
-		c.suspend()
-	}
-	return id
+	return ids
+}
+
+// handedOver records that the voter with the given id was asked to take over.
+func (c *contest) handedOver(id string, now time.Time) {
+	c.contenders[id].handovers++
+	c.contenders[id].handedOver = now
+	c.suspend()
 }
 
 // suspend restarts every voter's probation, the period for which the voter must be seen healthy before it may
@@ -104,9 +105,12 @@ func (ms *Members) FollowPriorities(ctx context.Context, priority int) {
 			c.suspend()
 			continue
 		}
-		id := c.winner(ms.Poll(ctx), applied, time.Now())
-		if id != "" && ms.Leads() && !ms.replica.Members.Appointed() {
-			ms.handOverTo(ctx, id, "higher CLUSTER_PRIORITY")
+		winners := c.winners(ms.Poll(ctx), applied, time.Now())
+		if len(winners) == 0 || !ms.Leads() || ms.replica.Members.Appointed() {
+			continue
+		}
+		if id := ms.handOver(ctx, winners, "higher CLUSTER_PRIORITY"); id != "" {
+			c.handedOver(id, time.Now())
 		}
 	}
 }

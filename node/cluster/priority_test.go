@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -13,17 +14,22 @@ func voter(id string, info Info) replication.MemberStatus {
 	return m
 }
 
-// handovers simulates polls for the duration d, and returns how often each member was chosen as the new
-// leader.
+// handovers simulates polls for the duration d, and returns how often each set of members was offered the
+// leadership.
 func handovers(d time.Duration, poll func(elapsed time.Duration) []replication.MemberStatus) map[string]int {
 	c, won, start := contest{contenders: map[string]*contender{}}, map[string]int{}, time.Now()
 	for elapsed := time.Duration(0); elapsed < d; elapsed += priorityInterval {
-		won[c.winner(poll(elapsed), 10, start.Add(elapsed))]++
+		now := start.Add(elapsed)
+		winners := c.winners(poll(elapsed), 10, now)
+		won[strings.Join(winners, " and ")]++
+		if len(winners) > 0 {
+			c.handedOver(winners[0], now)
+		}
 	}
 	return won
 }
 
-func TestHighestFitVoterWins(t *testing.T) {
+func TestFitVotersOfHigherPriorityWin(t *testing.T) {
 	for name, spoil := range map[string]func(*replication.MemberStatus){
 		"":            func(*replication.MemberStatus) {},
 		"no vote":     func(m *replication.MemberStatus) { m.Voter = false },
@@ -37,7 +43,7 @@ func TestHighestFitVoterWins(t *testing.T) {
 		spoil(&members[1])
 		want := "second"
 		if name == "" {
-			want = "best"
+			want = "best and second"
 		}
 		won := handovers(20*time.Second, func(time.Duration) []replication.MemberStatus { return members })
 		if won[want] != 1 || len(won) != 2 {

@@ -6,7 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
 // Campaign starts an election with this node as the candidate, in a term greater than the given term. It
@@ -19,17 +20,54 @@ func (r *Raft) Campaign(term uint64) {
 	r.injectSoon(&raft.TimeoutNowRequest{RPCHeader: anonymous()})
 }
 
-// Transfer transfers the leadership to the given voter, once that voter has caught up.
-func (r *Raft) Transfer(ctx context.Context, to peer.Member) error {
-	transfer := r.core.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Address))
-	return r.core.await(ctx, transfer.Error)
+// Transfer transfers the leadership to the voter with the given id, once that voter has caught up.
+func (r *Raft) Transfer(ctx context.Context, id string) error {
+	return r.core.await(ctx, r.core.LeadershipTransferToServer(raft.ServerID(id), r.addressOf(id)).Error)
 }
 
-// ForceTransfer asks the given voter to start an election. Unlike Transfer it bypasses raft's main loop, so
-// it works even while the main loop is blocked on the disk.
-func (r *Raft) ForceTransfer(to peer.Member) error {
+// ForceTransfer asks the voter with the given id to start an election. Unlike Transfer it bypasses raft's main loop,
+// so it works even while the main loop is blocked.
+func (r *Raft) ForceTransfer(id string) error {
 	req := &raft.TimeoutNowRequest{RPCHeader: anonymous()}
-	return r.transport.TimeoutNow(raft.ServerID(to.ID), raft.ServerAddress(to.Address), req, &raft.TimeoutNowResponse{})
+	return r.transport.TimeoutNow(raft.ServerID(id), r.addressOf(id), req, &raft.TimeoutNowResponse{})
+}
+
+// Relay sends the voter with the given id the entries that follow its last entry, so that it can win this node's
+// vote. It sends one message of limited size, and reports whether the voter has stored it.
+//
+// The message bears the term of its last entry. The leader of that term had the same log up to that entry, so the
+// message is one that this leader could have sent, and that the network could have delayed. Like such a message, it
+// is refused by a voter that has entered a later term.
+func (r *Raft) Relay(id string, last session.Position) bool {
+	req := &raft.AppendEntriesRequest{RPCHeader: anonymous(), PrevLogEntry: last.Index, PrevLogTerm: last.Term}
+	// A new leader could replace entries while they are being read, but only after it has raised the term.
+	term := r.CurrentTerm()
+	if previous := r.readEntry(last.Index); previous == nil || previous.Term != last.Term {
+		return false
+	}
+	for bytes := 0; len(req.Entries) < ReadEntries && bytes < maxRelayBytes; {
+		e := r.readEntry(last.Index + 1 + uint64(len(req.Entries)))
+		if e == nil || storage.IsPlaceholder(e) {
+			break
+		}
+		req.Entries, req.Term = append(req.Entries, e), e.Term
+		bytes += len(e.Data)
+	}
+	if req.Term != term || r.CurrentTerm() != term {
+		return false
+	}
+	var resp raft.AppendEntriesResponse
+	err := r.transport.NetworkTransport.AppendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
+	return err == nil && resp.Success
+}
+
+// maxRelayBytes is the size at which Relay stops adding entries to its message.
+const maxRelayBytes = 4 << 20
+
+// addressOf returns the address of the member with the given id, or "" if there is no such member.
+func (r *Raft) addressOf(id string) raft.ServerAddress {
+	s, _ := r.Roster.Lookup(id)
+	return raft.ServerAddress(r.Roster.Member(s).Address)
 }
 
 // VoteRequests returns a channel that receives the RequestVote messages that reach this node, until stop is called.

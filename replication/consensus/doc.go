@@ -5,8 +5,9 @@
 //	snapshot.go    taking snapshots
 //	leadership.go  tracking the leader, and committing the first entry of a term
 //	roster.go      the configuration, and where its members are reached
-//	campaign.go    starting elections early, and keeping unconfirmed nodes from voting
+//	campaign.go    starting elections early, passing on a log, and keeping unconfirmed nodes from voting
 //	commit.go      propagating the commit index sooner than raft would
+//	applyqueue.go  keeping a follower responsive while it is slow to apply entries
 //	transport.go   filtering and adjusting raft's messages
 //	install.go     receiving snapshots
 //	newcomer.go    sending a current snapshot to a member without data
@@ -59,4 +60,6 @@
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
 //  15. A leader that has a snapshot reads the first entry only in order to send it, and sends the snapshot if the
 //     entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
+//  16. The main loop blocks once 128 batches of at most MaxAppendEntries committed entries wait for the state machine
+//     (applyqueue.go; TestReplayingFollowerDoesNotLead).
 package consensus

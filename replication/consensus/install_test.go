@@ -16,9 +16,10 @@ func TestSnapshotOvertakenByCompaction(t *testing.T) {
 	var applied atomic.Uint64
 	tr := &transport{
 		ctx: t.Context(), consumer: make(chan raft.RPC), stall: time.Hour,
-		applied:   applied.Load,
-		compacted: func(i uint64) bool { return i <= applied.Load() },
-		expect:    func(*raft.InstallSnapshotRequest) { t.Error("the snapshot is installed") },
+		applied:     applied.Load,
+		limitCommit: func(*raft.AppendEntriesRequest) {},
+		compacted:   func(i uint64) bool { return i <= applied.Load() },
+		expect:      func(*raft.InstallSnapshotRequest) { t.Error("the snapshot is installed") },
 	}
 	go func() {
 		for rpc := range tr.consumer {

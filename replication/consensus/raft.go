@@ -45,6 +45,7 @@ type Config struct {
 	Port         *peer.Port
 	Timeouts     Timeouts
 	TrailingLogs uint64 // the maximum number of entries to keep before a snapshot's index
+	LogBytes     uint64 // the size limit of the log
 
 	ClusterID      func() peer.ClusterID // returns the cluster id, or zero if it is not known yet
 	Confirmed      func() bool           // reports whether this node may take part in elections
@@ -74,6 +75,7 @@ type Raft struct {
 	core      *core
 	transport *transport
 	commits   *commits
+	queue     *applyQueue
 	started   atomic.Bool
 }
 
@@ -94,6 +96,10 @@ func New(cfg Config) *Raft {
 		core: c, ctx: cfg.Tasks, log: cfg.Logger, clusterID: cfg.ClusterID, onChange: cfg.OnLeaderChange,
 		changed: make(chan struct{}), gained: make(chan bool, 1),
 	}
+	r.queue = &applyQueue{
+		machine: cfg.Machine, committed: r.CommitIndex,
+		logFull: func() bool { return cfg.Storage.LogBytes() > cfg.LogBytes },
+	}
 	r.transport = &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:                cfg.Port.StreamLayer(),
@@ -110,6 +116,7 @@ func New(cfg Config) *Raft {
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
 		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,
+		limitCommit: r.queue.limitCommit,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,

@@ -33,6 +33,7 @@ const maxPool = 4
 //     serve reads after a restart.
 //   - Entries that were applied and then compacted pass the consistency check of AppendEntries as if they were
 //     still in the log. See also install.go.
+//   - A follower that is slow to apply entries still stores entries and votes (applyqueue.go).
 //   - Messages have a size that suits the link (catchup.go), and a snapshot that makes no progress is aborted.
 type transport struct {
 	*raft.NetworkTransport
@@ -58,7 +59,8 @@ type transport struct {
 	// endCandidacy turns a candidate back into a follower. It is called before a TimeoutNow message is passed to
 	// raft, because a candidate would ignore that message.
 	endCandidacy    func()
-	prepareSnapshot func(raft.ServerID) // see Raft.prepareSnapshot
+	prepareSnapshot func(raft.ServerID)              // see Raft.prepareSnapshot
+	limitCommit     func(*raft.AppendEntriesRequest) // see applyQueue.limitCommit
 }
 
 // EncodePeer implements raft.Transport. Raft stores the result to remember which candidate it voted for.
@@ -159,6 +161,7 @@ func needsRoom(command any) bool {
 func (t *transport) inject(ctx context.Context, rpc raft.RPC) bool {
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		clampCommit(entries)
+		t.limitCommit(entries)
 		t.skipApplied(entries)
 	}
 	select {

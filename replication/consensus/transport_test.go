@@ -48,6 +48,7 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 			compacted:    func(uint64) bool { return false },
 			expect:       func(*raft.InstallSnapshotRequest) {},
 			endCandidacy: func() {},
+			limitCommit:  func(*raft.AppendEntriesRequest) {},
 		}
 		go tr.filterIncoming()
 		t.Cleanup(func() { _, _ = inner.Close(), p.Close() })

@@ -1,6 +1,6 @@
 // Package election decides, from what the voters report, whether an election is needed and which node
-// should be the candidate. It uses neither a clock nor the network. Its test cases are the scripts in
-// testdata.
+// should be the candidate (election.go), and which voter should succeed a leader that hands over (successor.go). It
+// uses neither a clock nor the network. Its test cases are the scripts in testdata.
 package election
 
 import (
@@ -23,7 +23,7 @@ type View struct {
 	Leaderless bool   `json:"orphan"`   // whether the node sees no live leader
 	LastIndex  uint64 `json:"index"`    // index of the node's last log entry
 	LastTerm   uint64 `json:"last_term"`
-	Stalled    bool   `json:"stalled"` // whether the node has been waiting too long for its disk
+	Stalled    bool   `json:"stalled"` // whether the node is stuck on its disk, or in applying entries
 	// Distance is the node's round-trip time to a majority, on the logarithmic scale of the function Distance. It
 	// is zero for nodes of version 0.4, which do not send it.
 	Distance int `json:"distance,omitempty"`
@@ -46,17 +46,26 @@ func compareDistance(a, b View) int {
 }
 
 // compare orders possible candidates, best first. The node with the most up-to-date log comes first, because a
-// voter refuses a candidate whose log is behind its own. Ties go to a node that is already a candidate, then to the
-// node with the shortest round trip to a majority, then to the lowest id.
+// voter refuses a candidate whose log is behind its own. Ties go to a node that is not stalled, then to a node that
+// is already a candidate, then to the node with the shortest round trip to a majority, then to the lowest id.
 func compare(a, b View) int {
-	rank := func(v View) int {
-		if v.Standing {
-			return 0
-		}
-		return 1
+	return cmp.Or(compareLogs(a, b), trueFirst(!a.Stalled, !b.Stalled), trueFirst(a.Standing, b.Standing),
+		compareDistance(a, b), cmp.Compare(a.ID, b.ID))
+}
+
+// compareLogs orders a and b by their logs, the more up-to-date log first.
+func compareLogs(a, b View) int {
+	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex))
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
 	}
-	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex),
-		cmp.Compare(rank(a), rank(b)), compareDistance(a, b), cmp.Compare(a.ID, b.ID))
+	return 1
 }
 
 // Watch detects a leader that has gone silent. It counts calls of Check instead of measuring time, so that
@@ -135,42 +144,34 @@ func (s *Survey) Agreed() bool { return !s.led && len(s.leaderless)+1 >= Majorit
 // Turn returns the caller's place in the order of candidates: the number of voters that see no leader and are
 // better candidates than the caller. mine is the caller's own view. term is the highest term among the caller and
 // all voters that see no leader.
+//
+// Version 0.5 orders candidates without regard to stalls, and may wait for a stalled caller. Such a caller therefore
+// counts a better candidate that is not stalled as if it were all voters.
 func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	term = mine.Term
 	for _, v := range s.leaderless {
 		term = max(term, v.Term)
-		if compare(v, mine) < 0 {
+		switch {
+		case compare(v, mine) >= 0:
+		case mine.Stalled && !v.Stalled:
+			turn += s.voters
+		default:
 			turn++
 		}
 	}
 	return turn, term
 }
 
-// Successors returns the nodes to which the leader can transfer its leadership, best first. voters is the
-// total number of voters, and answers holds the views of the other voters. The result is empty if another
-// node already leads, or if the leader and the eligible nodes do not form a quorum.
-func Successors(voters int, answers []View) []View {
-	if slices.ContainsFunc(answers, func(v View) bool { return v.Leads }) {
-		return nil
+// Substitute returns the best candidate that is not stalled, if the caller is stalled and that candidate lacks some
+// of the caller's entries. mine is the caller's own view.
+func (s *Survey) Substitute(mine View) (_ View, ok bool) {
+	able := slices.DeleteFunc(slices.Clone(s.leaderless), func(v View) bool { return v.Stalled })
+	if !mine.Stalled || len(able) == 0 {
+		return View{}, false
 	}
-	eligible := slices.DeleteFunc(slices.Clone(answers), func(v View) bool { return !v.Confirmed || v.Stalled })
-	if len(eligible)+1 < Majority(voters) {
-		return nil
-	}
-	slices.SortFunc(eligible, compare)
-	// The leader brings its successor up to date before the transfer, so among the nodes that lag by only a
-	// few entries, prefer the nearest.
-	current := 0
-	for current < len(eligible) && eligible[current].LastIndex+fewEntries >= eligible[0].LastIndex {
-		current++
-	}
-	slices.SortStableFunc(eligible[:current], compareDistance)
-	return eligible
+	best := slices.MinFunc(able, compare)
+	return best, compareLogs(mine, best) < 0
 }
-
-// fewEntries is the lag, in entries, up to which a follower still counts as up to date when a successor is
-// chosen.
-const fewEntries = 16
 
 // FirstPause is the initial backoff: the time that an election is given to finish before another election may
 // start.

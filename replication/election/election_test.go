@@ -46,15 +46,15 @@ func TestScripts(t *testing.T) {
 }
 
 // viewOf reads a line such as "n1 log 7@2 term 3 sees nobody".
-func viewOf(t *testing.T, line string) (v View, up bool) {
+func viewOf(t *testing.T, line string) (v Report, up bool) {
 	t.Helper()
 	words := strings.Fields(line)
-	v = View{ID: words[0], Confirmed: true, LastTerm: 1, Term: 1}
+	v = Report{View: View{ID: words[0], Confirmed: true, LastTerm: 1, Term: 1}, Voter: true}
 	for i := 1; i < len(words); i++ {
 		var err error
 		switch words[i] {
 		case "down":
-			return View{ID: v.ID}, false
+			return Report{}, false
 		case "log":
 			i++
 			_, err = fmt.Sscanf(words[i], "%d@%d", &v.LastIndex, &v.LastTerm)
@@ -72,6 +72,19 @@ func viewOf(t *testing.T, line string) (v View, up bool) {
 			v.Confirmed = false
 		case "stalled":
 			v.Stalled = true
+		case "applied":
+			i++
+			_, err = fmt.Sscan(words[i], &v.Applied)
+		case "priority":
+			i++
+			_, err = fmt.Sscan(words[i], &v.Priority)
+		case "misses":
+			i++
+			v.Misses = append(v.Misses, words[i])
+		case "unfit":
+			v.Unfit = true
+		case "non-voter":
+			v.Voter = false
 		default:
 			err = fmt.Errorf("what is %q", words[i])
 		}
@@ -94,12 +107,15 @@ func stand(t *testing.T, lines []string) string {
 		s := NewSurvey(len(lines), mine.Term)
 		for j, other := range lines {
 			if v, up := viewOf(t, other); i != j && up {
-				s.Add(v)
+				s.Add(v.View)
 			}
 		}
-		turn, term := s.Turn(mine)
+		turn, term := s.Turn(mine.View)
+		other, relays := s.Substitute(mine.View)
 		switch {
 		case !s.Agreed():
+		case relays:
+			turns = append(turns, fmt.Sprintf("%s sends its log to %s", mine.ID, other.ID))
 		case turn == 0:
 			turns = append([]string{fmt.Sprintf("%s stands above term %d", mine.ID, term)}, turns...)
 		default:
@@ -115,14 +131,24 @@ func stand(t *testing.T, lines []string) string {
 // handOver runs a case of handover.txt, whose first line describes the leader. It returns the leader's
 // possible successors, best first.
 func handOver(t *testing.T, lines []string) string {
-	var answers []View
+	choice := Choice{Accept: Lags}
+	if flaw, ok := strings.CutPrefix(lines[len(lines)-1], "accept "); ok {
+		choice.Accept = map[string]Flaw{"nothing": Flawless, "unfit": Unfit, "cuts": CutsOff}[flaw]
+		lines = lines[:len(lines)-1]
+	}
+	leader, _ := viewOf(t, lines[0])
+	s := Succession{Leader: leader.ID, Voters: len(lines), Applied: leader.Applied}
 	for _, line := range lines[1:] {
-		if v, up := viewOf(t, line); up {
-			answers = append(answers, v)
+		v, up := viewOf(t, line)
+		if up {
+			s.Reports = append(s.Reports, v)
+		}
+		if up && !v.Voter {
+			s.Voters--
 		}
 	}
 	names := []string{}
-	for _, v := range Successors(len(lines), answers) {
+	for _, v := range s.Successors(choice) {
 		names = append(names, v.ID)
 	}
 	if len(names) == 0 {

@@ -1,52 +1,48 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/election"
-	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 const (
-	// stallThreshold is how long a write to the log may take before the disk counts as stalled. A node with a
-	// stalled disk is not chosen as the leader's successor.
-	stallThreshold = 500 * time.Millisecond
-	// successorTimeout is how long the leader waits for the other voters to report whether they could take over. It
-	// suits a local network, and is extended according to the measured round-trip time.
-	successorTimeout = 250 * time.Millisecond
+	// stallPeriod is the interval at which a leader checks that it stores and applies entries.
+	stallPeriod = 250 * time.Millisecond
+	// applyPatience is how long a leader may need to apply the entries that another voter has applied already.
+	applyPatience = time.Second
 )
 
 // Handover transfers this node's leadership to another voter, so that no failover is needed. Raft would
-// pick the node with the longest log even if that node is down, so Handover first asks the voters which of
-// them could lead. It is safe for concurrent use.
+// pick the node with the longest log even if that node is down, so Handover first asks the members which of
+// them could lead (inquiry.go). It is safe for concurrent use.
 type Handover struct{ cfg *Config }
 
 // NewHandover returns a Handover.
 func NewHandover(cfg *Config) *Handover { return &Handover{cfg} }
 
-// To transfers the leadership to the voter with the given id, or to the best successor if the id is empty.
-// After an error this node is still the leader.
-func (h *Handover) To(ctx context.Context, to string) error {
-	var last error = errors.New("it does not answer, or is not ready to lead")
-	for _, next := range h.successors(ctx) {
-		if to != "" && next.ID != to {
-			continue
-		}
-		last = h.cfg.Raft.Transfer(ctx, next)
-		if last == nil || h.cfg.Raft.State() != raft.Leader {
-			return nil
+// To transfers the leadership to the best successor that choice allows. It returns the id of the last voter that it
+// has asked to take over, or "" if no voter was eligible. After an error this node is still the leader.
+func (h *Handover) To(ctx context.Context, choice election.Choice) (asked string, err error) {
+	err = errors.New("it does not answer, is not ready to lead, or does not reach all members")
+	for _, next := range h.inquire(ctx, h.cfg.Machine.Applied.Index()).Successors(choice) {
+		asked = next.ID
+		err = h.cfg.Raft.Transfer(ctx, next.ID)
+		if err == nil || h.cfg.Raft.State() != raft.Leader {
+			return asked, nil
 		}
 	}
-	if to == "" {
-		to = "another voter"
-	}
-	return fault.New(fault.NoLeader, "leadership was not handed to %s: %v", to, last)
+	to := cmp.Or(strings.Join(choice.Among, " or "), "another voter")
+	return asked, fault.New(fault.NoLeader, "leadership was not handed to %s: %v", to, err)
 }
 
 // StepDown transfers leadership if this node leads, and waits until the new leader is
@@ -57,7 +53,7 @@ func (h *Handover) StepDown(ctx context.Context) error {
 	}
 	for {
 		if h.cfg.Raft.State() == raft.Leader { // This node leads again if its successor was not elected.
-			if err := h.To(ctx, ""); err != nil {
+			if _, err := h.To(ctx, election.Choice{Accept: election.Lags}); err != nil {
 				return err
 			}
 		}
@@ -71,41 +67,57 @@ func (h *Handover) StepDown(ctx context.Context) error {
 	}
 }
 
-// ifDiskStalled transfers the leadership if this node leads and its disk has been stalled for too long. Such a
-// leader still sends heartbeats, so no other node would start an election. The transfer bypasses raft's main loop,
-// which is blocked on the disk. ifDiskStalled returns the time of the latest attempt to transfer the leadership,
-// which the caller passes to the next call as "last".
-func (h *Handover) ifDiskStalled(last time.Time) time.Time {
-	stalled, limit := h.cfg.PendingWrite(), h.cfg.Timeouts.Heartbeat*3/2
-	if h.cfg.Raft.State() != raft.Leader || stalled < limit || time.Since(last) < limit {
-		return last
+// Run transfers the leadership whenever this node leads, but cannot store or apply entries. Such a leader still
+// sends heartbeats, so no other node would start an election. Run returns when Config.Tasks ends.
+func (h *Handover) Run() {
+	applied, diskPatience := &h.cfg.Machine.Applied, h.cfg.Timeouts.Heartbeat*3/2
+	for {
+		committed := h.cfg.Raft.CommitIndex()
+		if !task.Sleep(h.cfg.Tasks, stallPeriod) {
+			return
+		}
+		switch {
+		case h.cfg.Raft.State() != raft.Leader || len(h.cfg.Roster.Voters()) < 2:
+		case h.cfg.PendingWrite() >= diskPatience:
+			h.force(h.rescuers(applied.Index()), "the disk has stalled")
+		case applied.Index() < committed:
+			// Only a voter that is ahead is of use. If all voters are busy with the same entries, the leader stays.
+			ahead := h.rescuers(applied.Index() + 1)
+			if len(ahead) > 0 && !h.catchesUp(ahead[0].Applied) {
+				h.force(ahead, "this node is behind in applying entries")
+			}
+		}
 	}
-	for _, next := range h.successors(h.cfg.Tasks) {
-		h.cfg.Logger.Warn("the disk has stalled: handing over leadership", "for", stalled, "to", next.ID)
-		err := h.cfg.Raft.ForceTransfer(next)
+}
+
+// rescuers returns the voters that could take over from this stalled leader, best first. They have applied the
+// entry at index applied, and have all of this node's entries, without which they would lose the election.
+func (h *Handover) rescuers(applied uint64) []election.Report {
+	all := h.inquire(h.cfg.Tasks, applied).Successors(election.Choice{Accept: election.CutsOff})
+	last := h.cfg.Raft.LastIndex()
+	return slices.DeleteFunc(all, func(r election.Report) bool { return r.LastIndex < last })
+}
+
+// catchesUp reports whether this node applies the entry at index within applyPatience.
+func (h *Handover) catchesUp(index uint64) bool {
+	ctx, cancel := context.WithTimeout(h.cfg.Tasks, applyPatience)
+	defer cancel()
+	return h.cfg.Machine.Applied.Wait(ctx, index) == nil
+}
+
+// force tells the first of successors that can be reached to start an election, and gives that election time to
+// finish. It bypasses raft's main loop, which may be blocked.
+func (h *Handover) force(successors []election.Report, reason string) {
+	for _, next := range successors {
+		if h.cfg.Raft.State() != raft.Leader || h.cfg.Tasks.Err() != nil {
+			return
+		}
+		h.cfg.Logger.Warn(reason+": handing over leadership", "to", next.ID)
+		err := h.cfg.Raft.ForceTransfer(next.ID)
 		if err == nil {
-			break
+			task.Sleep(h.cfg.Tasks, h.cfg.Timeouts.Heartbeat*3/2)
+			return
 		}
 		h.cfg.Logger.Warn("leadership could not be handed over", "to", next.ID, "error", err)
 	}
-	return time.Now()
-}
-
-// successors returns the voters that could lead, the best first.
-func (h *Handover) successors(ctx context.Context) (candidates []peer.Member) {
-	_, farthest := h.cfg.Raft.VoterRoundTrips()
-	ctx, cancel := context.WithTimeout(ctx, successorTimeout+peer.CallTrips*farthest)
-	defer cancel()
-	voters := h.cfg.Roster.Voters()
-	others := slices.DeleteFunc(slices.Clone(voters), func(m peer.Member) bool { return m.ID == h.cfg.ID })
-	answers := h.cfg.ask(ctx, others, Query{})
-	views := make([]election.View, len(others))
-	for i := range views {
-		views[i] = <-answers
-	}
-	for _, v := range election.Successors(len(voters), views) {
-		i := slices.IndexFunc(voters, func(m peer.Member) bool { return m.ID == v.ID })
-		candidates = append(candidates, voters[i])
-	}
-	return candidates
 }

@@ -1,5 +1,5 @@
 // Package failover replaces a leader that has failed (monitor.go, survey.go), or that wants to give up its
-// leadership (handover.go).
+// leadership or cannot apply entries (handover.go, inquiry.go).
 //
 // An election stops all writers for a moment, so a brief disk stall should not cause an election. Raft's own
 // timeouts are therefore long, and each node instead looks for one of these signs that there is no leader:
@@ -15,6 +15,7 @@
 package failover
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -26,7 +27,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
+	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
 )
 
 // Config holds the settings and dependencies that Monitor and Handover share.
@@ -35,11 +38,14 @@ type Config struct {
 	Raft       *consensus.Raft
 	Roster     *consensus.Roster
 	Leadership *consensus.Leadership
+	Machine    *machine.Machine
 	Port       *peer.Port
 	Timeouts   consensus.Timeouts
 
 	Confirmed    func() bool          // reports whether this node may take part in elections
-	PendingWrite func() time.Duration // returns how long a log write or apply has been waiting for the disk
+	PendingWrite func() time.Duration // returns how long a log write has been waiting for the disk
+	// Progress asks another member for its status.
+	Progress func(context.Context, peer.Member) (Progress, error)
 
 	Tasks  *task.Group
 	Logger *slog.Logger
@@ -63,8 +69,7 @@ const (
 // failed. The Monitor decides only when an election begins and leaves the voting to raft, so a wrong decision can
 // cause a delay but cannot violate safety. Its methods are safe for concurrent use.
 type Monitor struct {
-	cfg      *Config
-	handover *Handover
+	cfg *Config
 
 	silent    atomic.Uint64 // the term whose leader has gone silent, or 0
 	pinging   atomic.Bool   // whether a ping to the leader is in flight
@@ -74,8 +79,8 @@ type Monitor struct {
 }
 
 // NewMonitor returns a Monitor, which does nothing until Run.
-func NewMonitor(cfg *Config, handover *Handover) *Monitor {
-	return &Monitor{cfg: cfg, handover: handover, suspected: task.NewSignal(), eligible: task.NewSignal()}
+func NewMonitor(cfg *Config) *Monitor {
+	return &Monitor{cfg: cfg, suspected: task.NewSignal(), eligible: task.NewSignal()}
 }
 
 // ConnectionEnded must be called whenever a connection with the given node ends. It does not block.
@@ -104,10 +109,8 @@ func (m *Monitor) Run() {
 	defer tick.Stop()
 
 	backoff := election.Backoff{Longest: m.cfg.Timeouts.Heartbeat}
-	suspected := false // whether the leader's process may have exited
-	// heard is the time of the leader's last message. handedOver is the time of the last leadership
-	// transfer that a stalled disk caused.
-	var heard, handedOver time.Time
+	suspected := false  // whether the leader's process may have exited
+	var heard time.Time // the time of the leader's last message
 	for {
 		select {
 		case <-m.cfg.Tasks.Done():
@@ -124,7 +127,6 @@ func (m *Monitor) Run() {
 			backoff.Reset(m.cfg.Raft.CurrentTerm())
 		case <-tick.C:
 			heard = m.watchSilence(&watch, heard)
-			handedOver = m.handover.ifDiskStalled(handedOver)
 		}
 		if m.CanStand() {
 			suspected = m.checkLeader(&backoff, suspected)
@@ -158,14 +160,19 @@ func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time
 	return last
 }
 
-// ping reports whether leader answers a call whose handler does not access the disk. An error reply counts as an
-// answer.
+// ping reports whether leader answers in time.
 func (m *Monitor) ping(leader peer.Member) bool {
 	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
 	ctx, stop := m.cfg.Leadership.While(ctx, leader)
 	defer stop()
-	_, err := m.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Control, peer.MethodTerm, nil)
+	return m.cfg.answers(ctx, leader)
+}
+
+// answers reports whether member answers a call whose handler does not access the disk. An error reply counts as an
+// answer.
+func (c *Config) answers(ctx context.Context, member peer.Member) bool {
+	_, err := c.Port.Call(ctx, member.Address, member.ID, peer.Control, peer.MethodTerm, nil)
 	var refused *fault.Error
 	return err == nil || errors.As(err, &refused)
 }
@@ -209,7 +216,15 @@ func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 		}
 		// Use a fresh view of this node, because more entries may have arrived. With a stale view, two nodes could
 		// each regard the other as the better candidate, and both would wait.
-		if turn, term = s.Turn(m.View()); waited >= 2*turn {
+		mine := m.View()
+		if other, ok := s.Substitute(mine); ok {
+			// This node would win, but could not serve as the leader. The other voter can win once it has the same log.
+			if m.cfg.Raft.Relay(other.ID, session.Position{Index: other.LastIndex, Term: other.LastTerm}) {
+				waited = -1
+				continue
+			}
+		}
+		if turn, term = s.Turn(mine); waited >= 2*turn {
 			break
 		}
 		majority, _ := m.cfg.Raft.VoterRoundTrips()

@@ -32,8 +32,22 @@ func (m *Monitor) View() election.View {
 		Leads: state == raft.Leader, Standing: state == raft.Candidate,
 		Leaderless: state != raft.Leader && (!known || m.silent.Load() == term),
 		LastIndex:  last.Index, LastTerm: last.Term,
-		Stalled: m.cfg.PendingWrite() > stallThreshold, Distance: election.Distance(majority),
+		Stalled: m.stalled(), Distance: election.Distance(majority),
 	}
+}
+
+// A node counts as stalled if a write to its log or the applying of a batch of entries has lasted for stallThreshold,
+// or if its log holds more than longReplay entries that it has not applied.
+const (
+	stallThreshold = 500 * time.Millisecond
+	longReplay     = 1024
+)
+
+// stalled reports whether this node would be unable to serve writes if it became the leader now.
+func (m *Monitor) stalled() bool {
+	applying, _ := m.cfg.Machine.Busy()
+	return max(m.cfg.PendingWrite(), applying) > stallThreshold ||
+		m.cfg.Raft.LastIndex() > m.cfg.Machine.Applied.Index()+longReplay
 }
 
 // ServeView serves peer.MethodLeaderView.

@@ -89,6 +89,7 @@ type Machine struct {
 	restoreErr error        // the result of the last Restore
 	whole      atomic.Int32 // the number of RequireWhole calls that have not been released
 	started    atomic.Pointer[applyStart]
+	busySince  atomic.Pointer[time.Time] // when the running ApplyBatch or Restore began, or nil
 }
 
 // applyStart is when the machine began to apply an entry.
@@ -116,6 +117,15 @@ func (m *Machine) ApplyStart(index uint64) (time.Time, bool) {
 	return time.Time{}, false
 }
 
+// Busy returns how long the machine has been applying its current batch of entries, or restoring a snapshot. ok is
+// false if the machine is idle. Busy may be called from any goroutine.
+func (m *Machine) Busy() (d time.Duration, ok bool) {
+	if since := m.busySince.Load(); since != nil {
+		return time.Since(*since), true
+	}
+	return 0, false
+}
+
 // ErrFailed is the response to all entries after a fatal error.
 var ErrFailed = errors.New("replication: the state machine has failed")
 
@@ -131,6 +141,8 @@ func (m *Machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0
 
 // ApplyBatch implements raft.BatchingFSM. Each response is a Response or ErrFailed.
 func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
+	m.busySince.Store(new(time.Now()))
+	defer m.busySince.Store(nil)
 	responses := make([]any, len(logs))
 	m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforeApply, Entries: logs})
 	for i, l := range logs {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -55,6 +56,8 @@ func (m *Machine) WriteSnapshot(s raft.SnapshotStore, meta *raft.SnapshotMeta) (
 // Restore implements raft.FSM. Raft calls it at startup, and when the leader installs a snapshot on this
 // node. It refuses a snapshot that is older than the applied state.
 func (m *Machine) Restore(rc io.ReadCloser) error {
+	m.busySince.Store(new(time.Now()))
+	defer m.busySince.Store(nil)
 	m.restoreErr = m.restore(rc)
 	if m.restoreErr == nil {
 		m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.AfterRestore, Index: m.Applied.Index()})

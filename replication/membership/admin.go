@@ -311,7 +311,7 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	case id != a.cfg.ID:
 		return nil
 	}
-	if err := a.cfg.HandOver(ctx, ""); err != nil {
+	if _, err := a.cfg.HandOver(ctx, election.Choice{Accept: election.Lags}); err != nil {
 		return err
 	}
 	return consensus.ErrNotLeader
@@ -336,8 +336,12 @@ func (a *Admin) transfer(ctx context.Context, id string) error {
 		return nil
 	case id == "" && len(a.cfg.Roster.Voters()) < 2:
 		return fault.New(fault.InvalidArgument, "there is no other voter")
-	case id == "" || a.cfg.Roster.IsVoter(id):
-		return a.cfg.HandOver(ctx, id)
+	case id == "":
+		_, err := a.cfg.HandOver(ctx, election.Choice{Accept: election.Unfit})
+		return err
+	case a.cfg.Roster.IsVoter(id): // The operator's choice stands, unless the voter is stalled.
+		_, err := a.cfg.HandOver(ctx, election.Choice{Among: []string{id}, Accept: election.Lags})
+		return err
 	case a.cfg.Roster.IsMember(id):
 		return fault.New(fault.InvalidArgument, "%s has no vote", id)
 	}

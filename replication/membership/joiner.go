@@ -296,7 +296,8 @@ func (j *Joiner) rejoin() error {
 	if j.cfg.Raft.State() == raft.Leader {
 		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
 		defer cancel()
-		return cmp.Or(j.cfg.HandOver(ctx, ""), errors.New("this node has given up the leadership to join again"))
+		_, err := j.cfg.HandOver(ctx, election.Choice{Accept: election.Lags})
+		return cmp.Or(err, errors.New("this node has given up the leadership to join again"))
 	}
 	reply, err := j.join(true)
 	if err != nil {

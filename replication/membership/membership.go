@@ -29,6 +29,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -115,8 +116,8 @@ type Config struct {
 	LastStored func() uint64
 	// SnapshotTurn returns this node's Status.SnapshotTurn.
 	SnapshotTurn func() int32
-	// HandOver transfers the leadership to the given voter, or to the best successor if the id is empty.
-	HandOver func(ctx context.Context, to string) error
+	// HandOver transfers the leadership to the best successor that the choice allows.
+	HandOver func(context.Context, election.Choice) (asked string, err error)
 	// Halted returns an error once this node has halted, and nil until then.
 	Halted func() error
 	// OnConfirmed is called when this node becomes eligible for election.

@@ -67,6 +67,12 @@ func (a *Admin) List(ctx context.Context) []Status {
 	return all
 }
 
+// Ask returns Status.Applied and Status.Info of one member.
+func (a *Admin) Ask(ctx context.Context, m peer.Member) (applied uint64, info []byte, err error) {
+	in, err := a.askInfo(ctx, m)
+	return in.Applied, in.Info, err
+}
+
 func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 	if m.ID == a.cfg.ID {
 		return a.ServeInfo(ctx, m.ID, struct{}{})

@@ -38,6 +38,9 @@ const (
 	MethodRebuild  = 14 // asks a member that has halted or is stuck to replace its data
 	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
 	MethodCopyInfo = 16 // like MethodInfo, for a node that is still receiving its first snapshot
+
+	// Version 0.5 does not support MethodLinks.
+	MethodLinks = 17 // asks a member which other members it cannot reach
 )
 
 var errMalformed = errors.New("replication: malformed message")

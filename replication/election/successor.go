@@ -1,0 +1,88 @@
+package election
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Report is what a leader has learned about another member in order to choose a successor.
+type Report struct {
+	View
+	Voter    bool
+	Applied  uint64 // index of the last entry that the member has applied
+	Priority int
+	Unfit    bool     // whether the member should avoid the leadership, for example because its disk is low
+	Misses   []string // the ids of the members that this member cannot reach
+}
+
+// Flaw is a reason not to make a voter the leader. Greater values are worse.
+type Flaw int
+
+const (
+	// Flawless means that nothing speaks against the voter.
+	Flawless Flaw = iota
+	// Unfit means that Report.Unfit is set.
+	Unfit
+	// CutsOff means that the voter has no link to the leader, or to a member that the leader reaches.
+	CutsOff
+	// Lags means that the voter has yet to apply entries, which may take any length of time.
+	Lags
+)
+
+// Choice says which voters may succeed a leader.
+type Choice struct {
+	Among  []string // the ids of the voters to choose from; if it is empty, all voters are considered
+	Accept Flaw     // the worst flaw that a successor may have
+}
+
+// Succession is what a leader knows when it chooses a successor.
+type Succession struct {
+	Leader  string
+	Voters  int      // the number of voters, including the leader
+	Applied uint64   // the index that a voter must have applied in order not to lag
+	Reports []Report // the reports of all other members that the leader reaches
+}
+
+// Successors returns the voters to which the leader can transfer its leadership, best first: by their flaws, then
+// by priority, then by distance. A stalled voter is never among them. The result is empty if another node already
+// leads, or if the leader and the voters that it reaches do not form a quorum.
+func (s Succession) Successors(c Choice) []Report {
+	if slices.ContainsFunc(s.Reports, func(r Report) bool { return r.Leads }) {
+		return nil
+	}
+	voters := slices.DeleteFunc(slices.Clone(s.Reports), func(r Report) bool { return !r.Voter || !r.Confirmed })
+	if len(voters)+1 < Majority(s.Voters) {
+		return nil
+	}
+	eligible := slices.DeleteFunc(voters, func(r Report) bool {
+		wanted := len(c.Among) == 0 || slices.Contains(c.Among, r.ID)
+		return !wanted || r.Stalled || s.flaw(r) > c.Accept
+	})
+	slices.SortFunc(eligible, func(a, b Report) int {
+		return cmp.Or(
+			cmp.Compare(s.flaw(a), s.flaw(b)),
+			cmp.Compare(min(b.Applied, s.Applied), min(a.Applied, s.Applied)),
+			cmp.Compare(b.Priority, a.Priority),
+			compareDistance(a.View, b.View),
+			compare(a.View, b.View),
+		)
+	})
+	return eligible
+}
+
+// flaw returns the worst flaw of voter.
+func (s Succession) flaw(voter Report) Flaw {
+	// Either end may report a broken link, because version 0.5 reports none.
+	unlinked := func(other Report) bool {
+		return slices.Contains(voter.Misses, other.ID) || slices.Contains(other.Misses, voter.ID)
+	}
+	switch {
+	case voter.Applied < s.Applied:
+		return Lags
+	case slices.Contains(voter.Misses, s.Leader) || slices.ContainsFunc(s.Reports, unlinked):
+		return CutsOff
+	case voter.Unfit:
+		return Unfit
+	}
+	return Flawless
+}
