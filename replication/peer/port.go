@@ -4,6 +4,7 @@
 //	port.go, accept.go      the listener, and all connections
 //	tls.go, preface.go      the handshake: certificates, then ids
 //	dial.go, reach.go       connecting on demand; waiting for a node that is down
+//	names.go                connecting while DNS is down
 //	client.go, server.go    calls, over the frames of frame.go
 //	methods.go              the methods that nodes call
 //	streamlayer.go          connections for raft; progress.go has their deadlines
@@ -19,6 +20,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -44,8 +46,14 @@ const (
 	// stallTimeout is how long a peer with pending calls may be silent before it counts as down.
 	stallTimeout = 3 * time.Second
 
-	// userTimeout is how long the kernel retransmits unacknowledged data.
-	userTimeout = 30 * time.Second
+	// The kernel probes a connection that has been idle for keepAliveIdle, and closes it after keepAliveCount
+	// unanswered probes. A host that has vanished is thus noticed within ten seconds.
+	keepAliveIdle     = 4 * time.Second
+	keepAliveInterval = 2 * time.Second
+	keepAliveCount    = 3
+	// userTimeout is how long the kernel retransmits unacknowledged data. On Linux it also takes the place of
+	// keepAliveCount, so both must give the same time.
+	userTimeout = keepAliveIdle + keepAliveCount*keepAliveInterval
 )
 
 var errClosed = errors.New("the peer port is closed")
@@ -81,14 +89,19 @@ type Config struct {
 	// Dial and Listen replace the network. If they are nil, TCP is used.
 	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen func(network, addr string) (net.Listener, error)
+	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	MaxConns, maxConnsOfPeer int
 	acceptTimeout, stall     time.Duration
 }
 
 func (c Config) withDefaults() Config {
-	// A host that vanished is noticed by keep-alives within about ten seconds.
-	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: 2 * time.Second, Count: 3}
+	keepAlive := net.KeepAliveConfig{
+		Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount,
+	}
+	if c.lookup == nil {
+		c.lookup = net.DefaultResolver.LookupNetIP
+	}
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{KeepAliveConfig: keepAlive, Control: setUserTimeout}).DialContext
 	}
@@ -133,6 +146,7 @@ type Port struct {
 
 	refusals  LogLimiter
 	distances distances
+	resolved  sync.Map // maps a target with a host name to the netip.AddrPort at which it was last reached
 }
 
 // connInfo describes a connection.
@@ -283,7 +297,8 @@ func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*pee
 	defer context.AfterFunc(p.ctx, cancel)()
 	dialing, stop := p.dialStep(ctx, want)
 	defer stop()
-	raw, err := p.cfg.Dial(dialing, "tcp", addr)
+	to := target{addr: addr, id: want}
+	raw, err := p.dialTarget(dialing, to)
 	if err != nil {
 		return nil, Preface{}, err
 	}
@@ -296,6 +311,7 @@ func (p *Port) dialPeer(ctx context.Context, kind Kind, addr, want string) (*pee
 		_ = c.Close()
 		return nil, remote, err
 	}
+	p.rememberAddress(to, raw)
 	p.mu.Lock()
 	if info := p.conns[raw]; info != nil {
 		info.node = remote.Node

@@ -16,7 +16,7 @@ type reachability struct {
 	probers map[target]*prober
 }
 
-// target identifies the node to probe. An empty id matches any node at addr.
+// target identifies the node to dial or probe. An empty id matches any node at addr.
 type target struct{ addr, id string }
 
 // prober probes one target while somebody waits for it.

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestUserTimeout checks that TCP_USER_TIMEOUT is set on both ends of a connection.
+// TestUserTimeout checks that TCP_USER_TIMEOUT is set on both ends of a connection, and does not prolong the
+// ten seconds of the keep-alive.
 func TestUserTimeout(t *testing.T) {
 	cfg := Config{}.withDefaults()
 	l, err := cfg.Listen("tcp", "127.0.0.1:0")
@@ -25,7 +26,7 @@ func TestUserTimeout(t *testing.T) {
 		must(t, err)
 		must(t, raw.Control(func(fd uintptr) {
 			ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-			if err != nil || ms != int(userTimeout.Milliseconds()) {
+			if err != nil || ms != 10_000 {
 				t.Errorf("%d ms, %v", ms, err)
 			}
 		}))
