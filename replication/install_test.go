@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -274,4 +275,39 @@ func TestInstallOverOtherEntries(t *testing.T) {
 			c.sameTapes(5)
 		})
 	}
+}
+
+// TestSnapshotDuringCopyKeepsTheEntries lets the leader take a snapshot, after which raft compacts the log by
+// itself, while a follower restores an earlier one. The follower must then catch up from the log.
+func TestSnapshotDuringCopyKeepsTheEntries(t *testing.T) {
+	tune := func(cfg *Config) { cfg.Retention.TrailingLogs = 2 }
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		leader, away := c.leader(), c.follower()
+		c.stop(away.id)
+		c.writeEntries(leader.id, 10)
+		must(t, leader.Snapshots.Take(t.Context()))
+		var restores atomic.Int32
+		restored, resume := make(chan struct{}), make(chan struct{})
+		c.start(away.id, func(cfg *Config) {
+			cfg.Failpoint = func(p failpoint.Point) error {
+				if p.Name == failpoint.AfterRestore && restores.Add(1) == 1 {
+					close(restored)
+					<-resume
+				}
+				return nil
+			}
+		})
+		<-restored
+		if s := away.Status(); s.CommitIndex < s.AppliedIndex {
+			t.Errorf("it is at entry %d of %d", s.AppliedIndex, s.CommitIndex)
+		}
+		c.writeEntries(leader.id, 10)
+		must(t, leader.Snapshots.Take(t.Context()))
+		close(resume)
+		c.sameTapes(20)
+		if n := restores.Load(); n != 1 {
+			t.Errorf("it took %d snapshots", n)
+		}
+	})
 }

@@ -97,10 +97,6 @@ func (s *simulator) spread(p *plan, r *rand.Rand) {
 	p.Progress += s.geography.needs(0, 30)
 	p.Tuning.Heartbeat = 2 * time.Second // the production default
 	p.Tuning.TLS = r.IntN(3) == 0
-	// Leave TrailingLogs unset. While a member copies a snapshot, the leader normally keeps the entries that
-	// follow the snapshot. With TrailingLogs, Raft would drop these entries. If a copy took longer than the
-	// snapshot interval, the member would then need one snapshot after another, and never catch up.
-	p.Tuning.TrailingLogs = 0
 	// With a large log, a follower catches up from the log instead of a snapshot.
 	if r.IntN(2) == 0 {
 		p.Tuning.LogBytes = 32 << 20

@@ -62,4 +62,6 @@
 //     entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
 //  16. The main loop blocks once 128 batches of at most MaxAppendEntries committed entries wait for the state machine
 //     (applyqueue.go; TestReplayingFollowerDoesNotLead).
+//  17. Raft deletes entries to compact the log, to resolve a conflict, or to empty the log. Only a compaction spares
+//     the last entry (raftLog.DeleteRange; TestSnapshotDuringCopyKeepsTheEntries).
 package consensus

@@ -143,7 +143,7 @@ func (r *Raft) Start() (err error) {
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	log := raftLog{store.Log, r.sendAhead, r.canSendSnapshot}
+	log := raftLog{store.Log, r.sendAhead, r.canSendSnapshot, r.FirstNeeded}
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
@@ -194,9 +194,22 @@ func (r *Raft) LastEntry() session.Position {
 }
 
 // FirstNeeded returns the first log index that a follower needs to catch up after receiving a snapshot.
-// Entries from this index on must be kept even if the log exceeds logLimit bytes.
-func (r *Raft) FirstNeeded(logLimit uint64) uint64 {
-	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), logLimit)
+// Entries from this index on must be kept even if the log exceeds Config.LogBytes or Config.TrailingLogs.
+func (r *Raft) FirstNeeded() uint64 {
+	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), r.cfg.LogBytes)
+}
+
+// DeleteRange implements raft.LogStore. After each snapshot, raft compacts the log to Config.TrailingLogs entries
+// without regard to the followers. DeleteRange keeps what they need, or a follower whose copy takes longer than the
+// interval between snapshots would need one snapshot after another. Raft's other deletions include the last entry.
+func (l raftLog) DeleteRange(first, last uint64) error {
+	if last < l.Last() {
+		last = min(last, l.firstNeeded()-1)
+	}
+	if last < first {
+		return nil
+	}
+	return l.Log.DeleteRange(first, last)
 }
 
 // core wraps the hashicorp/raft instance that the types of this package share.

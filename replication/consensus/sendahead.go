@@ -20,7 +20,8 @@ import (
 type raftLog struct {
 	*storage.Log
 	beforeStore     func([]*raft.Log)
-	canSendSnapshot func() bool // see newcomer.go
+	canSendSnapshot func() bool   // see newcomer.go
+	firstNeeded     func() uint64 // see Raft.FirstNeeded
 }
 
 // StoreLogs implements raft.LogStore.

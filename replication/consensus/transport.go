@@ -224,10 +224,11 @@ func (t *transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
+	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
 	if t.probeForEmpty(id, target, args) {
+		end(false)
 		return errSuperseded
 	}
-	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	end(err == nil && resp.Success)
 	return err

@@ -152,7 +152,7 @@ func (m *Manager) limitLog() {
 
 // compactLog removes entries that no member needs, until the log takes at most limit bytes.
 func (m *Manager) compactLog(limit uint64) error {
-	needed := m.cfg.Raft.FirstNeeded(m.cfg.LogBytes)
+	needed := m.cfg.Raft.FirstNeeded()
 	// Keep all unapplied entries too. The newest snapshot on disk may cover them, but the state machine may not
 	// have restored that snapshot.
 	needed = min(needed, m.cfg.Machine.Applied.Index()+1)
