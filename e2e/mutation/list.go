@@ -553,6 +553,22 @@ var mutations = []mutation{
 		by:     test("e2e", "TestStartOnFullDisks"), says: "a read on n",
 	},
 	{
+		name:   "full-apply-queue",
+		breaks: "a follower that replays a long entry still votes and stores entries",
+		file:   "replication/consensus/transport.go",
+		old:    "t.limitCommit(entries)\n",
+		new:    "\n",
+		by:     test("replication", "TestReplayingFollowerDoesNotLead"), says: "on n3",
+	},
+	{
+		name:   "stuck-leader",
+		breaks: "a leader that cannot apply entries hands over",
+		file:   "replication/replica.go",
+		old:    "r.tasks.Go(r.handover.Run)\n",
+		new:    "\n",
+		by:     test("replication", "TestLeaderThatGetsStuckHandsOver"), says: "on n2",
+	},
+	{
 		name:   "no-memory-limit",
 		breaks: "no member's memory is filled",
 		file:   "node/host/memory.go",
