@@ -38,9 +38,9 @@ type streamStart struct {
 	// would mistake a "hello" that has an id for a data event. These clients are recognized by the "strict"
 	// parameter, which they all send.
 	idBeforeHello bool
-	// startEvent makes the stream send its starting offset with a "start" event. Firefox needs this, because it
-	// discards an id that comes without data.
-	startEvent bool
+	// firefox is set for an EventSource in Firefox, which discards an id that comes without data. On another
+	// origin, it may also give up on a response that breaks off before the first byte of its body.
+	firefox bool
 }
 
 // parseStart returns the starting position of a stream. It uses the Last-Event-ID header, or else the
@@ -52,6 +52,7 @@ type streamStart struct {
 func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	since, given := q.get("since")
 	from := streamStart{snapshot: live, cluster: r.Header.Get("Kiss-Cluster")}
+	from.firefox = isEventSource(r) && strings.Contains(r.UserAgent(), " Gecko/")
 	switch {
 	case live && given:
 		return streamStart{}, fault.New(fault.InvalidArgument,
@@ -59,7 +60,6 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	case since == "now":
 		from.now = true
 		_, from.idBeforeHello = q.get("strict")
-		from.startEvent = isEventSource(r) && strings.Contains(r.UserAgent(), " Gecko/")
 	case since == "oldest":
 		from.oldest = true
 	case given:
@@ -73,7 +73,7 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	inQuery, _ := q.get("lastEventId")
 	for _, last := range []string{r.Header.Get("Last-Event-ID"), inQuery} {
 		if id, err := strconv.ParseUint(last, 10, 64); err == nil {
-			return streamStart{after: id, cluster: from.cluster}, nil
+			return streamStart{after: id, cluster: from.cluster, firefox: from.firefox}, nil
 		}
 	}
 	return from, nil
@@ -169,10 +169,12 @@ func (s *stream) greet(from streamStart) error {
 	switch {
 	case from.now && s.progress && !from.idBeforeHello:
 		fields = []string{idField(from.after)}
-	case from.startEvent:
+	case from.now && from.firefox:
 		greeting = appendEvent(nil, "start", offsetData{from.after}, idField(from.after))
 	case from.now:
 		greeting = []byte(idField(from.after) + "\n\n")
+	case from.firefox:
+		greeting = []byte(": open\n\n")
 	}
 	if s.progress {
 		hello := helloData{s.source.ClusterID(), s.source.ID(), s.log.Head(), s.log.Oldest()}

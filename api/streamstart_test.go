@@ -52,6 +52,10 @@ func TestStreamNowInFirefox(t *testing.T) {
 	eventSource := headers{"User-Agent": firefox, "Accept": "text/event-stream"}
 	f.listen(path, eventSource).want("start:0")
 	f.listen(path+"&progress=1", eventSource).want("hello:0")
+	resumed := headers{"User-Agent": firefox, "Accept": "text/event-stream", "Last-Event-ID": "0"}
+	if got := f.listen(path, resumed).frame(); got != ": open\n\n" {
+		t.Errorf("a resumed stream starts with %q, want a comment", got)
+	}
 	f.listen(path, headers{"User-Agent": firefox}).wantPosition("0")
 	f.listen(path, headers{"User-Agent": other, "Accept": "text/event-stream"}).wantPosition("0")
 }
