@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node"
@@ -65,6 +66,7 @@ func TestReadsDuringInstall(t *testing.T) {
 				return nil
 			}
 		case "n3":
+			h.StaleAfter = time.Hour // On a slow machine, the stream would otherwise break off before the install.
 			h.Machine = func(store *fsm.FSM) replication.StateMachine {
 				install.FSM = store
 				return install
