@@ -205,6 +205,13 @@ class StaleTest(unittest.TestCase):
         self.cluster.opened.get(timeout=PATIENCE)
         return lambda: received.get(timeout=PATIENCE)
 
+    def test_silent_member_leaves_time_to_find_a_current_one(self):
+        self.cluster.set(STALE, "n1")
+        self.cluster.set(FROZEN, "n2")
+        db = Client(self.cluster.urls["n1"], "", timeout=5)
+        self.addCleanup(db.close)
+        self.assertEqual(db.get("k").value, "n3")
+
     def test_reads_leave_a_stale_node_and_return(self):
         for state, key in ((STALE, "k"), (LENIENT, "k"), (LENIENT, "new")):
             db = self.acquainted_client()

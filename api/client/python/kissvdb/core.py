@@ -293,8 +293,11 @@ class Core(ForkSafe):
 
     async def _any_other_ready(self, e: Endpoint, watchdog: Watchdog) -> bool:
         self.measure()  # If no node is ready, the pings show which of them still respond.
-        for other in self.nodes.others(e):
-            if await self.probe(other, watchdog.capped(PROBE_TIMEOUT)):
+        others = self.nodes.others(e)
+        for asked, other in enumerate(others):
+            # A member that does not answer must leave time for the remaining members.
+            share = watchdog.capped(float("inf")) / (len(others) - asked)
+            if await self.probe(other, min(share, PROBE_TIMEOUT)):
                 return True
         return False
 
