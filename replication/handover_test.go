@@ -158,7 +158,7 @@ func TestLeaderThatGetsStuckHandsOver(t *testing.T) {
 func TestEquallyBusyVotersKeepTheirLeader(t *testing.T) {
 	simulateBrakes(t, nil, func(t *testing.T, c *testCluster, b *brakes) {
 		term := c.leader().Status().Term
-		b.delays.Store("n1", 20500*time.Millisecond)
+		b.delays.Store("n1", 22*time.Second)
 		b.delays.Store("n2", 20*time.Second)
 		b.delays.Store("n3", 20*time.Second)
 		c.writeEntries("n1", 3)

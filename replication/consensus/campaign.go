@@ -33,12 +33,12 @@ func (r *Raft) ForceTransfer(id string) error {
 }
 
 // Relay sends the voter with the given id the entries that follow its last entry, so that it can win this node's
-// vote. It sends one message of limited size, and reports whether the voter has stored it.
+// vote. It sends one message of limited size, and reports whether the voter has stored it before ctx ends.
 //
 // The message bears the term of its last entry. The leader of that term had the same log up to that entry, so the
 // message is one that this leader could have sent, and that the network could have delayed. Like such a message, it
 // is refused by a voter that has entered a later term.
-func (r *Raft) Relay(id string, last session.Position) bool {
+func (r *Raft) Relay(ctx context.Context, id string, last session.Position) bool {
 	req := &raft.AppendEntriesRequest{RPCHeader: anonymous(), PrevLogEntry: last.Index, PrevLogTerm: last.Term}
 	// A new leader could replace entries while they are being read, but only after it has raised the term.
 	term := r.CurrentTerm()
@@ -57,7 +57,9 @@ func (r *Raft) Relay(id string, last session.Position) bool {
 		return false
 	}
 	var resp raft.AppendEntriesResponse
-	err := r.transport.NetworkTransport.AppendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
+	err := r.core.await(ctx, func() error {
+		return r.transport.NetworkTransport.AppendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
+	})
 	return err == nil && resp.Success
 }
 

@@ -137,7 +137,7 @@ func handOver(t *testing.T, lines []string) string {
 		lines = lines[:len(lines)-1]
 	}
 	leader, _ := viewOf(t, lines[0])
-	s := Succession{Leader: leader.ID, Voters: len(lines), Applied: leader.Applied}
+	s := Succession{Leader: leader.ID, Term: leader.Term, Voters: len(lines), Applied: leader.Applied}
 	for _, line := range lines[1:] {
 		v, up := viewOf(t, line)
 		if up {

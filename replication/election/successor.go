@@ -38,16 +38,18 @@ type Choice struct {
 // Succession is what a leader knows when it chooses a successor.
 type Succession struct {
 	Leader  string
+	Term    uint64   // the leader's term
 	Voters  int      // the number of voters, including the leader
 	Applied uint64   // the index that a voter must have applied in order not to lag
 	Reports []Report // the reports of all other members that the leader reaches
 }
 
 // Successors returns the voters to which the leader can transfer its leadership, best first: by their flaws, then
-// by priority, then by distance. A stalled voter is never among them. The result is empty if another node already
-// leads, or if the leader and the voters that it reaches do not form a quorum.
+// by priority, then by distance. A stalled voter is never among them. The result is empty if the leader has been
+// replaced without noticing, or if the leader and the voters that it reaches do not form a quorum.
 func (s Succession) Successors(c Choice) []Report {
-	if slices.ContainsFunc(s.Reports, func(r Report) bool { return r.Leads }) {
+	replaced := func(r Report) bool { return r.Leads || r.Voter && r.Confirmed && r.Term > s.Term }
+	if slices.ContainsFunc(s.Reports, replaced) {
 		return nil
 	}
 	voters := slices.DeleteFunc(slices.Clone(s.Reports), func(r Report) bool { return !r.Voter || !r.Confirmed })

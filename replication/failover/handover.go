@@ -20,6 +20,9 @@ const (
 	stallPeriod = 250 * time.Millisecond
 	// applyPatience is how long a leader may need to apply the entries that another voter has applied already.
 	applyPatience = time.Second
+	// sharedShare extends applyPatience by 1/sharedShare of the time for which no other voter was ahead. Equal machines
+	// finish a long entry at slightly different times, which is no reason to move the leadership.
+	sharedShare = 4
 )
 
 // Handover transfers this node's leadership to another voter, so that no failover is needed. Raft would
@@ -71,10 +74,14 @@ func (h *Handover) StepDown(ctx context.Context) error {
 // sends heartbeats, so no other node would start an election. Run returns when Config.Tasks ends.
 func (h *Handover) Run() {
 	applied, diskPatience := &h.cfg.Machine.Applied, h.cfg.Timeouts.Heartbeat*3/2
-	for {
-		committed := h.cfg.Raft.CommitIndex()
+	var shared time.Duration // how long this node has waited for its next entry while no other voter was ahead
+	for last := applied.Index(); ; {
+		committed, began := h.cfg.Raft.CommitIndex(), time.Now()
 		if !task.Sleep(h.cfg.Tasks, stallPeriod) {
 			return
+		}
+		if index := applied.Index(); index != last {
+			last, shared = index, 0
 		}
 		switch {
 		case h.cfg.Raft.State() != raft.Leader || len(h.cfg.Roster.Voters()) < 2:
@@ -83,7 +90,9 @@ func (h *Handover) Run() {
 		case applied.Index() < committed:
 			// Only a voter that is ahead is of use. If all voters are busy with the same entries, the leader stays.
 			ahead := h.rescuers(applied.Index() + 1)
-			if len(ahead) > 0 && !h.catchesUp(ahead[0].Applied) {
+			if len(ahead) == 0 {
+				shared += time.Since(began)
+			} else if !h.catchesUp(ahead[0].Applied, max(applyPatience, shared/sharedShare)) {
 				h.force(ahead, "this node is behind in applying entries")
 			}
 		}
@@ -98,9 +107,9 @@ func (h *Handover) rescuers(applied uint64) []election.Report {
 	return slices.DeleteFunc(all, func(r election.Report) bool { return r.LastIndex < last })
 }
 
-// catchesUp reports whether this node applies the entry at index within applyPatience.
-func (h *Handover) catchesUp(index uint64) bool {
-	ctx, cancel := context.WithTimeout(h.cfg.Tasks, applyPatience)
+// catchesUp reports whether this node applies the entry at index within the given time.
+func (h *Handover) catchesUp(index uint64, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(h.cfg.Tasks, within)
 	defer cancel()
 	return h.cfg.Machine.Applied.Wait(ctx, index) == nil
 }

@@ -55,7 +55,7 @@ func (h *Handover) inquire(ctx context.Context, applied uint64) election.Success
 	}
 	wg.Wait()
 	return election.Succession{
-		Leader: h.cfg.ID, Voters: len(h.cfg.Roster.Voters()), Applied: applied,
+		Leader: h.cfg.ID, Term: h.cfg.Raft.CurrentTerm(), Voters: len(h.cfg.Roster.Voters()), Applied: applied,
 		Reports: slices.DeleteFunc(reports, func(r election.Report) bool { return r.ID == "" }),
 	}
 }

@@ -209,6 +209,7 @@ func (m *Monitor) checkLeader(backoff *election.Backoff, suspected bool) (stillS
 func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 	var turn int
 	var term uint64
+	relays := true // false once an attempt to relay entries has failed
 	for waited := 0; ; waited++ {
 		s := m.survey(suspect)
 		if !s.Agreed() {
@@ -217,9 +218,9 @@ func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 		// Use a fresh view of this node, because more entries may have arrived. With a stale view, two nodes could
 		// each regard the other as the better candidate, and both would wait.
 		mine := m.View()
-		if other, ok := s.Substitute(mine); ok {
+		if other, ok := s.Substitute(mine); ok && relays {
 			// This node would win, but could not serve as the leader. The other voter can win once it has the same log.
-			if m.cfg.Raft.Relay(other.ID, session.Position{Index: other.LastIndex, Term: other.LastTerm}) {
+			if relays = m.relay(other); relays {
 				waited = -1
 				continue
 			}
@@ -238,4 +239,12 @@ func (m *Monitor) replaceLeader(failedTerm uint64, suspect string) {
 	}
 	m.cfg.Logger.Info("no leader: standing for election", "last_leader", suspect, "term", term, "turn", turn)
 	m.cfg.Raft.Campaign(term)
+}
+
+// relay sends other the entries that it lacks, and reports whether it has stored them in time. A voter of version 0.5
+// does not report that it is stalled, and may then not answer at all.
+func (m *Monitor) relay(other election.View) bool {
+	ctx, cancel := m.cfg.Port.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe, peer.CallTrips)
+	defer cancel()
+	return m.cfg.Raft.Relay(ctx, other.ID, session.Position{Index: other.LastIndex, Term: other.LastTerm})
 }
