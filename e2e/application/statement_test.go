@@ -83,6 +83,11 @@ func (s *statement) addPage(r *rand.Rand, t *table, ties bool) {
 	if r.IntN(4) == 0 {
 		p = page{pick(r, t.indexes...), pick(r, t.indexes...)}
 	}
+	s.addPageOf(r, t, p, ties)
+}
+
+// addPageOf is like addPage for the given search.
+func (s *statement) addPageOf(r *rand.Rand, t *table, p page, ties bool) {
 	s.add("SELECT id")
 	s.addSource(r, t, p.filter)
 	s.add(" ORDER BY " + p.order.key[0].name + pick(r, "", "", " DESC"))
@@ -106,6 +111,18 @@ func newQuery(r *rand.Rand, t *table) *statement {
 	s.addSource(r, t, pick(r, t.indexes...))
 	s.add(pick(r, "", " GROUP BY "+pick(r, t.columns...).name))
 	return s
+}
+
+// partialQueries returns the queries for which the application has created the partial indexes of t.
+func partialQueries(r *rand.Rand, t *table) (queries []*statement) {
+	for _, x := range t.indexes {
+		for i := 0; i < 3 && x.condition != nil; i++ {
+			s := &statement{}
+			s.addPageOf(r, t, page{x, x}, false)
+			queries = append(queries, s)
+		}
+	}
+	return queries
 }
 
 func newChange(r *rand.Rand, t *table, ties bool) *statement {
@@ -160,6 +177,9 @@ func newApplication(r *rand.Rand) *application {
 		}
 	}
 	a.writes = append(a.writes, a.defined...)
+	for _, t := range a.tables {
+		a.queries = append(a.queries, partialQueries(r, t)...)
+	}
 	return a
 }
 
