@@ -114,6 +114,7 @@ var floorPlan = map[string][]string{
 	"fsm/vector/memory":     {},
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 
+	"internal/admission": {"internal/fault"},
 	"internal/durable":   {},
 	"internal/fault":     {},
 	"internal/ports":     {},

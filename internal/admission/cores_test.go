@@ -1,0 +1,96 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// compute simulates CPU-bound work of the given duration. It returns false if the request is refused or canceled.
+func compute(ctx context.Context, c *Cores, work time.Duration) bool {
+	turn, err := c.Enter(ctx)
+	if err != nil {
+		return false
+	}
+	defer turn.End()
+	for ; work > 0 && turn.Err() == nil; work -= time.Millisecond {
+		time.Sleep(time.Millisecond)
+	}
+	return ctx.Err() == nil
+}
+
+func TestLongRequestsMakeWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slots, long, work = 3, 12, 2 * time.Second
+		c := NewCores("a test", slots)
+		began := time.Now()
+		var wg sync.WaitGroup
+		for range long {
+			wg.Go(func() { compute(t.Context(), c, work) })
+		}
+		for range 20 {
+			time.Sleep(100 * time.Millisecond)
+			asked := time.Now()
+			if !compute(t.Context(), c, time.Millisecond) || time.Since(asked) > 250*time.Millisecond {
+				t.Errorf("a short request has failed or has taken %v beside %d long requests", time.Since(asked), long)
+			}
+		}
+		wg.Wait()
+		// At least ten requests are long, and share the running time of the slots.
+		if took := time.Since(began); took < (long-slots)*work/slots*9/10 || took > long*work/slots*11/10 {
+			t.Errorf("%d requests of %v have taken %v in %d slots", long, work, took, slots)
+		}
+		if s := c.Stats(); s.Used != 0 {
+			t.Errorf("%d requests are still counted as running", s.Used)
+		}
+	})
+}
+
+func TestBlockedRequestsMakeWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCores("a test", 2)
+		for range 4 {
+			turn, err := c.Enter(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer turn.End()
+		}
+		began := time.Now()
+		if !compute(t.Context(), c, time.Second) || time.Since(began) > 1100*time.Millisecond {
+			t.Errorf("a request of one second has failed or has taken %v beside blocked requests", time.Since(began))
+		}
+	})
+}
+
+func TestOverloadOfSlowRequests(t *testing.T) {
+	for _, work := range []time.Duration{15 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			const slots, duration = 3, 20 * time.Second
+			c := NewCores("a test", slots)
+			var wg sync.WaitGroup
+			var served atomic.Int64
+			// The long requests have as much running time again as the slots.
+			for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(work / (4 * 2 * slots)) {
+				wg.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+					defer cancel()
+					if compute(ctx, c, work) {
+						served.Add(1)
+					}
+				})
+			}
+			wg.Wait()
+			want := int64(slots * duration / work)
+			if work > shortTime {
+				want *= 2
+			}
+			if served.Load() < want*8/10 {
+				t.Errorf("%d requests of %v were served, but there was time for %d", served.Load(), work, want)
+			}
+		})
+	}
+}
