@@ -54,6 +54,7 @@ var floorPlan = map[string][]string{
 
 	"e2e":             {"api", "api/client/clienttest", "internal/ports", "node"},
 	"e2e/application": {},
+	"e2e/backlog":     {},
 	"e2e/benchmarks":  {},
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",

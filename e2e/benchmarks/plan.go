@@ -16,13 +16,16 @@ type size struct {
 	runs      int // how often most measurements are repeated
 	failovers int
 	duration  time.Duration // the length of each run under load
+	overload  time.Duration // the length of each overload
 	keys      int
 	megabytes int // the amount of data for BenchmarkDiskWrites
 }
 
 var (
-	fullSize  = size{runs: 3, failovers: 5, duration: 1500 * time.Millisecond, keys: 100_000, megabytes: 100}
-	quickSize = size{runs: 1, failovers: 1, duration: 500 * time.Millisecond, keys: 1000, megabytes: 2}
+	fullSize = size{runs: 3, failovers: 5, duration: 1500 * time.Millisecond, overload: 10 * time.Second,
+		keys: 100_000, megabytes: 100}
+	quickSize = size{runs: 1, failovers: 1, duration: 500 * time.Millisecond, overload: time.Second,
+		keys: 1000, megabytes: 2}
 )
 
 // table is a table in docs/BENCHMARKS.md. It has the name of its template in tables.tmpl, and the commands
@@ -86,6 +89,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		return command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb),
 			option("count", runs), option("duration", s.duration), option("keys", keys), mode}}
 	}
+	overload := command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb), option("count", 1),
+		option("duration", 2*s.duration), option("overload", s.overload), option("patient", 2*s.duration), "overload"}}
 	hnswlib := command{
 		// Give hnswlib huge pages, because KissVDB uses them too.
 		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"},
@@ -136,6 +141,7 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"disk", "", []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
 		{"failover", "", []command{peers("failover", s.failovers, 0)}},
 		{"network", "", []command{peers("network", s.runs, 0)}},
+		{"overload", "", []command{overload}},
 		{"recovery", "", []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
 	}
 }

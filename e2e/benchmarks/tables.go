@@ -16,6 +16,7 @@ var tables string
 func render(name string, data any) (string, error) {
 	t, err := template.New("").Funcs(template.FuncMap{
 		"num":      number,
+		"whole":    func(x float64) string { return withCommas(strconv.FormatFloat(x, 'f', 0, 64)) },
 		"infinite": func(x float64) bool { return math.IsInf(x, 1) },
 		"per":      func(divisor, x float64) float64 { return x / divisor },
 	}).Parse(tables)
@@ -43,10 +44,18 @@ func number(x float64) string {
 		decimals = max(0, digits-1-int(math.Floor(math.Log10(rounded))))
 	}
 	text := strconv.FormatFloat(rounded, 'f', decimals, 64)
-	for i := len(text) - 3; decimals == 0 && i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
+	if decimals > 0 {
+		return text
 	}
-	return text
+	return withCommas(text)
+}
+
+// withCommas puts commas between the thousands of a whole number.
+func withCommas(digits string) string {
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
 }
 
 // replaceTable replaces what the page has between the comments <!-- NAME --> and <!-- end -->.

@@ -20,6 +20,7 @@ const size = 3
 type node struct {
 	address string // the address to which clients connect
 	args    []string
+	env     []string
 	cmd     *exec.Cmd
 }
 
@@ -27,7 +28,7 @@ func (n *node) start() error {
 	n.cmd = exec.Command(n.args[0], n.args[1:]...)
 	n.cmd.Stderr = os.Stderr
 	// Do not inherit the environment, which might contain settings for a product.
-	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()}
+	n.cmd.Env = append([]string{"LOGS=error", "TMPDIR=" + os.TempDir()}, n.env...)
 	return n.cmd.Start()
 }
 

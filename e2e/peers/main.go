@@ -7,6 +7,7 @@
 //	peers -kissvdb PROGRAM lock       hand-overs of a lock
 //	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
 //	peers -kissvdb PROGRAM network    puts and catching up when the nodes are far apart
+//	peers -kissvdb PROGRAM overload   expensive requests beyond the capacity; streams that resume
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
 // these into tables. It is a module of its own, so that KissVDB does not depend on etcd or Redis.
@@ -20,6 +21,8 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,8 +34,19 @@ var (
 	count    = flag.Int("count", 3, "number of runs")
 	duration = flag.Duration("duration", 2*time.Second, "duration of a run of a load")
 	keys     = flag.Int("keys", 100_000, "number of keys of a load")
-	only     = flag.String("only", "", "run only the trials of network whose names contain this, such as kissvdb or 80ms/etcd")
+	only     = flag.String("only", "", "run only the trials of network or overload whose names contain one of these, such as 80ms/etcd or find,text")
+
+	overloadTime = flag.Duration("overload", 10*time.Second, "duration of an overload; 0 omits it")
+	patientTime  = flag.Duration("patient", 3*time.Second, "how long the patient callers of overload send requests; 0 omits them")
+	factor       = flag.Float64("factor", 4, "the rate of an overload, as a multiple of the capacity")
+	allNodes     = flag.Bool("all", false, "send the requests of overload to all nodes instead of the leader")
+	verbose      = flag.Bool("v", false, "print the calls of overload second by second")
 )
+
+// selected reports whether -only selects the named trial.
+func selected(name string) bool {
+	return slices.ContainsFunc(strings.Split(*only, ","), func(part string) bool { return strings.Contains(name, part) })
+}
 
 func main() {
 	// This process was started as an etcd server; see newEtcd.
@@ -80,8 +94,10 @@ func run(ctx context.Context, mode string) error {
 		return with(func() error { return measureFailovers(ctx, kissvdb, etcd) }, kissvdb, etcd)
 	case "network":
 		return measureNetworks(ctx, self, dir)
+	case "overload":
+		return measureOverloads(ctx, self, dir)
 	}
-	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network")
+	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network|overload")
 }
 
 // with starts clusters, calls measure, and stops them again.

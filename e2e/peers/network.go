@@ -58,7 +58,7 @@ func measureNetworks(ctx context.Context, self, dir string) error {
 		for range *count {
 			for _, p := range []string{"kissvdb", "etcd"} {
 				name := t.name + "/" + p
-				if !strings.Contains(name, *only) {
+				if !selected(name) {
 					continue
 				}
 				result, err := t.run(ctx, products[p], dir)
