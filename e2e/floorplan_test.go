@@ -66,6 +66,7 @@ var floorPlan = map[string][]string{
 	"e2e/compose":        {"api/client"},
 	"e2e/compose/tamper": {},
 	"e2e/corpus":         {},
+	"e2e/crowd":          {"e2e/backlog"},
 	"e2e/disk":           {},
 	"e2e/large":          {"api/client", "e2e", "fsm/vector/kernel", "internal/durable"},
 	"e2e/mutation":       {},

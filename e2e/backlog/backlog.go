@@ -6,18 +6,26 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 )
 
-// Collection is the collection of documents that Write writes to.
-const Collection = "backlog"
+const (
+	collection = "backlog"
+	writers    = 64
 
-const writers = 64
+	// maxConnecting limits the streams that have begun to connect, but have not sent their request. A single
+	// busy process would otherwise open all connections first, and a node closes those beyond 1,024.
+	maxConnecting  = 128
+	reconnectDelay = 100 * time.Millisecond
+)
 
 // A Backlog is a series of events, each of which is the write of a document that belongs to one of the
 // streams.
@@ -35,13 +43,13 @@ func (b *Backlog) Write(ctx context.Context, node string) error {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: writers}}
 	defer client.CloseIdleConnections()
 	var err error
-	if b.Since, err = put(ctx, client, node+"/v1/state/"+Collection, `{"value":"start"}`); err != nil {
+	if b.Since, err = put(ctx, client, node+"/v1/state/"+collection, `{"value":"start"}`); err != nil {
 		return err
 	}
 	text := strings.Repeat("x", b.DocumentBytes)
 	return each(writers, func(writer int) error {
 		for n := writer; n < b.Events; n += writers {
-			target := fmt.Sprintf("%s/v1/doc/%s/%d", node, Collection, n)
+			target := fmt.Sprintf("%s/v1/doc/%s/%d", node, collection, n)
 			document := fmt.Sprintf(`{"owner":%d,"text":%q}`, n%b.Streams, text)
 			if _, err := put(ctx, client, target, document); err != nil {
 				return err
@@ -65,20 +73,20 @@ func put(ctx context.Context, client *http.Client, target, body string) (string,
 // Resume opens all streams at once, in equal shares on the nodes, each with a filter of its own. It returns
 // when every stream has received its events and has caught up. The streams stay open until ctx ends.
 func (b *Backlog) Resume(ctx context.Context, nodes []string) error {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	o := opener{&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, make(chan struct{}, maxConnecting)}
 	return each(b.Streams, func(owner int) error {
-		if err := b.follow(ctx, client, nodes[owner%len(nodes)], owner); err != nil {
-			return fmt.Errorf("stream %d has not caught up: %w", owner, err)
+		if err := b.follow(ctx, o, nodes[owner%len(nodes)], owner); err != nil {
+			return fmt.Errorf("stream %d has not caught up: %w", owner, errors.Join(ctx.Err(), err))
 		}
 		return nil
 	})
 }
 
-func (b *Backlog) follow(ctx context.Context, client *http.Client, node string, owner int) error {
+func (b *Backlog) follow(ctx context.Context, o opener, node string, owner int) error {
 	query := url.Values{
-		"since": {b.Since}, "progress": {"1"}, "collection": {Collection}, "filter": {fmt.Sprintf(`{"owner":%d}`, owner)},
+		"since": {b.Since}, "progress": {"1"}, "collection": {collection}, "filter": {fmt.Sprintf(`{"owner":%d}`, owner)},
 	}
-	response, err := send(ctx, client, http.MethodGet, node+"/v1/stream?"+query.Encode(), "")
+	response, err := o.open(ctx, node+"/v1/stream?"+query.Encode())
 	if err != nil {
 		return err
 	}
@@ -97,6 +105,31 @@ func (b *Backlog) follow(ctx context.Context, client *http.Client, node string, 
 		}
 	}
 	return cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
+}
+
+// opener opens streams.
+type opener struct {
+	client     *http.Client
+	connecting chan struct{}
+}
+
+// open tries to open a stream until it succeeds or ctx ends, as the client libraries do.
+func (o opener) open(ctx context.Context, target string) (*http.Response, error) {
+	for {
+		o.connecting <- struct{}{}
+		sent := sync.OnceFunc(func() { <-o.connecting })
+		trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { sent() }}
+		response, err := send(httptrace.WithClientTrace(ctx, trace), o.client, http.MethodGet, target, "")
+		sent()
+		if err == nil {
+			return response, nil
+		}
+		select {
+		case <-time.After(reconnectDelay):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // send returns an error unless the status of the response is 200.
