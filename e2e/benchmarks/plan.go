@@ -90,7 +90,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			option("count", runs), option("duration", s.duration), option("keys", keys), mode}}
 	}
 	overload := command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb), option("count", 1),
-		option("duration", 2*s.duration), option("overload", s.overload), option("patient", 2*s.duration), "overload"}}
+		option("duration", 2*s.duration), option("overload", s.overload),
+		option("patient", 2*s.duration), option("callers", s.keys/100), "overload"}}
 	hnswlib := command{
 		// Give hnswlib huge pages, because KissVDB uses them too.
 		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"},

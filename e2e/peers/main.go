@@ -38,6 +38,7 @@ var (
 
 	overloadTime = flag.Duration("overload", 10*time.Second, "duration of an overload; 0 omits it")
 	patientTime  = flag.Duration("patient", 3*time.Second, "how long the patient callers of overload send requests; 0 omits them")
+	patients     = flag.Int("callers", 1000, "number of patient callers")
 	factor       = flag.Float64("factor", 4, "the rate of an overload, as a multiple of the capacity")
 	allNodes     = flag.Bool("all", false, "send the requests of overload to all nodes instead of the leader")
 	verbose      = flag.Bool("v", false, "print the calls of overload second by second")

@@ -12,7 +12,6 @@ import (
 
 const (
 	capacityCallers = 32
-	patientCallers  = 1000
 	shortPatience   = 3 * time.Second
 	longPatience    = time.Minute
 
@@ -107,7 +106,8 @@ func (w workload) measure(ctx context.Context, to *cluster) (string, error) {
 		}
 		result += " " + figures
 	}
-	if *patientTime > 0 {
+	// The patient callers test a promise of KissVDB, so etcd is left out.
+	if *patientTime > 0 && w.product == "kissvdb" {
 		result += " " + c.measurePatient(ctx)
 	}
 	return result, ctx.Err()
@@ -248,7 +248,7 @@ func (c *loadedCluster) measurePatient(ctx context.Context) string {
 	start := time.Now()
 	end := start.Add(*patientTime)
 	load := newCallers(c.targets, c.requests, longPatience)
-	load.loop(ctx, patientCallers, end)
+	load.loop(ctx, *patients, end)
 	all := load.wait()
 	rate := all.rate(start, time.Now())
 	all.printSeconds(c.title+": patient callers", start)
