@@ -215,6 +215,9 @@ func (m *meter) awaitScan(ctx context.Context) error {
 	return nil
 }
 
+// Waited implements node.Meter.
+func (m *meter) Waited(d time.Duration) { m.scan.began = m.scan.began.Add(d) }
+
 // EndScan implements node.Meter.
 func (m *meter) EndScan() {
 	m.scan.end(func(took time.Duration) { m.limiter.ChargeTime(m.token, access.Requests, took-freeTime) })

@@ -86,10 +86,11 @@ type DocCollection struct {
 
 // List returns all collections with documents in byte order of their names.
 func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error) {
-	clock, err := d.n.beginRead(ctx, r)
+	turn, clock, err := d.n.beginSearch(ctx, r)
 	if err != nil {
 		return nil, 0, err
 	}
+	defer turn.End()
 	var (
 		readers []*doc.Reader
 		offset  uint64
@@ -100,7 +101,7 @@ func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error
 	}
 	var all []DocCollection
 	for _, reader := range readers {
-		count, err := reader.Within(r.Scope).Count(ctx, nil)
+		count, err := reader.Within(r.Scope).Count(turn, nil)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}
@@ -122,10 +123,11 @@ type Found struct {
 // Find returns the first page of documents in collection that match q. If count is true, it also counts all
 // matches. It does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
-	clock, err := d.n.beginRead(ctx, r)
+	turn, clock, err := d.n.beginSearch(ctx, r)
 	if err != nil {
 		return Found{}, err
 	}
+	defer func() { turn.End() }()
 	var (
 		reader *doc.Reader
 		offset uint64
@@ -138,15 +140,19 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 	err = d.n.view(ctx, prepare)
 	if err == nil && built != nil {
 		// Wait for the index that is being built, because scanning now would only delay the build.
+		turn.End()
 		awaitIndex(ctx, built)
+		if turn, err = d.n.awaitTurn(ctx, r.Meter); err != nil {
+			return Found{}, err
+		}
 		err = d.n.view(ctx, prepare)
 	}
 	if err != nil {
 		return Found{}, err
 	}
 	found := Found{Offset: offset}
-	if found.Items, found.More, err = reader.Find(ctx, q); err == nil && count {
-		found.Count, err = reader.Count(ctx, q.Filter)
+	if found.Items, found.More, err = reader.Find(turn, q); err == nil && count {
+		found.Count, err = reader.Count(turn, q.Filter)
 	}
 	if err != nil {
 		return Found{}, scanFault(err).At(offset)
@@ -157,10 +163,11 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 // Search ranks the documents of a collection, and returns the offset at which it read them. It
 // does not block writes.
 func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r Read) (*doc.Results, uint64, error) {
-	clock, err := d.n.beginRead(ctx, r)
+	turn, clock, err := d.n.beginSearch(ctx, r)
 	if err != nil {
 		return nil, 0, err
 	}
+	defer turn.End()
 	var (
 		reader *doc.Reader
 		offset uint64
@@ -171,7 +178,7 @@ func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r R
 	if err != nil {
 		return nil, 0, err
 	}
-	results, err := reader.Search(ctx, q)
+	results, err := reader.Search(turn, q)
 	if err != nil {
 		return nil, offset, scanFault(err).At(offset)
 	}

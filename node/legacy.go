@@ -9,6 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // record.Versioned wraps a request to select the behavior of a newer record format. While any member is too old
@@ -90,14 +92,18 @@ func (l *legacyCheck) anyDocument(ctx context.Context, collection string, match 
 }
 
 func (l *legacyCheck) anyMeta(ctx context.Context, collection string, match func(meta string) bool) (bool, error) {
-	reader, _, err := l.vectors.reader(ctx, collection, Read{Linearizable: true})
-	if reader == nil {
-		return false, err
-	}
-	for point := range reader.Points(nil) {
-		if match(point.Meta) {
-			return true, nil
+	found := false
+	scan := func(_ context.Context, reader *vector.Reader) error {
+		for point := range reader.Points(nil) {
+			if found = match(point.Meta); found {
+				break
+			}
 		}
+		return nil
 	}
-	return false, nil
+	_, err := l.vectors.search(ctx, collection, Read{Linearizable: true}, collectionNotFound, scan)
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return found, err
 }

@@ -158,10 +158,21 @@ func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state
 	}
 	if s.docs != nil {
 		_, id, _ := record.SplitDocumentKey(after)
-		return s.docs.Find(ctx, &doc.Query{Filter: s.filter.Content(), After: id, Limit: pageItems})
+		return s.find(ctx, &doc.Query{Filter: s.filter.Content(), After: id, Limit: pageItems})
 	}
 	page := s.items.List(prefix, after, pageItems, s.now, s.reader.Keys)
 	return page, len(page) == pageItems, nil
+}
+
+// find runs q on the documents of the snapshot, once it is its turn. It is never refused, because the stream has
+// already started.
+func (s *LiveSnapshot) find(ctx context.Context, q *doc.Query) ([]*state.Item, bool, error) {
+	turn, err := s.n.gates.reads.Await(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	defer turn.End()
+	return s.docs.Find(turn, q)
 }
 
 // emitPoints emits a vector collection and its points.

@@ -15,6 +15,8 @@ type Meter interface {
 	// BeginScan is called just before the request searches the data, after all other waits. It may block.
 	// If it returns an error, the request fails with that error and writes nothing.
 	BeginScan(ctx context.Context) error
+	// Waited reports that the scan was kept waiting by other requests for the given time.
+	Waited(time.Duration)
 	// EndScan ends the scan, if there is one.
 	EndScan()
 	// Applied reports how many bytes a record of the write has stored and how long applying it took; see
@@ -41,15 +43,22 @@ func endScan(m Meter) {
 // still be applied, and its cost is then reported to the request's Meter.
 const chargeGrace = time.Minute
 
-// watchCost arranges that the cost of applying body is reported to m, which may be nil. The caller must
-// call forget with the request's error when the request ends.
-func watchCost(meters *fsm.Meters, body []byte, m Meter) (forget func(error)) {
-	if m == nil {
+// watchCost arranges that the cost of applying body is reported to m and to g, either of which may be nil. The
+// caller must call forget with the request's error when the request ends.
+func watchCost(meters *fsm.Meters, body []byte, m Meter, g *writeGate) (forget func(error)) {
+	if m == nil && g == nil {
 		return func(error) {}
 	}
-	stop := meters.Watch(body, m.Applied)
+	stop := meters.Watch(body, func(stored int64, took time.Duration) {
+		if m != nil {
+			m.Applied(stored, took)
+		}
+		if g != nil {
+			g.observe(took)
+		}
+	})
 	return func(err error) {
-		if fault.Is(err, fault.Timeout) {
+		if m != nil && fault.Is(err, fault.Timeout) {
 			time.AfterFunc(chargeGrace, stop)
 		} else {
 			stop()

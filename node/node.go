@@ -7,6 +7,7 @@
 //	node.go, config.go, hooks.go   the type and its settings
 //	open.go                        builds the parts, connects them and runs their loops
 //	propose.go                     the write path
+//	admission.go                   the queues in which expensive reads and writes wait
 //	write.go                       the idempotency key and the access rules of a write
 //	plan.go                        finds the matches of a write by filter before it is proposed
 //	read.go, stale.go              consistency levels of reads; whether the node is stale
@@ -30,7 +31,7 @@
 //	indexer.go                     builds and evicts the indexes for updates by filter
 //	expire.go                      deletes expired items
 //	stamp.go                       lets followers verify the last write when the log is idle
-//	sqlqueue.go                    waits for the SQL write lock; ends idle transactions
+//	sqlwait.go, sqlqueue.go        waits for the SQL write lock; ends idle transactions
 //
 // Package cluster observes the other members, integrity repairs damage, reserve refuses writes before
 // disk or memory is full, host measures the machine, backup takes backups, and offline restores them.
@@ -73,6 +74,7 @@ type Node struct {
 	dir      *host.DataDir // nil for an in-memory node
 	fsm      *fsm.FSM
 	replica  *replication.Replica
+	gates    *gates
 	formats  *formats
 	bounds   *bounder
 	expirer  *expirer

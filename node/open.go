@@ -297,7 +297,10 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
 	}
 	n.expirer = &expirer{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
-	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
+	n.gates = newGates()
+	n.sqlQueue = &sqlQueue{
+		store: store, replica: replica, members: members, log: log, replicate: n.replicate, gate: n.gates.sql,
+	}
 	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
 	n.indexer = &indexer{
 		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate,

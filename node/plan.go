@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
@@ -56,6 +57,14 @@ func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, erro
 		return nil, err
 	}
 	defer endScan(m)
+	if slices.ContainsFunc(p.Queries(), (*plan.Query).Scans) {
+		turn, err := n.awaitTurn(ctx, m)
+		if err != nil {
+			return nil, err
+		}
+		defer turn.End()
+		ctx = turn
+	}
 	var before, after *state.Store
 	if err := n.view(ctx, func(v *fsm.View) { before = v.State }); err != nil {
 		return nil, err

@@ -119,6 +119,7 @@ func (m *scanCounter) BeginScan(context.Context) error {
 }
 
 func (m *scanCounter) EndScan()                     { m.ended++ }
+func (m *scanCounter) Waited(time.Duration)         {}
 func (m *scanCounter) Applied(int64, time.Duration) {}
 
 func TestSearchesOfWritesAreMetered(t *testing.T) {

@@ -57,7 +57,7 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 		n.bounds.begin(ctx)
 	}
 	send := func(plan []byte) (record.Result, error) {
-		res, err := n.send(ctx, w.header(format, plan), p.encoded, w)
+		res, err := n.send(ctx, w.header(format, plan), p, w)
 		w.Replayed = res.Replayed
 		return res, err
 	}
@@ -68,24 +68,51 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 	return n.proposePlanned(ctx, planner, w.Meter, send)
 }
 
-// send makes one attempt at a write and reports its cost to w.Meter. A write that contains SQL may wait for
-// the SQL write lock.
-func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *Write) (res record.Result, err error) {
-	if h.Format >= record.FormatQueued && record.HasSQL(operation) {
-		h.Waiter, h.WaitMS = newWaiter(), lockWaitMS(ctx, w.LockWaitMS)
-		if timeout := h.SQLLimits.TimeoutMS; timeout > 0 {
-			h.WaitMS = min(h.WaitMS, timeout)
+// send makes one attempt at a write and reports its cost to w.Meter. An expensive write first waits for its
+// admission.
+func (n *Node) send(ctx context.Context, h record.Header, p *proposal, w *Write) (record.Result, error) {
+	if h.Format >= record.FormatQueued && record.HasSQL(p.encoded) {
+		return n.sendSQL(ctx, h, p, w)
+	}
+	gate := n.gates.of(p)
+	if gate != nil {
+		grant, err := gate.Acquire(ctx, gate.weight(p))
+		if err != nil {
+			return record.Result{}, err
+		}
+		defer grant.Release()
+	}
+	request := record.Wrap(h, p.encoded)
+	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, gate)
+	res, err := n.replicate(ctx, request.Encoded)
+	forget(err)
+	return res, err
+}
+
+// sendSQL is like send for a write that contains SQL, and may therefore wait for the SQL write lock.
+func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Write) (record.Result, error) {
+	wait := lockWait{limit: maxLockWait(ctx, w.LockWaitMS)}
+	timeout := h.SQLLimits.Timeout()
+	timesOut := timeout > 0 && timeout <= wait.limit
+	if timesOut {
+		wait.limit = timeout
+	}
+	gate := n.gates.of(p)
+	if gate != nil {
+		defer wait.end()
+		if err := n.sqlQueue.admit(ctx, gate.weight(p), &wait); err != nil {
+			return record.Result{}, err
 		}
 	}
-	request := record.Wrap(h, operation)
-	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter)
-	if request.Waiter != 0 {
-		res, err = n.sqlQueue.submit(ctx, request.Waiter, request.Encoded)
-	} else {
-		res, err = n.replicate(ctx, request.Encoded)
+	if beginsTransaction(p) {
+		gate = nil // The cost of a begin says nothing about the cost of statements.
 	}
+	h.Waiter, h.WaitMS = newWaiter(), wait.limit.Milliseconds()
+	request := record.Wrap(h, p.encoded)
+	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, gate)
+	res, err := n.sqlQueue.submit(ctx, request.Waiter, request.Encoded, wait.grant)
 	forget(err)
-	if sqltx.IsLockTimeout(&res) && h.WaitMS > 0 && h.WaitMS == h.SQLLimits.TimeoutMS {
+	if timesOut && sqltx.IsLockTimeout(&res) {
 		return res, sqlite.ErrTimeout.At(res.Offset)
 	}
 	return res, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -66,24 +67,47 @@ func (n *Node) Await(ctx context.Context, r Read) error {
 
 // beginRead is like Await, and also returns the clock for the read.
 func (n *Node) beginRead(ctx context.Context, r Read) (readClock, error) {
+	if err := n.awaitReadable(ctx, r); err != nil {
+		return 0, err
+	}
+	return n.clockFor(r), nil
+}
+
+// beginSearch is like beginRead for a read that searches the data. It waits for the read's turn after all other
+// waits. The search must use the turn as its context, and must end it.
+func (n *Node) beginSearch(ctx context.Context, r Read) (*admission.Turn, readClock, error) {
+	if err := n.awaitReadable(ctx, r); err != nil {
+		return nil, 0, err
+	}
+	turn, err := n.awaitTurn(ctx, r.Meter)
+	if err != nil {
+		return nil, 0, err
+	}
+	return turn, n.clockFor(r), nil
+}
+
+// awaitReadable waits until the data is recent enough and in place, and until r.Meter lets the read begin.
+func (n *Node) awaitReadable(ctx context.Context, r Read) error {
 	err := n.awaitLevel(ctx, r)
 	if err = cmp.Or(n.replica.Halter.Err(), err); err != nil { // the node may have halted during the wait
-		return 0, err
+		return err
 	}
 	if err := n.viewWithin(ctx, r.Wait, func(*fsm.View) {}); err != nil {
-		return 0, err
+		return err
 	}
-	if err := beginScan(ctx, r.Meter); err != nil {
-		return 0, err
-	}
+	return beginScan(ctx, r.Meter)
+}
+
+// clockFor returns the clock for a read that is about to look at the data, and fills in r.Observed.
+func (n *Node) clockFor(r Read) readClock {
 	staleness := n.Staleness()
 	if r.Observed != nil {
 		*r.Observed = Observed{Set: true, Staleness: staleness}
 	}
 	if staleness == 0 || r.Linearizable || r.Continues {
-		return 0, nil
+		return 0
 	}
-	return readClock(n.fsm.Estimate()), nil
+	return readClock(n.fsm.Estimate())
 }
 
 // awaitBackup waits until this node may send a backup. A node that has halted because its data diverged refuses

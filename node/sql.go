@@ -10,6 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
+	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/integrity"
@@ -81,16 +82,16 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 // Query runs a statement that only reads. It returns the rows and the offset at which
 // they were read.
 func (s *SQL) Query(ctx context.Context, q record.SQLStatement, r Read) (record.SQLResult, uint64, error) {
-	reader, offset, err := s.reader(ctx, r)
+	rows, err := s.Rows(ctx, r)
 	if err != nil {
-		return record.SQLResult{}, offset, err
+		return record.SQLResult{}, 0, err
 	}
-	defer reader.Close()
-	res, err := reader.Query(ctx, &sqlite.Query{SQLStatement: q})
+	defer rows.Close()
+	res, err := rows.reader.Query(rows.turn, &sqlite.Query{SQLStatement: q})
 	if err != nil {
-		return record.SQLResult{}, offset, s.fault(ctx, err).At(offset)
+		return record.SQLResult{}, rows.Offset, s.fault(ctx, err).At(rows.Offset)
 	}
-	return res, offset, nil
+	return res, rows.Offset, nil
 }
 
 // Rows streams the rows of a query that sees the database as of Offset. It must be closed.
@@ -98,6 +99,7 @@ type Rows struct {
 	Offset uint64
 
 	s      *SQL
+	turn   *admission.Turn
 	reader *sqlite.Reader
 }
 
@@ -106,32 +108,50 @@ type SQLSink = sqlite.Sink
 
 // Rows prepares a query at the current offset. ctx only limits how long that may take.
 func (s *SQL) Rows(ctx context.Context, r Read) (*Rows, error) {
-	reader, offset, err := s.reader(ctx, r)
+	if err := s.CheckEnabled(); err != nil {
+		return nil, err
+	}
+	turn, _, err := s.n.beginSearch(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	return &Rows{Offset: offset, s: s, reader: reader}, nil
+	reader, offset, err := s.reader(ctx)
+	if err != nil {
+		turn.End()
+		return nil, err
+	}
+	return &Rows{Offset: offset, s: s, turn: turn, reader: reader}, nil
 }
 
 // Stream runs a statement that only reads, and passes all rows to out.
 func (r *Rows) Stream(ctx context.Context, q record.SQLStatement, out SQLSink) error {
-	if err := r.reader.Stream(ctx, &q, out); err != nil {
+	r.turn.Context = ctx
+	if err := r.reader.Stream(r.turn, &q, turnEndingSink{out, r.turn}); err != nil {
 		return r.s.fault(ctx, err).At(r.Offset)
 	}
 	return nil
 }
 
+// turnEndingSink ends the turn of a query before the query first waits for its client.
+type turnEndingSink struct {
+	SQLSink
+	turn *admission.Turn
+}
+
+// Flush implements SQLSink.
+func (s turnEndingSink) Flush() error {
+	s.turn.End()
+	return s.SQLSink.Flush()
+}
+
 // Close releases the resources of the query.
-func (r *Rows) Close() { r.reader.Close() }
+func (r *Rows) Close() {
+	r.reader.Close()
+	r.turn.End()
+}
 
 // reader returns a reader that sees the database at the returned offset.
-func (s *SQL) reader(ctx context.Context, r Read) (*sqlite.Reader, uint64, error) {
-	if err := s.CheckEnabled(); err != nil {
-		return nil, 0, err
-	}
-	if err := s.n.Await(ctx, r); err != nil {
-		return nil, 0, err
-	}
+func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
 	reader, err := s.store().Reader(ctx)
 	if err != nil {
 		return nil, 0, s.fault(ctx, err)

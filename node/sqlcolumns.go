@@ -5,12 +5,12 @@ import "context"
 // Columns returns the names and declared types of the columns that a statement would return,
 // without running it.
 func (s *SQL) Columns(ctx context.Context, sql string, r Read) (names, types []string, err error) {
-	reader, _, err := s.reader(ctx, r)
+	rows, err := s.Rows(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer reader.Close()
-	if names, types, err = reader.Columns(sql); err != nil {
+	defer rows.Close()
+	if names, types, err = rows.reader.Columns(sql); err != nil {
 		return nil, nil, s.fault(ctx, err)
 	}
 	return names, types, nil

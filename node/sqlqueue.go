@@ -2,11 +2,10 @@ package node
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -20,8 +19,6 @@ import (
 )
 
 const (
-	// defaultLockWait is how long a request without a deadline waits for the SQL write lock.
-	defaultLockWait = 30 * time.Second
 	// advanceTimeout is the time limit for proposing a record that advances the queue for the SQL write lock,
 	// such as a record.SQLAdvance. advanceRetry is the pause after such a proposal has failed.
 	advanceTimeout = 2 * time.Second
@@ -35,59 +32,16 @@ const (
 )
 
 // sqlQueue connects this node to the queue for the SQL write lock, which package sqltx maintains. It waits
-// for the results of queued requests. On the leader, it also proposes the records that advance the queue.
+// for the results of queued requests; see sqlwait.go. On the leader, it also proposes the records that advance the queue.
 type sqlQueue struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
 	members   *cluster.Members
 	log       *slog.Logger
 	replicate replicateFunc
-}
-
-// lockWaitMS returns how many milliseconds a request may wait for the SQL write lock. If limit is set, the result
-// does not exceed it. The wait also ends shortly before the deadline of ctx, so that the caller gets a lock timeout
-// instead of a request timeout. A lock timeout guarantees that nothing was written, whereas a request timeout
-// leaves the outcome unknown.
-func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
-	wait := defaultLockWait
-	if deadline, ok := ctx.Deadline(); ok {
-		left := max(time.Until(deadline), 0)
-		wait = left - min(left/5, time.Second)
-	}
-	if limit.Set {
-		return int64(min(uint64(wait.Milliseconds()), limit.Value))
-	}
-	return wait.Milliseconds()
-}
-
-// newWaiter returns a random, nonzero id under which this node waits for the result of a queued request;
-// see record.Header.Waiter.
-func newWaiter() uint64 { return rand.Uint64() | 1 }
-
-// submit replicates a request that may be queued for the SQL write lock, and waits for its final result.
-// waiter is the id in the request's header.
-func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (record.Result, error) {
-	result, forget := q.store.SQLWaiters().Expect(waiter)
-	defer forget()
-	res, err := q.replicate(ctx, request)
-	if err != nil || res.Kind != record.KindQueued {
-		return res, err
-	}
-	select {
-	case encoded, ok := <-result:
-		if ok {
-			return decodeResult(q.log, encoded)
-		}
-	case <-q.replica.Halter.Context().Done():
-	case <-ctx.Done():
-		// If the caller has canceled, remove its request from the queue. Otherwise the request might later begin
-		// a transaction that holds the write lock although no client uses it.
-		if errors.Is(ctx.Err(), context.Canceled) {
-			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})
-		}
-	}
-	return record.Result{}, fault.New(fault.Timeout, "the request ended before its outcome was known. "+
-		"A long statement goes on, as kissvdb status shows; with Kiss-Statement-Timeout, a request waits for it")
+	gate      *writeGate
+	// blocker is the id of the last transaction or statement that has held the write lock for longHold.
+	blocker atomic.Uint64
 }
 
 func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {

@@ -240,7 +240,7 @@ func (t *SQLTransaction) Query(
 		return record.SQLResult{}, offset, err
 	}
 	defer endScan(t.Meter)
-	res, err := run(WithQueryLimits(ctx, t.limits), &sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()})
+	res, err := t.runQuery(ctx, run, &sqlite.Query{SQLStatement: statement, Large: large})
 	if err == nil {
 		return res, offset, nil
 	}
@@ -253,6 +253,22 @@ func (t *SQLTransaction) Query(
 		t.abort(ctx)
 	}
 	return record.SQLResult{}, offset, f.At(offset)
+}
+
+// runQuery runs q by calling run. Like any other query, q first waits for its turn, unless the transaction holds the
+// write lock, for which other requests may be waiting.
+func (t *SQLTransaction) runQuery(ctx context.Context, run sqltx.QueryFunc, q *sqlite.Query) (record.SQLResult, error) {
+	n := t.s.n
+	if n.sqlQueue.holder() != t.id {
+		turn, err := n.awaitTurn(ctx, t.Meter)
+		if err != nil {
+			return record.SQLResult{}, err
+		}
+		defer turn.End()
+		ctx = turn
+	}
+	q.Now = n.fsm.Now()
+	return run(WithQueryLimits(ctx, t.limits), q)
 }
 
 // announce returns the function that runs a query in the transaction. It first announces the query to all nodes

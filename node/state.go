@@ -68,9 +68,17 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 			items[i] = nil
 		}
 	}
+	if len(indexes) == 0 {
+		return items, offset, nil
+	}
+	turn, err := s.n.awaitTurn(ctx, r.Meter)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer turn.End()
 	room := s.indexRoom(len(keys))
 	for _, reader := range indexes {
-		found, err := reader.Within(r.Scope).Lookup(ctx, keys, room)
+		found, err := reader.Within(r.Scope).Lookup(turn, keys, room)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}
@@ -90,6 +98,15 @@ func (s *State) List(
 	clock, err := s.n.beginRead(ctx, r)
 	if err != nil {
 		return nil, 0, err
+	}
+	// Listing stored keys is cheap, unless some of them have to be examined and left out.
+	if r.Scope != nil || strings.HasPrefix(prefix, doc.KeyPrefix) || strings.HasPrefix(doc.KeyPrefix, prefix) {
+		turn, err := s.n.awaitTurn(ctx, r.Meter)
+		if err != nil {
+			return nil, 0, err
+		}
+		defer turn.End()
+		ctx = turn
 	}
 	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within, r.Scope, clock)
 }

@@ -85,10 +85,11 @@ func (v *Vectors) Vacuum(
 
 // List describes all collections, sorted by name, and returns the offset at which they were read.
 func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, error) {
-	clock, err := v.n.beginRead(ctx, r)
+	turn, clock, err := v.n.beginSearch(ctx, r)
 	if err != nil {
 		return nil, 0, err
 	}
+	defer turn.End()
 	var (
 		readers []*vector.Reader
 		offset  uint64
@@ -118,67 +119,64 @@ func infosOf(readers []*vector.Reader, scope *filter.Scope) []vector.Info {
 
 // Describe returns a description of a collection, and the offset at which the collection was read.
 func (v *Vectors) Describe(ctx context.Context, collection string, r Read) (vector.Info, uint64, error) {
-	reader, offset, err := v.reader(ctx, collection, r)
-	if err != nil {
-		return vector.Info{}, 0, err
-	}
-	if reader == nil {
-		return vector.Info{}, offset, collectionNotFound(offset)
-	}
-	return reader.Info(), offset, nil
+	var info vector.Info
+	offset, err := v.search(ctx, collection, r, collectionNotFound, func(_ context.Context, reader *vector.Reader) error {
+		info = reader.Info()
+		return nil
+	})
+	return info, offset, err
 }
 
 // IDs returns the ids of all points in byte order, and the offset at which they were read.
 func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []string, offset uint64, err error) {
-	reader, offset, err := v.reader(ctx, collection, r)
-	if err != nil {
-		return nil, 0, err
-	}
-	if reader == nil {
-		return nil, offset, collectionNotFound(offset)
-	}
-	for id := range reader.Metadata() {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids, offset, nil
+	offset, err = v.search(ctx, collection, r, collectionNotFound, func(_ context.Context, reader *vector.Reader) error {
+		for id := range reader.Metadata() {
+			ids = append(ids, id)
+		}
+		slices.Sort(ids)
+		return nil
+	})
+	return ids, offset, err
 }
 
 // Find returns a page of the points that match a filter, and the offset at which they were read.
 func (v *Vectors) Find(
 	ctx context.Context, collection string, q *vector.FindQuery, r Read,
-) (*vector.Page, uint64, error) {
-	reader, offset, err := v.reader(ctx, collection, r)
-	if err != nil {
-		return nil, 0, err
+) (page *vector.Page, offset uint64, err error) {
+	find := func(ctx context.Context, reader *vector.Reader) (err error) {
+		page, err = reader.Find(ctx, q)
+		return err
 	}
-	if reader == nil {
-		return nil, offset, collectionNotFound(offset)
-	}
-	page, err := reader.Find(ctx, q)
-	if err != nil {
-		return nil, offset, v.n.searchFault(err).At(offset)
-	}
-	return page, offset, nil
+	offset, err = v.search(ctx, collection, r, collectionNotFound, find)
+	return page, offset, err
 }
 
-// reader returns a reader for collection and the offset that it sees. The reader is nil if the collection
-// does not exist. Reading does not block writes.
-func (v *Vectors) reader(
+// search waits for the turn of a read, calls fn with a reader for collection, and returns the offset that the
+// reader sees. If the collection does not exist, the error is the result of missing. Reading does not block writes.
+func (v *Vectors) search(
 	ctx context.Context, collection string, r Read,
-) (reader *vector.Reader, offset uint64, err error) {
-	clock, err := v.n.beginRead(ctx, r)
+	missing func(offset uint64) *fault.Error, fn func(context.Context, *vector.Reader) error,
+) (offset uint64, err error) {
+	turn, clock, err := v.n.beginSearch(ctx, r)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
+	defer turn.End()
+	var reader *vector.Reader
 	err = v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
 		reader, _ = view.Vectors.Reader(collection, offset, clock.now(view))
 	})
-	if err != nil {
-		return nil, 0, err
+	switch {
+	case err != nil:
+		return 0, err
+	case reader == nil:
+		return offset, missing(offset)
 	}
-	return reader.Within(r.Scope), offset, nil
+	if err := fn(turn, reader.Within(r.Scope)); err != nil {
+		return offset, v.n.searchFault(err).At(offset)
+	}
+	return offset, nil
 }
 
 // Get returns a point and the offset at which it was read. The point must not be
@@ -202,7 +200,7 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 	}
 	switch {
 	case !known:
-		return vector.Point{}, offset, fault.New(fault.NotFound, "collection or id not found").At(offset)
+		return vector.Point{}, offset, collectionOrIDNotFound(offset)
 	case !found || !r.Scope.Of(record.Vectors, collection).Match(id, point.Meta):
 		return vector.Point{}, offset, fault.New(fault.NotFound, "vector id not found").At(offset)
 	}
@@ -216,43 +214,33 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 // block each other.
 func (v *Vectors) Search(
 	ctx context.Context, collection string, q *vector.Query, r Read,
-) ([]vector.Hit, uint64, error) {
-	reader, offset, err := v.searchReader(ctx, collection, r)
-	if err != nil {
-		return nil, offset, err
+) (hits []vector.Hit, offset uint64, err error) {
+	search := func(ctx context.Context, reader *vector.Reader) (err error) {
+		hits, err = reader.Search(ctx, q)
+		return err
 	}
-	hits, err := reader.Search(ctx, q)
-	if err != nil {
-		return nil, offset, v.n.searchFault(err).At(offset)
-	}
-	return hits, offset, nil
+	offset, err = v.search(ctx, collection, r, collectionOrIDNotFound, search)
+	return hits, offset, err
 }
 
 // SearchBatch answers several queries at the same offset. If a query fails, the error carries the index of that
 // query in queries.
 func (v *Vectors) SearchBatch(
 	ctx context.Context, collection string, queries []*vector.Query, r Read,
-) ([][]vector.Hit, uint64, error) {
-	reader, offset, err := v.searchReader(ctx, collection, r)
-	if err != nil {
+) (found [][]vector.Hit, offset uint64, err error) {
+	found = make([][]vector.Hit, len(queries))
+	searchAll := func(ctx context.Context, reader *vector.Reader) (err error) {
+		for i, q := range queries {
+			if found[i], err = reader.Search(ctx, q); err != nil {
+				return fault.InOperation(v.n.searchFault(err), i)
+			}
+		}
+		return nil
+	}
+	if offset, err = v.search(ctx, collection, r, collectionOrIDNotFound, searchAll); err != nil {
 		return nil, offset, err
 	}
-	found := make([][]vector.Hit, len(queries))
-	for i, q := range queries {
-		if found[i], err = reader.Search(ctx, q); err != nil {
-			return nil, offset, fault.InOperation(v.n.searchFault(err).At(offset), i)
-		}
-	}
 	return found, offset, nil
-}
-
-// searchReader is like reader, but returns fault.NotFound if the collection does not exist.
-func (v *Vectors) searchReader(ctx context.Context, collection string, r Read) (*vector.Reader, uint64, error) {
-	reader, offset, err := v.reader(ctx, collection, r)
-	if err == nil && reader == nil {
-		err = fault.New(fault.NotFound, "collection or id not found").At(offset)
-	}
-	return reader, offset, err
 }
 
 // searchFault converts the error of a vector search to a *fault.Error. A canceled or expired context becomes
@@ -271,4 +259,8 @@ func (n *Node) searchFault(err error) *fault.Error {
 
 func collectionNotFound(offset uint64) *fault.Error {
 	return fault.New(fault.NotFound, "collection not found").At(offset)
+}
+
+func collectionOrIDNotFound(offset uint64) *fault.Error {
+	return fault.New(fault.NotFound, "collection or id not found").At(offset)
 }

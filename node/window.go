@@ -187,6 +187,15 @@ func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 	if err := w.reader.Pacer.Work(ctx, w.findTime); err != nil {
 		return err
 	}
+	if w.findTime == event.UnknownWork {
+		// The Pacer limits later queries, whose cost it knows. The first query waits like a request.
+		turn, err := w.n.gates.reads.Await(ctx)
+		if err != nil {
+			return err
+		}
+		defer turn.End()
+		ctx = turn
+	}
 	start := time.Now()
 	items, more, err := s.docs.Find(ctx, &doc.Query{Filter: w.filter.Content(), Sort: w.sort, Limit: w.limit})
 	if err != nil {

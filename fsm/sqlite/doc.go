@@ -32,7 +32,7 @@
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
-//	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
+//	reader.go, query.go, stream.go               queries, concurrent with writes
 //	readercache.go                               the memory of read connections
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots

@@ -68,7 +68,6 @@ type budget struct {
 	end      time.Time // the end of the request's own timeout, or zero if it has none
 	lifted   bool      // true if the request's own timeout replaces the default limits
 	timedOut bool      // the query was canceled or its deadline has passed
-	slice    timeSlice
 }
 
 func newBudget() *budget {
@@ -138,8 +137,7 @@ func (b *budget) Err() error {
 	if b.deadline.IsZero() {
 		return b.Context.Err()
 	}
-	now := time.Now()
-	if b.Context.Err() != nil || now.After(b.deadline) || !b.slice.renew(b.Context, now, b.deadline) {
+	if b.Context.Err() != nil || time.Now().After(b.deadline) {
 		b.timedOut = true
 		return context.DeadlineExceeded
 	}

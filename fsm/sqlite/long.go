@@ -86,12 +86,10 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 	return context.WithValue(ctx, queryLimitsKey{}, limits)
 }
 
-// queryBudget returns the budget of a query. When the query ends, the caller must call budget.slice.release,
-// so that other queries can use the CPU.
-func (r *Reader) queryBudget(ctx context.Context) *budget {
+// queryBudget returns the budget of a query.
+func queryBudget(ctx context.Context) *budget {
 	left, now := newBudget(), time.Now()
 	left.Context = ctx
-	left.slice = timeSlice{cores: r.readers.cores, until: now.Add(sliceTime)}
 	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
 		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
 	}

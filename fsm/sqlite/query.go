@@ -40,12 +40,11 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 // Query runs a read-only statement and returns its rows. It has the same limits as a write,
 // and is canceled with ctx. A refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
-	left, tooLarge := r.queryBudget(ctx), errResultTooLarge
+	left, tooLarge := queryBudget(ctx), errResultTooLarge
 	if q.Large {
 		left.rows, left.bytes, left.perValue = maxLargeBytes, maxLargeBytes, largeValueBytes
 		tooLarge = errTransactionResultTooLarge
 	}
-	defer left.slice.release()
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
 		if res, err = r.c.results(s, left); err == nil && r.c.host.meter.steps > left.steps {
 			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.

@@ -26,7 +26,6 @@ const (
 type readers struct {
 	location location
 	running  chan struct{} // semaphore of running queries
-	cores    chan struct{} // cores is a semaphore that limits how many slow queries use a CPU at the same time.
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
@@ -47,7 +46,6 @@ func newReaders(loc location, limit int) *readers {
 	return &readers{
 		location:   loc,
 		running:    make(chan struct{}, limit),
-		cores:      make(chan struct{}, slowCores()),
 		streams:    make(chan struct{}, maxStreams),
 		cacheLimit: maxCacheLimit,
 	}

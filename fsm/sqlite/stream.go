@@ -47,8 +47,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	default:
 		return r.collect(ctx, x, out)
 	}
-	left := r.queryBudget(ctx)
-	defer left.slice.release()
+	left := queryBudget(ctx)
 	err := r.run(left, x, func(s *statement) error { return r.stream(left, s, out) })
 	return r.explain(left, err)
 }
@@ -95,7 +94,6 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 			return errWALPinned
 		}
 		if out.Row(row) {
-			left.slice.release() // do not hold a core while the client reads
 			if err := out.Flush(); err != nil {
 				return err
 			}

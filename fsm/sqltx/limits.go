@@ -82,9 +82,10 @@ func (t *transaction) watchTimeout(a *Agenda, now int64) {
 // Holder describes the owner of the write lock, which is either a client's transaction or a single request
 // that runs in the background. It is zero if the lock is free.
 type Holder struct {
-	ID      uint64
-	Running time.Duration // the age of the oldest unfinished statement, or 0 if there is none
-	NoRoom  *fault.Error  // set if this node's disk is too full to run the statement
+	ID            uint64
+	IsTransaction bool          // false for a single request
+	Running       time.Duration // the age of the oldest unfinished statement, or 0 if there is none
+	NoRoom        *fault.Error  // set if this node's disk is too full to run the statement
 }
 
 // Holder returns the current holder of the write lock. The parameter now is the store's time, from which
@@ -96,7 +97,7 @@ func (tb *Table) Holder(now int64) (h Holder) {
 	if t == nil {
 		return h
 	}
-	h.ID = t.id
+	h.ID, h.IsTransaction = t.id, t.request == nil
 	p := t.lane.Progress()
 	if p.Excess.LacksRoom() {
 		h.NoRoom = p.Excess.Result.Fault

@@ -1,0 +1,144 @@
+package node
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/plan"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/admission"
+)
+
+// Expensive writes wait before the log, where they can still be dropped. A node lets only so many of them into the
+// log as it can apply in a short time.
+const (
+	// sqlWindow is the time needed to apply the SQL writes that a node may have in the log. It is short, because an
+	// entry has room for only about 10 ms of SQL, and each entry takes a round trip.
+	sqlWindow = 50 * time.Millisecond
+	// writeWindow is the same for the other expensive writes.
+	writeWindow = 200 * time.Millisecond
+	// windowBytes is the total size of the writes in a window. It suffices for four entries of the largest size.
+	windowBytes = 16 << 20
+	// A window holds from minWindowWrites to maxWindowWrites writes, whatever their estimated cost. It holds
+	// firstWindowWrites until a cost has been measured.
+	minWindowWrites   = 2
+	maxWindowWrites   = 1024
+	firstWindowWrites = 64
+	// windowBegins is the number of transactions that may wait in the log for the SQL write lock. It is fixed,
+	// because applying the begin of a transaction says nothing about how long the transaction holds the lock.
+	windowBegins = 16
+
+	// smallWriteBytes is the size up to which a write of single items needs no admission.
+	smallWriteBytes = 16 << 10
+)
+
+// gates holds the queues in which expensive requests wait. SQL writes have a queue of their own, so that no other
+// request waits behind the SQL write lock.
+type gates struct {
+	reads       *admission.Cores
+	sql, writes *writeGate
+}
+
+func newGates() *gates {
+	// Leave one of the scheduler's processors to the log and to cheap requests.
+	slots := max(runtime.GOMAXPROCS(0)-1, 2)
+	return &gates{
+		reads:  admission.NewCores("their turn to search the data", slots),
+		sql:    newWriteGate("their turn to write to the SQL database", sqlWindow),
+		writes: newWriteGate("their turn to write", writeWindow),
+	}
+}
+
+// QueueStats describes one of the queues in which expensive requests wait.
+type QueueStats = admission.Stats
+
+// Queues describes the queues in which expensive requests wait, by the names that the metrics use.
+func (n *Node) Queues() map[string]QueueStats {
+	return map[string]QueueStats{
+		"reads":      n.gates.reads.Stats(),
+		"sql_writes": n.gates.sql.Stats(),
+		"writes":     n.gates.writes.Stats(),
+	}
+}
+
+// awaitTurn waits until a request may search the data. The search must use the turn as its context, and must end
+// it. The wait is not charged to m, which may be nil.
+func (n *Node) awaitTurn(ctx context.Context, m Meter) (*admission.Turn, error) {
+	if m != nil {
+		defer func(began time.Time) { m.Waited(time.Since(began)) }(time.Now())
+	}
+	return n.gates.reads.Enter(ctx)
+}
+
+// writeGate admits writes by their estimated cost. The weight of a write is a duration: the average time that
+// recent writes took to apply, or its share of windowBytes if that is more.
+type writeGate struct {
+	*admission.Queue
+	window  time.Duration
+	average atomic.Int64 // in nanoseconds
+}
+
+func newWriteGate(resource string, window time.Duration) *writeGate {
+	g := &writeGate{Queue: admission.NewQueue(resource, int64(window)), window: window}
+	g.average.Store(int64(window / firstWindowWrites))
+	return g
+}
+
+// weight returns the weight of p.
+func (g *writeGate) weight(p *proposal) int64 {
+	window := int64(g.window)
+	if beginsTransaction(p) {
+		return window / windowBegins
+	}
+	weight := max(g.average.Load(), window*int64(len(p.encoded))/windowBytes)
+	return min(max(weight, window/maxWindowWrites), window/minWindowWrites)
+}
+
+// observe adds the time that a write took to apply to the average. It is called only by the applying goroutine.
+func (g *writeGate) observe(took time.Duration) {
+	const smoothing = 16
+	average := g.average.Load()
+	g.average.Store(average + (int64(min(took, g.window))-average)/smoothing)
+}
+
+// of returns the gate that p has to pass, or nil if p needs no admission. That is true of small writes of single
+// items, which include the renewals of locks and claims, and of all requests of an open SQL transaction.
+func (g *gates) of(p *proposal) *writeGate {
+	switch p.operations[0].(type) {
+	case *record.SQLStep:
+		return nil
+	case *record.SQLBegin:
+		if !beginsTransaction(p) {
+			return nil
+		}
+	}
+	switch {
+	case record.HasSQL(p.encoded):
+		return g.sql
+	case len(p.encoded) > smallWriteBytes || slices.ContainsFunc(p.operations, costsMoreThanItsSize):
+		return g.writes
+	}
+	return nil
+}
+
+// beginsTransaction reports whether p begins an SQL transaction that takes the write lock at once.
+func beginsTransaction(p *proposal) bool {
+	begin, ok := p.operations[0].(*record.SQLBegin)
+	return ok && begin.Mode == record.SQLImmediate
+}
+
+// costsMoreThanItsSize reports whether op may examine many items, or rewrite an item that is much larger than op.
+// An update that selects a document by its id does not count, because that is how claims are renewed.
+func costsMoreThanItsSize(op Operation) bool {
+	switch op := op.(type) {
+	case *plan.Query:
+		_, byID := op.Filter.ID()
+		return !byID
+	case *record.DocPatch, *record.VectorPatch, *record.VectorUpdate:
+		return true
+	}
+	return false
+}
