@@ -86,6 +86,7 @@ func New(n *node.Node, version string, certificates map[string]func() time.Time)
 			Help:        "Expiry time of the certificate that this node presents, by use.",
 			ConstLabels: prometheus.Labels{"use": use}}, func() float64 { return float64(expiry().Unix()) }))
 	}
+	registry.MustRegister(queueCollector{n.Queues})
 	m.Handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	return m
 }

@@ -163,6 +163,17 @@ groups:
           summary: "{{ $labels.instance }} uses most of its memory"
           description: Run `kissvdb status --memory` to see what uses the memory. Delete data, or give all nodes more memory. Writes fail at 70 %.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
+      - alert: KissVDBOverloaded
+        expr: |
+          sum by (job, instance, queue) (
+            rate(kissvdb_requests_refused_total[2m]) + rate(kissvdb_requests_abandoned_total[2m])
+          ) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses {{ $value | humanize }} requests per second in the queue {{ $labels.queue }}"
+          description: The node gets more expensive requests than it can serve. Send fewer or cheaper requests, or add capacity.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/OVERLOAD.md#what-to-do
       - alert: KissVDBSlowDisk
         expr: |
           histogram_quantile(0.5,

@@ -196,3 +196,16 @@ tests:
       - {eval_time: 110m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBElections"}', value: 1}]}
       - {eval_time: 160m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBSnapshotsFail"}', value: 1}]}
       - {eval_time: 250m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBSlowDisk"}', value: 1}]}
+
+  - name: overload, but not a short burst or a long queue of patient callers
+    interval: 1m
+    input_series:
+      - {series: 'kissvdb_build_info{job="a"}', values: 1x100}
+      - {series: 'kissvdb_requests_waiting{job="a", instance="i1", queue="reads"}', values: 1000x100}
+      - {series: 'kissvdb_requests_refused_total{job="a", instance="i1", queue="reads"}', values: 0x9 5000x90}
+      - {series: 'kissvdb_requests_abandoned_total{job="a", instance="i1", queue="reads"}', values: 0x39 0+600x20 12000x39}
+    promql_expr_test:
+      - {eval_time: 12m, expr: 'ALERTS{alertstate="firing"}'}
+      - {eval_time: 30m, expr: 'ALERTS{alertstate="firing"}'}
+      - {eval_time: 55m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBOverloaded"}', value: 1}]}
+      - {eval_time: 70m, expr: 'ALERTS{alertstate="firing"}'}
